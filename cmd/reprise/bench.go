@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/cmd/bare"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -157,16 +158,23 @@ func (b *bench) compare(best, perBatch float64) error {
 		return err
 	}
 	defer folder.Close()
-	syncs, err := syncRate(folder, 2*time.Second)
+	syncs, err := bare.SyncRate(folder, 2*time.Second)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(b.out, "\nfdatasync of 4 KiB in a zero-filled file there: %.0f/s\n", syncs)
-	bare, err := bareStream(folder, b.size, max(int(perBatch), 1), b.each)
+	records := max(int(perBatch), 1)
+	stream, err := bare.Open(folder, b.size*records)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "bare synced stream, 3 copies, batches of %d: %.0f records/s; pipelined is %.2f of it\n", max(int(perBatch), 1), bare, best/bare)
+	defer stream.Close()
+	batches, err := stream.Run(b.each)
+	if err != nil {
+		return err
+	}
+	rate := batches * float64(records)
+	fmt.Fprintf(b.out, "bare synced stream, 3 copies, batches of %d: %.0f records/s; pipelined is %.2f of it\n", records, rate, best/rate)
 	return nil
 }
 

@@ -100,6 +100,12 @@ var plan = map[string]int{
 	"sim/page":  14,
 	"sim/saved": 14,
 
+	"cmd/bare":          8,
+	"cmd/bench/machine": 8,
+	"cmd/bench/table":   8,
+	"cmd/bench/cluster": 9,
+	"cmd/bench/load":    10,
+
 	"cmd": 15,
 }
 
@@ -119,7 +125,10 @@ var only = map[string][]string{
 	"github.com/spf13/pflag":              {"cmd", "sim/planted/killsheet"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
-	"golang.org/x/sys":                    {"broker/osenv", "cmd/e2e"},
+	"golang.org/x/sys":                    {"broker/osenv", "cmd/e2e", "cmd/bench/machine"},
+	"golang.org/x/sync":                   {"cmd/bench"},
+	"github.com/twmb/franz-go":            {"cmd/bench/cluster"},
+	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
 	// Only tests and test suites may import these. The rule does not check test files.
