@@ -1,0 +1,121 @@
+// Package cluster runs three servers of Reprise, Kafka or NATS on this machine, and gives their
+// clients one interface. It has every setting that differs from a system's defaults. It measures
+// nothing.
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/reprise-mq/reprise/cmd/bench/machine"
+)
+
+// Size is the number of nodes of a cluster, and of copies of a record.
+const Size = 3
+
+const (
+	retryPause   = 20 * time.Millisecond
+	startTimeout = 3 * time.Minute
+)
+
+// Cluster is the servers of one system.
+type Cluster struct {
+	// Nodes are the servers' processes.
+	Nodes []*machine.Process
+	// Folder has the servers' data and logs.
+	Folder string
+
+	addresses []string // for clients, in the order of Nodes
+	system    system
+	topics    int // made so far
+}
+
+// system is the part of a cluster that differs between brokers.
+type system interface {
+	// ready returns nil if all nodes take replicas.
+	ready(ctx context.Context, addresses []string) error
+	createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error)
+}
+
+// Start starts all nodes, and waits until they listen.
+func (c *Cluster) Start(ctx context.Context) error {
+	for _, node := range c.Nodes {
+		if err := node.Start(); err != nil {
+			return err
+		}
+	}
+	return c.await(ctx, listening)
+}
+
+// AwaitReady waits until all nodes take replicas.
+func (c *Cluster) AwaitReady(ctx context.Context) error { return c.await(ctx, c.system.ready) }
+
+// Kill ends all nodes.
+func (c *Cluster) Kill() {
+	for _, node := range c.Nodes {
+		node.Kill()
+	}
+}
+
+// CreateTopic makes a topic with a new name, and a client for it.
+func (c *Cluster) CreateTopic(ctx context.Context, options TopicOptions) (Topic, error) {
+	c.topics++
+	return c.system.createTopic(ctx, c.addresses, fmt.Sprint("bench-", c.topics), options)
+}
+
+// launch starts a new cluster. If that fails, no node is left running.
+func (c *Cluster) launch(ctx context.Context) (*Cluster, error) {
+	err := c.Start(ctx)
+	if err == nil {
+		err = c.AwaitReady(ctx)
+	}
+	if err != nil {
+		c.Kill()
+		return nil, err
+	}
+	return c, nil
+}
+
+// await waits until a condition returns nil. It gives up at once if a node has ended.
+func (c *Cluster) await(ctx context.Context, condition func(context.Context, []string) error) error {
+	ctx, giveUp := context.WithTimeout(ctx, startTimeout)
+	defer giveUp()
+	return retry(ctx, func(ctx context.Context) error {
+		for _, node := range c.Nodes {
+			if err := node.Check(); err != nil {
+				giveUp()
+				return err
+			}
+		}
+		return condition(ctx, c.addresses)
+	})
+}
+
+func listening(ctx context.Context, addresses []string) error {
+	for _, address := range addresses {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		conn.Close()
+	}
+	return nil
+}
+
+var errNodeMissing = errors.New("not all nodes have joined the cluster")
+
+// retry repeats an attempt until it succeeds. When ctx ends, it returns the last attempt's error.
+func retry(ctx context.Context, attempt func(context.Context) error) error {
+	for {
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := attempt(limited)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(retryPause)
+	}
+}

@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+type kafkaSystem struct{}
+
+func (kafkaSystem) ready(ctx context.Context, addresses []string) error {
+	// Each broker is asked, because one that was frozen does not know yet that it is fenced.
+	for _, address := range addresses {
+		c, err := kgo.NewClient(kgo.SeedBrokers(address))
+		if err != nil {
+			return err
+		}
+		brokers, err := kadm.NewClient(c).ListBrokers(ctx)
+		c.Close()
+		if err != nil {
+			return err
+		}
+		if len(brokers) < Size {
+			return errNodeMissing
+		}
+	}
+	return nil
+}
+
+func (kafkaSystem) createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error) {
+	c, err := kgo.NewClient(kafkaOptions(addresses, options)...)
+	if err != nil {
+		return nil, err
+	}
+	configs := make(map[string]*string)
+	if options.Synced {
+		configs["flush.messages"] = new("1")
+	}
+	if _, err := kadm.NewClient(c).CreateTopic(ctx, options.Partitions, Size, configs, name); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return &kafkaTopic{client: c, name: name, addresses: addresses}, nil
+}
+
+// kafkaOptions keep franz-go's idempotent producer, which waits for all replicas in sync.
+func kafkaOptions(addresses []string, options TopicOptions) []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(addresses...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MaxBufferedRecords(options.window()),
+		// The records do not compress, so trying would only cost CPU.
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		// By default the client takes up to 5 s to notice a new topic or leader.
+		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
+		kgo.UnknownTopicRetries(-1),
+	}
+	if options.Goal != Throughput {
+		opts = append(opts, kgo.ProducerLinger(0))
+	}
+	if options.Goal == Failover {
+		opts = append(opts, kgo.ProduceRequestTimeout(attemptTimeout/2), kgo.RequestTimeoutOverhead(attemptTimeout/2))
+	}
+	return opts
+}
+
+type kafkaTopic struct {
+	client    *kgo.Client
+	name      string
+	addresses []string
+}
+
+func (t *kafkaTopic) Produce(ctx context.Context, partition int32, value []byte) error {
+	// ProduceSync would outlast ctx, because an idempotent producer never gives up what it has sent.
+	done := make(chan error, 1)
+	t.client.Produce(ctx, t.record(partition, value), func(_ *kgo.Record, err error) { done <- err })
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t *kafkaTopic) Stream(ctx context.Context, records Records) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	done := func(_ *kgo.Record, err error) {
+		if err != nil {
+			fail(err)
+		}
+	}
+	for partition, value := range records {
+		if ctx.Err() != nil {
+			break
+		}
+		t.client.Produce(ctx, t.record(partition, value), done)
+	}
+	_ = t.client.Flush(ctx) // fails only if ctx has ended
+	return context.Cause(ctx)
+}
+
+func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error {
+	// A broker holds a fetch back while its partitions are at their end, and the client asks for no
+	// others meanwhile. The wait is the one of Kafka's own client; franz-go's is 5 s.
+	c, err := kgo.NewClient(kgo.SeedBrokers(t.addresses...), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer func() { go c.Close() }() // Close waits for the brokers, which is not part of consuming
+	for {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			if !visit(r.Value) {
+				return nil
+			}
+		}
+	}
+}
+
+func (t *kafkaTopic) Leader(ctx context.Context) (int, error) {
+	topics, err := kadm.NewClient(t.client).ListTopics(ctx, t.name)
+	if err != nil {
+		return 0, err
+	}
+	if p, ok := topics[t.name].Partitions[0]; ok && p.Leader >= 0 {
+		return int(p.Leader), nil
+	}
+	return 0, errNoLeader
+}
+
+func (t *kafkaTopic) Delete(ctx context.Context) error {
+	defer t.client.Close()
+	// The topic's own client may have time-outs that are too short for this.
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(t.addresses...))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	_, err = admin.DeleteTopic(ctx, t.name)
+	return err
+}
+
+func (t *kafkaTopic) record(partition int32, value []byte) *kgo.Record {
+	return &kgo.Record{Topic: t.name, Partition: partition, Value: value}
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Topic is a topic with three copies, and a client of its own.
+type Topic interface {
+	// Produce appends a record, and waits until it is acknowledged. Goroutines may share it.
+	Produce(ctx context.Context, partition int32, value []byte) error
+	// Stream appends records without waiting for each, and returns when all are acknowledged.
+	Stream(ctx context.Context, records Records) error
+	// Consume reads all partitions from the start, until visit returns false. The calls of visit do
+	// not overlap.
+	Consume(ctx context.Context, visit func(value []byte) bool) error
+	// Leader returns the index in Cluster.Nodes of the leader of partition 0.
+	Leader(ctx context.Context) (int, error)
+	// Delete deletes the topic. It closes the client even if that fails.
+	Delete(ctx context.Context) error
+}
+
+// Records yields the partition and the value of each record. A value must not change afterwards.
+type Records = iter.Seq2[int32, []byte]
+
+// TopicOptions describe a topic and its use.
+type TopicOptions struct {
+	Partitions  int32
+	RecordBytes int
+	Goal        Goal
+	// Synced makes Kafka sync each write. Reprise always does.
+	Synced bool
+}
+
+// Goal is what a client is tuned for, so that no system loses by a default that its users would
+// change. The client of Reprise always has its defaults.
+type Goal int
+
+const (
+	// Latency sends each record at once.
+	Latency Goal = iota
+	// Throughput lets records wait for a fuller batch.
+	Throughput
+	// Failover gives an attempt up after attemptTimeout.
+	Failover
+)
+
+// attemptTimeout is the default of the client of Reprise.
+const attemptTimeout = 2 * time.Second
+
+// A stream has at most so much in flight.
+const maxWindowBytes, maxWindowRecords = 16 << 20, 1 << 15
+
+var errNoLeader = errors.New("the partition has no leader")
+
+// window returns how many records a stream has in flight. It is the same for all systems.
+func (o TopicOptions) window() int {
+	return min(maxWindowBytes/o.RecordBytes, maxWindowRecords)
+}
+
+// EachPartition calls do for all partitions, several at a time, and returns the first error.
+func EachPartition(partitions int32, do func(partition int32) error) error {
+	const maxCalls = 64
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for p := range partitions {
+		calls.Go(func() error { return do(p) })
+	}
+	return calls.Wait()
+}
+
+// pipeline streams records with a client that returns a future for each.
+func pipeline[Future any](records Records, window int, send func(int32, []byte) (Future, error), wait func(Future) error) error {
+	inFlight := make(chan Future, window)
+	for partition, value := range records {
+		if len(inFlight) == window {
+			if err := wait(<-inFlight); err != nil {
+				return err
+			}
+		}
+		future, err := send(partition, value)
+		if err != nil {
+			return err
+		}
+		inFlight <- future
+	}
+	for len(inFlight) > 0 {
+		if err := wait(<-inFlight); err != nil {
+			return err
+		}
+	}
+	return nil
+}

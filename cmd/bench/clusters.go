@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+)
+
+// clusters owns the servers of a session and their data. A cluster stays up during the turns of the
+// others, because a restart would undo its warm-up.
+type clusters struct {
+	folder  string
+	running map[string]*cluster.Cluster // by column.clusterName
+}
+
+// of returns the column's cluster, or nil if it does not run.
+func (cs *clusters) of(c column) *cluster.Cluster { return cs.running[c.clusterName()] }
+
+func (cs *clusters) start(ctx context.Context, c column) error {
+	folder, err := os.MkdirTemp(cs.folder, string(c.system))
+	if err != nil {
+		return err
+	}
+	var started *cluster.Cluster
+	switch {
+	case c.isKafka():
+		started, err = cluster.StartKafka(ctx, folder)
+	case c.system == nats:
+		started, err = cluster.StartNATS(ctx, c.binary, folder)
+	default:
+		started, err = cluster.StartReprise(ctx, c.binary, folder)
+	}
+	if err == nil {
+		cs.running[c.clusterName()] = started
+	}
+	return err
+}
+
+// startAlone replaces all clusters by a new one for the column.
+func (cs *clusters) startAlone(ctx context.Context, c column) error {
+	if err := cs.removeAll(); err != nil {
+		return err
+	}
+	return cs.start(ctx, c)
+}
+
+func (cs *clusters) close() error { return errors.Join(cs.removeAll(), os.RemoveAll(cs.folder)) }
+
+func (cs *clusters) removeAll() (err error) {
+	for _, c := range cs.running {
+		c.Kill()
+		err = errors.Join(err, os.RemoveAll(c.Folder))
+	}
+	clear(cs.running)
+	return err
+}

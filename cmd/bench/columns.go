@@ -1,0 +1,101 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+type system string
+
+const (
+	reprise     system = "reprise"
+	kafka       system = "kafka"
+	kafkaSynced system = "kafka-synced"
+	nats        system = "nats"
+	floor       system = "floor"
+)
+
+var allSystems = []system{reprise, kafka, kafkaSynced, nats, floor}
+
+// column is a system, or one of several binaries of Reprise.
+type column struct {
+	name   string
+	system system
+	binary string // of the servers of Reprise and NATS
+}
+
+// chooseColumns returns the columns of --systems, and then those of --reprise.
+func (f *flags) chooseColumns() ([]column, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	bin := filepath.Dir(self)
+	binaries := map[system]string{reprise: filepath.Join(bin, "reprise"), nats: filepath.Join(bin, "nats-server")}
+	var columns []column
+	for _, name := range f.systems {
+		if !slices.Contains(allSystems, system(name)) {
+			return nil, cli.Usagef("--systems: %q is none of %v", name, allSystems)
+		}
+		columns = append(columns, column{name, system(name), binaries[system(name)]})
+	}
+	for _, other := range f.binaries {
+		name, binary, _ := strings.Cut(other, "=")
+		if name == "" || binary == "" || slices.Contains(allSystems, system(name)) {
+			return nil, cli.Usagef("--reprise %s: give a new name and a binary, such as before=old/reprise", other)
+		}
+		columns = append(columns, column{name, reprise, binary})
+	}
+	return columns, checkColumns(columns)
+}
+
+func checkColumns(columns []column) error {
+	for i, c := range columns {
+		if slices.Contains(names(columns[:i]), c.name) {
+			return cli.Usagef("two columns are named %s", c.name)
+		}
+		if _, err := exec.LookPath(c.binary); c.binary != "" && err != nil {
+			return cli.Usagef("the column %s has no server to run: %v", c.name, err)
+		}
+	}
+	return nil
+}
+
+func names(columns []column) (names []string) {
+	for _, c := range columns {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+func (c column) isKafka() bool { return c.system == kafka || c.system == kafkaSynced }
+
+// clusterName is the same for both columns of Kafka. Syncing is a setting of the topic, so they
+// share their servers and one warm-up.
+func (c column) clusterName() string {
+	if c.isKafka() {
+		return string(kafka)
+	}
+	return c.name
+}
+
+// obstacle says why this machine cannot run the column. It is empty if the machine can.
+func (c column) obstacle() string {
+	switch {
+	case c.isKafka() && !onPath("java"):
+		return "needs Java"
+	case c.isKafka() && !onPath("mvn"):
+		return "needs Maven"
+	}
+	return ""
+}
+
+func onPath(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
+}

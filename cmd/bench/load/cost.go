@@ -1,0 +1,81 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/reprise-mq/reprise/cmd/bench/machine"
+)
+
+// A cluster is quiet when it uses less than quietCores for quietTime.
+const (
+	quietCores   = 0.3
+	quietTime    = 200 * time.Millisecond
+	maxQuietWait = 5 * time.Second
+)
+
+// cost is what a piece of work took.
+type cost struct {
+	elapsed   time.Duration
+	clientCPU time.Duration
+	servers   machine.Usage // the CPU of all nodes, and the memory of the largest
+}
+
+// cores returns how many cores the servers kept busy.
+func (c cost) cores() float64 { return c.servers.CPU.Seconds() / c.elapsed.Seconds() }
+
+func (t *trial) costOf(work func() error) (cost, error) {
+	before, err := t.usage()
+	if err != nil {
+		return cost{}, err
+	}
+	for _, node := range t.Cluster.Nodes {
+		if err := node.ResetPeak(); err != nil {
+			return cost{}, err
+		}
+	}
+	begun, clientCPU := time.Now(), machine.OwnCPU()
+	failure := work()
+	c := cost{elapsed: time.Since(begun), clientCPU: machine.OwnCPU() - clientCPU}
+	c.servers, err = t.usage()
+	c.servers.CPU -= before.CPU
+	return c, errors.Join(failure, err)
+}
+
+// usage returns the CPU of all nodes, and the memory of the largest.
+func (t *trial) usage() (all machine.Usage, err error) {
+	for _, node := range t.Cluster.Nodes {
+		u, err := node.Usage()
+		if err != nil {
+			return all, err
+		}
+		all.CPU += u.CPU
+		all.MemoryBytes = max(all.MemoryBytes, u.MemoryBytes)
+		all.PeakBytes = max(all.PeakBytes, u.PeakBytes)
+	}
+	return all, nil
+}
+
+// awaitQuiet waits for work that the servers and the kernel do in the background.
+func (t *trial) awaitQuiet(ctx context.Context) error {
+	defer machine.Flush()
+	for range maxQuietWait / quietTime {
+		c, err := t.costOf(func() error { return sleep(ctx, quietTime) })
+		if err != nil || c.cores() < quietCores {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *trial) reportProduced(records int, c cost) {
+	t.report(Rate, float64(records)/c.elapsed.Seconds())
+	t.report(totalCPU, microseconds(c.servers.CPU+c.clientCPU)/float64(records))
+	t.report("CPU of servers, µs/record", microseconds(c.servers.CPU)/float64(records))
+	t.report("CPU of client, µs/record", microseconds(c.clientCPU)/float64(records))
+}
+
+func microseconds(d time.Duration) float64 { return d.Seconds() * 1e6 }
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
+func mebibytes(bytes int64) float64        { return float64(bytes) / (1 << 20) }

@@ -1,0 +1,33 @@
+package load
+
+import (
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/cmd/bare"
+	"github.com/reprise-mq/reprise/cmd/bench/machine"
+	"github.com/reprise-mq/reprise/cmd/bench/table"
+)
+
+// Floor measures what three synced copies of a stream cost without a broker. It leaves its files in
+// the folder at path.
+func Floor(path string, d time.Duration) ([]table.Figure, error) {
+	const batchRecords = 256
+	folder, err := osenv.OpenFolder(path)
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Close()
+	stream, err := bare.Open(folder, batchRecords*defaultRecordBytes)
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	begun, cpu := time.Now(), machine.OwnCPU()
+	batchRate, err := stream.Run(d)
+	rate := batchRate * batchRecords
+	return []table.Figure{
+		{Name: Rate, Value: rate},
+		{Name: totalCPU, Value: microseconds(machine.OwnCPU()-cpu) / (rate * time.Since(begun).Seconds())},
+	}, err
+}

@@ -1,0 +1,72 @@
+package load
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Latency produces to one partition at Target.LatencyRate, and measures how long each record takes
+// to reach a consumer. The time counts from when the record was due. So a system that holds the
+// producer up cannot hide the delay ("coordinated omission").
+func Latency() Load { return Load{run: (*trial).latency} }
+
+func (t *trial) latency(ctx context.Context) error {
+	if t.LatencyRate <= 0 {
+		return errors.New("there is no rate to offer, because no stream was measured")
+	}
+	records := min(int(t.LatencyRate*t.Duration.Seconds())+1, maxTopicBytes/t.options.RecordBytes)
+	latencies, epoch := make([]time.Duration, 0, records), time.Now()
+	both, ctx := errgroup.WithContext(ctx)
+	// The producer starts when the consumer has the start mark, and so is connected.
+	startProducer := sync.OnceFunc(func() {
+		both.Go(func() error { return t.producePaced(ctx, records, epoch) })
+	})
+	both.Go(func() error {
+		_, err := t.consume(ctx, func(value []byte) {
+			startProducer()
+			if len(value) == t.options.RecordBytes {
+				latencies = append(latencies, time.Since(epoch)-time.Duration(binary.BigEndian.Uint64(value)))
+			}
+		})
+		return err
+	})
+	if err := both.Wait(); err != nil {
+		return err
+	}
+	if err := checkCount(records, len(latencies)); err != nil {
+		return err
+	}
+	slices.Sort(latencies)
+	t.report("offered, records/s", t.LatencyRate)
+	t.report("median, ms", milliseconds(latencies[records/2]))
+	t.report("p99, ms", milliseconds(latencies[records*99/100]))
+	return nil
+}
+
+// producePaced produces records at even intervals, and then the end mark. Each value begins with
+// the time since epoch at which it was due.
+func (t *trial) producePaced(ctx context.Context, records int, epoch time.Time) error {
+	begun := time.Since(epoch)
+	err := t.topic.Stream(ctx, func(yield func(int32, []byte) bool) {
+		for i := range records {
+			due := begun + time.Duration(float64(i)/t.LatencyRate*float64(time.Second))
+			time.Sleep(due - time.Since(epoch))
+			partition, value := t.record(i)
+			value = slices.Clone(value)
+			binary.BigEndian.PutUint64(value, uint64(due))
+			if ctx.Err() != nil || !yield(partition, value) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return t.mark(ctx, endMark)
+}

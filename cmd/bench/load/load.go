@@ -1,0 +1,98 @@
+// Package load has the measurements. Each puts one kind of load on a new topic, and reports
+// figures. No load knows which system it measures.
+package load
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+	"github.com/reprise-mq/reprise/cmd/bench/table"
+)
+
+// Names of figures that several loads report.
+const (
+	Rate       = "records/s"
+	totalCPU   = "CPU in all, µs/record"
+	peakMemory = "peak of a node, MiB"
+)
+
+const (
+	// defaultRecordBytes is the size of records, unless a load is about their size.
+	defaultRecordBytes = 1 << 10
+	// maxTopicBytes ends a load early, which bounds the use of the disk.
+	maxTopicBytes = 2 << 30
+	// patience is how much longer than planned a measurement may take before it fails.
+	patience = 2 * time.Minute
+)
+
+// Target is a cluster, and how it is measured.
+type Target struct {
+	Cluster *cluster.Cluster
+	// Synced asks for topics that sync each write.
+	Synced bool
+	// Duration is how long the load lasts.
+	Duration time.Duration
+	// LatencyRate is how many records a second the load Latency offers.
+	LatencyRate float64
+}
+
+// Load is one kind of measurement.
+type Load struct {
+	options cluster.TopicOptions
+	run     func(*trial, context.Context) error
+}
+
+// trial is one run of a load.
+type trial struct {
+	Target
+	options cluster.TopicOptions
+	topic   cluster.Topic
+	figures []table.Figure
+}
+
+// Measure runs the load once. It deletes the topic afterwards and waits until the cluster is quiet,
+// so that the next measurement has the machine to itself.
+func (l Load) Measure(ctx context.Context, target Target) (_ []table.Figure, err error) {
+	t := &trial{Target: target, options: l.options}
+	t.options.Synced = target.Synced
+	t.options.Partitions = cmp.Or(l.options.Partitions, 1)
+	t.options.RecordBytes = cmp.Or(l.options.RecordBytes, defaultRecordBytes)
+
+	limited, cancel := context.WithTimeout(ctx, 2*t.Duration+patience)
+	defer cancel()
+	if t.topic, err = t.Cluster.CreateTopic(limited, t.options); err != nil {
+		return nil, fmt.Errorf("create the topic: %w", err)
+	}
+	defer func() { err = cmp.Or(err, t.cleanUp(ctx)) }()
+	// Elections and connections are over once each partition has taken a record.
+	if err := t.mark(limited, startMark); err != nil {
+		return nil, err
+	}
+	err = l.run(t, limited)
+	return t.figures, err
+}
+
+func (t *trial) report(name string, value float64) {
+	t.figures = append(t.figures, table.Figure{Name: name, Value: value})
+}
+
+func (t *trial) cleanUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := t.topic.Delete(ctx); err != nil {
+		return fmt.Errorf("delete the topic: %w", err)
+	}
+	return t.awaitQuiet(ctx)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,77 @@
+package load
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+)
+
+// Marks are records before and after a load in each partition. A consumer reads up to the end marks
+// instead of up to a count, so it notices doubled records as well as lost ones.
+const startMark, endMark = "start", "end"
+
+// noise is larger than a batch, so the values of one batch differ and do not compress.
+var noise = func() []byte {
+	b := make([]byte, 4<<20)
+	_, _ = rand.Read(b) // never fails
+	return b
+}()
+
+// record returns the partition and the value of record i. The value is shared.
+func (t *trial) record(i int) (int32, []byte) {
+	size, partitions := t.options.RecordBytes, int(t.options.Partitions)
+	at := i * size % (len(noise) - size)
+	return int32(i % partitions), noise[at : at+size]
+}
+
+// mark appends a mark to each partition.
+func (t *trial) mark(ctx context.Context, mark string) error {
+	return cluster.EachPartition(t.options.Partitions, func(p int32) error {
+		if err := t.topic.Produce(ctx, p, []byte(mark)); err != nil {
+			return fmt.Errorf("produce the %s mark of partition %d: %w", mark, p, err)
+		}
+		return nil
+	})
+}
+
+// consume reads all partitions up to their end marks. It passes each record to visit, marks
+// included, and returns the number of records that have the load's size.
+func (t *trial) consume(ctx context.Context, visit func(value []byte)) (records int, err error) {
+	unfinished := t.options.Partitions
+	err = t.topic.Consume(ctx, func(value []byte) bool {
+		visit(value)
+		if len(value) == t.options.RecordBytes {
+			records++
+		} else if string(value) == endMark {
+			unfinished--
+		}
+		return unfinished > 0
+	})
+	if err != nil {
+		return 0, fmt.Errorf("consume, after %d records: %w", records, err)
+	}
+	return records, nil
+}
+
+func checkCount(acknowledged, consumed int) error {
+	if consumed != acknowledged {
+		return fmt.Errorf("%d records were acknowledged, but %d were consumed", acknowledged, consumed)
+	}
+	return nil
+}
+
+// readBack ends the load, consumes the topic, and checks that it has the acknowledged records.
+func (t *trial) readBack(ctx context.Context, acknowledged int) (cost, error) {
+	if err := t.mark(ctx, endMark); err != nil {
+		return cost{}, err
+	}
+	return t.costOf(func() error {
+		consumed, err := t.consume(ctx, func([]byte) {})
+		if err != nil {
+			return err
+		}
+		return checkCount(acknowledged, consumed)
+	})
+}

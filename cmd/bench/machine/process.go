@@ -1,0 +1,76 @@
+// Package machine starts server processes, and reads from Linux what they use: CPU, memory and
+// disk. It knows no broker.
+package machine
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// logTail is how many bytes of a log an error quotes.
+const logTail = 1000
+
+// Process is a server that can be killed and started again.
+type Process struct {
+	command []string
+	log     string
+	running *os.Process   // nil before the first Start
+	ended   chan struct{} // closed when running has ended
+}
+
+// NewProcess returns a process that is not started yet. Its output goes to the file log.
+func NewProcess(log string, command ...string) *Process {
+	return &Process{command: command, log: log}
+}
+
+// Start starts the process. The process never outlives this program.
+func (p *Process) Start() error {
+	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(p.command[0], p.command[1:]...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, childAttributes()
+	// A node takes settings from the environment, where they are meant for the user's own cluster.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REPRISE_") })
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	ended := make(chan struct{})
+	p.running, p.ended = cmd.Process, ended
+	go func() {
+		_ = cmd.Wait() // the log says more than the exit code
+		close(ended)
+	}()
+	return nil
+}
+
+// Kill ends the process as kill -9 does, if it runs, and waits until it is gone.
+func (p *Process) Kill() {
+	if p.running != nil {
+		_ = p.running.Kill() // fails only if the process has ended
+		<-p.ended
+	}
+}
+
+// Freeze stops the process. Its connections stay open, so its peers notice only silence.
+func (p *Process) Freeze() error { return p.running.Signal(syscall.SIGSTOP) }
+
+// Thaw lets a frozen process continue.
+func (p *Process) Thaw() error { return p.running.Signal(syscall.SIGCONT) }
+
+// Check returns an error with the end of the log if the process has ended.
+func (p *Process) Check() error {
+	select {
+	case <-p.ended:
+		log, _ := os.ReadFile(p.log) // the error is of use without the log, too
+		return fmt.Errorf("%s has ended; the end of its log:\n%s", p.command[0], log[max(len(log)-logTail, 0):])
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+func TestUsageErrors(t *testing.T) {
+	for args, want := range map[string]string{
+		"--rows stream-5":                     `no row "stream-5"`,
+		"--rounds 0":                          "above 0",
+		"--systems pigeon":                    `"pigeon" is none of`,
+		"--systems floor,floor":               "two columns",
+		"--reprise old":                       "a new name and a binary",
+		"--systems floor --reprise old=./nil": "old has no server",
+	} {
+		var log strings.Builder
+		if _, code := bench(t.Context(), &log, strings.Fields(args)...); code != cli.Usage || !strings.Contains(log.String(), want) {
+			t.Errorf("%s: exit code %d and %q, want %q", args, code, &log, want)
+		}
+	}
+}
+
+func TestWithReprise(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "reprise")
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", binary, "./cmd/reprise").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Run("a tiny run without Java", func(t *testing.T) {
+		t.Setenv("PATH", "")
+		table, code := bench(t.Context(), t.Output(), "--data", dataFolder(t), "--reprise", "new="+binary, "--systems=kafka,floor",
+			"--rows=callers-16,stream-4,latency,freeze,kill,restart", "--rounds=1", "--each=100ms", "--warm-up=10ms")
+		if code != 0 {
+			t.Errorf("exit code %d", code)
+		}
+		for _, want := range []string{
+			`stream-1 +\| records/s +\| needs Java \| [1-9][\d,.]* +\| [1-9]`,
+			`consumed, records/s[ |]+[1-9]`, `p99, ms[ |]+\d`, `kill +\| gap, s.*\d`, `first produce, s[ |]+\d`,
+		} {
+			if !regexp.MustCompile(want).MatchString(table) {
+				t.Errorf("the table lacks %s:\n%s", want, table)
+			}
+		}
+	})
+	t.Run("an interrupted run prints what it has", func(t *testing.T) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		table, _ := bench(ctx, trigger{"callers-1,", interrupt}, "--data", dataFolder(t), "--reprise", "new="+binary,
+			"--systems=floor", "--each=100ms", "--warm-up=0")
+		if !strings.Contains(table, "callers-1 ") || strings.Contains(table, "callers-16") {
+			t.Errorf("want only the first row:\n%s", table)
+		}
+	})
+}
+
+func bench(ctx context.Context, log io.Writer, args ...string) (table string, code int) {
+	var out strings.Builder
+	root := newRoot()
+	root.SetOut(&out)
+	root.SetErr(log)
+	code = cli.Run(ctx, root, args)
+	return out.String(), code
+}
+
+// dataFolder returns a folder, and checks after the test that no file and no server is left.
+func dataFolder(t *testing.T) string {
+	folder := t.TempDir()
+	if err := checkDisk(folder); err != nil {
+		t.Skipf("TMPDIR has to be on a disk: %v", err)
+	}
+	t.Cleanup(func() {
+		if left, _ := os.ReadDir(folder); len(left) > 0 {
+			t.Errorf("files are left: %v", left)
+		}
+		if _, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); err != syscall.ECHILD {
+			t.Error("a child process is left")
+		}
+	})
+	return folder
+}
+
+// trigger is a log that calls fire when a line has the text.
+type trigger struct {
+	text string
+	fire func()
+}
+
+func (t trigger) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), t.text) {
+		t.fire()
+	}
+	return len(line), nil
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/cmd/bench/load"
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+// row is a load, and the systems that it is for.
+type row struct {
+	name, about string
+	load        load.Load
+	systems     []system
+}
+
+// Rows that the session treats specially.
+const (
+	fullLoadRow = "stream-1" // latencyRow offers half of its rate
+	latencyRow  = "latency"
+	idleRow     = "idle" // is the last, because it replaces all clusters by one with untouched memory
+)
+
+var (
+	brokers   = []system{reprise, kafka, kafkaSynced, nats}
+	installed = []system{reprise, kafka, nats}
+)
+
+// allRows are in the order in which they run. Faults come last, because a JVM that was killed has
+// lost its warm-up.
+var allRows = []row{
+	{"callers-1", "1 caller that waits for each record", load.Callers(1), brokers},
+	{"callers-16", "16 such callers", load.Callers(16), brokers},
+	{"callers-64", "64 such callers", load.Callers(64), brokers},
+	{"callers-256", "256 such callers", load.Callers(256), brokers},
+	{fullLoadRow, "produce without waiting, then consume from the start", load.Stream(1, 1<<10), allSystems},
+	{"stream-4", "the same on 4 partitions", load.Stream(4, 1<<10), brokers},
+	{"stream-16", "on 16 partitions", load.Stream(16, 1<<10), brokers},
+	{"stream-256", "on 256 partitions", load.Stream(256, 1<<10), brokers},
+	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
+	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
+	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
+	{"freeze", "the gap in produces after SIGSTOP of the leader", load.FrozenLeader(), installed},
+	{"kill", "the gap in produces after kill -9 of the leader", load.KilledLeader(), installed},
+	{"restart", "Reprise starts again with the journal of the rows before", load.Restart(), []system{reprise}},
+	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
+}
+
+// chooseRows returns the rows that the flags ask for, and those that these depend on.
+func (f *flags) chooseRows() ([]row, error) {
+	chosen := make(map[string]bool)
+	for _, pattern := range f.rows {
+		found := false
+		for _, r := range allRows {
+			if matches, _ := path.Match(pattern, r.name); matches { // a malformed pattern matches nothing
+				chosen[r.name], found = true, true
+			}
+		}
+		if !found {
+			return nil, cli.Usagef("--rows: there is no row %q; --help lists them", pattern)
+		}
+	}
+	if chosen[latencyRow] && f.latencyRate == 0 {
+		chosen[fullLoadRow] = true
+	}
+	return slices.DeleteFunc(slices.Clone(allRows), func(r row) bool { return !chosen[r.name] }), nil
+}
+
+func describeRows() string {
+	var b strings.Builder
+	for _, r := range allRows {
+		fmt.Fprintf(&b, "\n  %-12s %s", r.name, r.about)
+	}
+	return b.String()
+}

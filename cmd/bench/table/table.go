@@ -1,0 +1,157 @@
+// Package table collects the figures of all rounds, and prints their medians and ratios.
+package table
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Figure is one result of one measurement. Its name includes the unit.
+type Figure struct {
+	Name  string
+	Value float64
+}
+
+// Line returns the figures of one round as a line for a log.
+func Line(figures []Figure) string {
+	var texts []string
+	for _, f := range figures {
+		texts = append(texts, f.Name+" "+format(f.Value))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Table has a column for each system, and a line for each figure of each row.
+type Table struct {
+	columns []string
+	lines   []line // in the order in which they were first added
+	samples map[cell][]float64
+	notes   map[cell]string // the figure of each key is empty
+}
+
+type line struct{ row, figure string }
+
+type cell struct {
+	line
+	column string
+}
+
+// New returns an empty table. Ratios compare the first column with each of the others.
+func New(columns ...string) *Table {
+	return &Table{columns: columns, samples: make(map[cell][]float64), notes: make(map[cell]string)}
+}
+
+// Add adds the figures of one round.
+func (t *Table) Add(row, column string, figures ...Figure) {
+	for _, f := range figures {
+		c := cell{line{row, f.Name}, column}
+		t.addLine(c.line)
+		t.samples[c] = append(t.samples[c], f.Value)
+	}
+}
+
+// Note says why a column lacks some or all rounds of a row.
+func (t *Table) Note(row, column, note string) {
+	c := cell{line{row: row}, column}
+	t.notes[c] = note
+	if !slices.ContainsFunc(t.lines, func(l line) bool { return l.row == row }) {
+		t.addLine(c.line)
+	}
+}
+
+// Median returns the median of a figure's rounds, and false if there was none.
+func (t *Table) Median(row, figure, column string) (float64, bool) {
+	sorted := slices.Sorted(slices.Values(t.samples[cell{line{row, figure}, column}]))
+	if n := len(sorted); n > 0 {
+		return (sorted[(n-1)/2] + sorted[n/2]) / 2, true
+	}
+	return 0, false
+}
+
+// Print writes the table as Markdown, aligned so that it can be read as it is.
+func (t *Table) Print(out io.Writer) error {
+	grid := [][]string{append([]string{"row", "figure"}, t.columns...)}
+	for i, l := range t.lines {
+		grid = append(grid, t.texts(l, i == 0 || t.lines[i-1].row != l.row))
+	}
+	_, err := io.WriteString(out, markdown(grid))
+	return err
+}
+
+// addLine adds a line unless it is there. A figure takes over a line that had only notes.
+func (t *Table) addLine(l line) {
+	if i := slices.Index(t.lines, line{row: l.row}); i >= 0 {
+		t.lines[i] = l
+	} else if !slices.Contains(t.lines, l) {
+		t.lines = append(t.lines, l)
+	}
+}
+
+// texts returns the cells of a line. The first line of a row has the row's name and notes.
+func (t *Table) texts(l line, first bool) []string {
+	texts := []string{"", l.figure}
+	if first {
+		texts[0] = l.row
+	}
+	for _, column := range t.columns {
+		text := t.medianAndRatio(l, column)
+		if first {
+			text = strings.TrimSpace(text + " " + t.notes[cell{line{row: l.row}, column}])
+		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+func (t *Table) medianAndRatio(l line, column string) string {
+	median, ok := t.Median(l.row, l.figure, column)
+	if !ok {
+		return ""
+	}
+	first, ok := t.Median(l.row, l.figure, t.columns[0])
+	if !ok || column == t.columns[0] || median == 0 {
+		return format(median)
+	}
+	return fmt.Sprintf("%s (%.2fx)", format(median), first/median)
+}
+
+// format writes small numbers with decimals, and large ones with commas.
+func format(v float64) string {
+	switch {
+	case v < 10:
+		return fmt.Sprintf("%.2f", v)
+	case v < 100:
+		return fmt.Sprintf("%.1f", v)
+	default:
+		return withCommas(int64(math.Round(v)))
+	}
+}
+
+func withCommas(n int64) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
+}
+
+// markdown lays out a grid whose first line is the heading.
+func markdown(grid [][]string) string {
+	rule := make([]string, len(grid[0]))
+	for _, texts := range grid {
+		for i, text := range texts {
+			rule[i] = strings.Repeat("-", max(len(rule[i]), utf8.RuneCountInString(text)))
+		}
+	}
+	var b strings.Builder
+	for _, texts := range slices.Insert(grid, 1, rule) {
+		for i, text := range texts {
+			fmt.Fprintf(&b, "| %-*s ", len(rule[i]), text)
+		}
+		b.WriteString("|\n")
+	}
+	return b.String()
+}

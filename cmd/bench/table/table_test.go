@@ -1,0 +1,41 @@
+package table
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMedian(t *testing.T) {
+	table := New("a")
+	if _, ok := table.Median("row", "rate", "a"); ok {
+		t.Error("no rounds have a median")
+	}
+	for _, step := range []struct{ add, median float64 }{{9, 9}, {1, 5}, {1000, 9}, {3, 6}} {
+		table.Add("row", "a", Figure{"rate", step.add})
+		if got, _ := table.Median("row", "rate", "a"); got != step.median {
+			t.Errorf("after %v the median is %v, want %v", step.add, got, step.median)
+		}
+	}
+}
+
+func TestPrint(t *testing.T) {
+	table := New("a", "b", "c")
+	table.Note("one", "c", "needs Java")
+	table.Add("one", "a", Figure{"rate", 1002003}, Figure{"µs", 12.34})
+	table.Add("one", "b", Figure{"rate", 501000}, Figure{"µs", 0})
+	table.Add("two", "b", Figure{"gap", 0.126})
+	table.Note("two", "b", "failed")
+	table.Note("six", "a", "failed")
+	const want = `
+| row | figure | a         | b               | c          |
+| --- | ------ | --------- | --------------- | ---------- |
+| one | rate   | 1,002,003 | 501,000 (2.00x) | needs Java |
+|     | µs     | 12.3      | 0.00            |            |
+| two | gap    |           | 0.13 failed     |            |
+| six |        | failed    |                 |            |
+`
+	var got strings.Builder
+	if err := table.Print(&got); err != nil || got.String() != want[1:] {
+		t.Errorf("error %v, table:\n%swant:%s", err, &got, want)
+	}
+}
