@@ -10,7 +10,7 @@ CHECK    = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # the machine down.
 TEST     = $(GO) run github.com/reprise-mq/reprise/cmd/testrun -timeout 60m
 
-.PHONY: sim test dev e2e race lint generate campaign planted fuzz build
+.PHONY: sim test dev e2e race lint generate campaign planted fuzz build bench benchtest benchdiff
 
 # 200 seeded clusters with faults, every history checked.
 sim: build
@@ -47,6 +47,24 @@ lint:
 	$(CHECK) ./...
 	$(GO) test ./cmd/detvet
 	cd cmd/e2e && $(GO) vet ./... && $(CHECK) ./... && $(GO) tool detvet ./...
+	cd cmd/bench && $(GO) vet ./... && $(CHECK) ./... && $(GO) tool detvet ./...
+
+# Reprise beside Kafka and NATS, in one table. ARGS=--quick takes 3 minutes; ARGS=--help has the rest.
+bench: build
+	$(GO) build -C cmd/bench -o ../../bin/ . github.com/nats-io/nats-server/v2
+	bin/bench $(ARGS)
+
+# The tests of the benchmark itself. They start neither Kafka nor NATS.
+benchtest:
+	cd cmd/bench && $(TEST) -count=1 ./...
+
+# The Go benchmarks of the working tree beside those of the commit BASE.
+PACKAGES  ?= ./broker/...
+BENCH     ?= .
+ROUNDS    ?= 6
+BENCHTIME ?= 200ms
+benchdiff:
+	GO='$(GO)' cmd/bench/benchdiff '$(BASE)' '$(value BENCH)' '$(ROUNDS)' '$(BENCHTIME)' $(PACKAGES)
 
 # The generated code is committed; this makes it again.
 generate:
