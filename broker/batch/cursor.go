@@ -9,40 +9,35 @@ import (
 // cursor reads values from the bytes of records. If a value is missing, bad becomes true and stays
 // true. So a caller can read a whole record, and check bad once. The results alias the bytes.
 type cursor struct {
-	rest []byte
-	bad  bool
+	data []byte
+	// at is the position of the next value, at most len(data). end is the position at which the
+	// current record claims to end.
+	at, end int
+	bad     bool
 }
 
-// view is a record that aliases the bytes of its batch. Its headers are not read yet: their bytes
-// are in tail.
-type view struct {
-	delta      api.Milliseconds
-	key, value []byte
-	headers    int
-	tail       cursor
-}
-
-// record reads the record with the given offset delta.
-func (c *cursor) record(offsetDelta int32) view {
-	inside := c.take(c.number())
-	body := cursor{rest: inside, bad: c.bad}
-	attributes := body.take(1)
-	r := view{delta: api.Milliseconds(body.varint())}
-	if body.varint() != int64(offsetDelta) || body.bad || attributes[0] != 0 {
-		body.fail()
+// open begins the record with the given offset delta, and returns its timestamp delta. The key, the
+// value and the headers are next.
+func (c *cursor) open(offsetDelta int32) api.Milliseconds {
+	length := c.number()
+	c.end = c.at + length
+	if length == 0 || c.data[c.at] != 0 { // the attributes
+		c.fail()
+		return 0
 	}
-	r.key = body.field()
-	r.value = body.field()
-	r.headers = body.number()
-	r.tail = body
-	return r
+	c.at++
+	delta := c.varint()
+	if c.varint() != int64(offsetDelta) {
+		c.fail()
+	}
+	return api.Milliseconds(delta)
 }
 
-// close ends a record. It reports whether the record was valid and all of it was read.
-func (c *cursor) close(tail cursor) bool {
-	c.bad = c.bad || tail.bad || len(tail.rest) > 0
-	return !c.bad
-}
+// close ends a record. It reports whether the record was valid and as long as it claimed.
+func (c *cursor) close() bool { return !c.bad && c.at == c.end }
+
+// left is the number of bytes that are not read yet.
+func (c *cursor) left() int { return len(c.data) - c.at }
 
 func (c *cursor) header() (key, value []byte) {
 	key = c.take(c.number())
@@ -64,40 +59,42 @@ func (c *cursor) field() []byte {
 func (c *cursor) number() int { return c.bounded(c.varint()) }
 
 func (c *cursor) bounded(n int64) int {
-	if n < 0 || n > int64(len(c.rest)) {
+	if n < 0 || n > int64(c.left()) {
 		c.fail()
 		return 0
 	}
 	return int(n)
 }
 
+// varint reads a number. Nearly all numbers take one or two bytes.
 func (c *cursor) varint() int64 {
-	// Most numbers take one byte.
-	if len(c.rest) > 0 && c.rest[0] < 0x80 {
-		v := c.rest[0]
-		c.rest = c.rest[1:]
-		return int64(v>>1) ^ -int64(v&1)
+	var zigzag int64
+	switch data, at := c.data, c.at; {
+	case at < len(data) && data[at] < 0x80:
+		zigzag, c.at = int64(data[at]), at+1
+	case at+1 < len(data) && data[at+1] < 0x80:
+		zigzag, c.at = int64(data[at]&0x7f)|int64(data[at+1])<<7, at+2
+	default:
+		return c.longVarint()
 	}
-	v, n := binary.Varint(c.rest)
+	return zigzag>>1 ^ -(zigzag & 1)
+}
+
+func (c *cursor) longVarint() int64 {
+	v, n := binary.Varint(c.data[c.at:])
 	if n <= 0 {
 		c.fail()
 		return 0
 	}
-	c.rest = c.rest[n:]
+	c.at += n
 	return v
 }
 
+// take reads n bytes. The caller has checked that so many are left.
 func (c *cursor) take(n int) []byte {
-	if n > len(c.rest) {
-		c.fail()
-		return nil
-	}
-	b := c.rest[:n:n]
-	c.rest = c.rest[n:]
-	return b
+	from := c.at
+	c.at += n
+	return c.data[from:c.at:c.at]
 }
 
-func (c *cursor) fail() {
-	c.bad = true
-	c.rest = nil
-}
+func (c *cursor) fail() { c.bad, c.at = true, len(c.data) }

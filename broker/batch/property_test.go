@@ -244,36 +244,6 @@ func TestGzipDamaged(t *testing.T) {
 	}
 }
 
-func BenchmarkEncode(b *testing.B) {
-	records := benchRecords()
-	b.SetBytes(int64(len(records) * 1024))
-	for b.Loop() {
-		if _, err := Encode(records, Producer{1, 0, 0}, Plain{}); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkValidate(b *testing.B) {
-	data := encode(b, Plain{}, Producer{1, 0, 0}, benchRecords()...)
-	b.SetBytes(int64(len(data)))
-	for b.Loop() {
-		if _, err := Validate(data, plain, MaxBytes); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkRecords(b *testing.B) {
-	data := encode(b, Plain{}, Producer{1, 0, 0}, benchRecords()...)
-	b.SetBytes(int64(len(data)))
-	for b.Loop() {
-		if _, err := Records(data, plain); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 // benchRecords is a batch of the standard benchmark: 16 records of 1 KiB.
 func benchRecords() []Record {
 	records := make([]Record, 16)

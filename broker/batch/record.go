@@ -85,61 +85,26 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	c := cursor{rest: plain}
+	c := cursor{data: plain}
 	most := api.Milliseconds(math.MinInt64)
 	for i := range info.Count {
-		r := c.record(i)
-		for range r.headers {
-			r.tail.header()
+		most = max(most, info.BaseTimestamp+c.open(i))
+		c.field() // the key
+		c.field() // the value
+		for range c.number() {
+			c.header()
 		}
-		if !c.close(r.tail) {
+		if !c.close() {
 			return Info{}, corruptError("malformed record")
 		}
-		most = max(most, info.BaseTimestamp+r.delta)
 	}
 	switch {
-	case len(c.rest) > 0:
+	case c.left() > 0:
 		return Info{}, corruptError("bytes after the last record")
 	case most != info.MaxTimestamp:
 		return Info{}, corruptError("max timestamp is not the greatest")
 	}
 	return info, nil
-}
-
-// Records returns the records of exactly one batch. Record i has the offset Info.BaseOffset + i.
-// Keys and values alias data unless the batch is compressed.
-func Records(data []byte, codecs Codecs) ([]Record, error) {
-	info, err := Parse(data)
-	if err != nil {
-		return nil, err
-	}
-	plain, err := codecs.decompress(info.Compression, data[headerSize:], MaxBytes)
-	if err != nil {
-		return nil, err
-	}
-	if int(info.Count) > len(plain)/minRecordSize {
-		return nil, corruptError("more records than bytes can hold")
-	}
-	c := cursor{rest: plain}
-	records := make([]Record, info.Count)
-	for i := range records {
-		r := c.record(int32(i))
-		records[i] = Record{Key: r.key, Value: r.value, Timestamp: info.BaseTimestamp + r.delta}
-		if r.headers > 0 {
-			records[i].Headers = make([]Header, r.headers)
-		}
-		for h := range records[i].Headers {
-			key, value := r.tail.header()
-			records[i].Headers[h] = Header{Key: string(key), Value: value}
-		}
-		if !c.close(r.tail) {
-			return nil, corruptError("malformed record")
-		}
-	}
-	if len(c.rest) > 0 {
-		return nil, corruptError("bytes after the last record")
-	}
-	return records, nil
 }
 
 // writeHeader fills in the rest of the header, when the timestamps and records are in place.
