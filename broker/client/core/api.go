@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -45,13 +47,19 @@ func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options F
 	c.start(o, options.Timeout)
 }
 
-// decodeFetch decodes the records of a fetch answer.
+// decodeFetch decodes the records of a fetch answer. Their keys and values alias the answer.
 func (c *Client) decodeFetch(r Result, from api.Offset) Result {
 	rest := r.Response.GetFetch().GetBatches()
+	r.Records = slices.Grow(r.Records, batch.EstimateCount(rest))
+	keep := func(offset api.Offset, record batch.Record) {
+		if offset >= from {
+			r.Records = append(r.Records, Record{offset, record})
+		}
+	}
 	for len(rest) > 0 {
 		first, after, err := batch.Next(rest)
 		if err == nil {
-			err = c.decodeBatch(&r, first, from)
+			err = batch.Visit(first, c.config.Codecs, keep)
 		}
 		if err != nil {
 			r.Err = api.Errorf(api.Code_CORRUPT_BATCH, "fetching from offset %d brought a batch that cannot be read; fetch again, and check the node's disk", from)
@@ -61,20 +69,6 @@ func (c *Client) decodeFetch(r Result, from api.Offset) Result {
 		rest = after
 	}
 	return r
-}
-
-func (c *Client) decodeBatch(r *Result, data []byte, from api.Offset) error {
-	info, err := batch.Parse(data)
-	if err != nil {
-		return err
-	}
-	records, err := batch.Records(data, c.config.Codecs)
-	for i, record := range records {
-		if offset := info.BaseOffset + api.Offset(i); offset >= from {
-			r.Records = append(r.Records, Record{offset, record})
-		}
-	}
-	return err
 }
 
 // ListOffsets asks for the first offset of a partition or for its end, depending on spec. The

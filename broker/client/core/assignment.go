@@ -157,16 +157,17 @@ func (a *assignment) fetchBytes() int {
 // take returns up to max records for a poll, spread evenly over the partitions that have any. Each
 // call starts with another partition.
 func (a *assignment) take(max int) []ConsumedRecord {
-	ready := 0
+	ready, buffered := 0, 0
 	for _, o := range a.partitions {
 		if o.hasRecords() {
 			ready++
+			buffered += len(o.records)
 		}
 	}
 	if ready == 0 {
 		return nil
 	}
-	var records []ConsumedRecord
+	records := make([]ConsumedRecord, 0, min(max, buffered))
 	quota := 1 + (max-1)/ready
 	first := a.next
 	for len(records) < max && ready > 0 {

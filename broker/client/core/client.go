@@ -120,11 +120,7 @@ func (c *Client) Wake() {
 func (c *Client) Flush() {
 	for len(c.producer.scheduled) > 0 || len(c.finished) > 0 {
 		c.producer.pump()
-		finished := c.finished
-		c.finished = nil
-		for _, f := range finished {
-			f.done(f.result)
-		}
+		c.deliver()
 	}
 	if at := c.timers.Next(); at != timers.Never && at != c.nextWake {
 		c.nextWake = at

@@ -2,12 +2,10 @@ package core
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
@@ -132,32 +130,36 @@ func (w *partitionWriter) hasRoom() bool {
 
 // nextBatch makes the next batch from the head of the queue.
 func (w *partitionWriter) nextBatch() *inflightBatch {
-	var records []batch.Record
-	n, bytes := 0, 0
-	for _, p := range w.queue {
-		if n > 0 && bytes+p.bytes > w.batchBytes() {
-			break
-		}
-		n++
-		bytes += p.bytes
-		records = append(records, p.records...)
-	}
-	data, err := batch.Encode(records, w.producer, w.client.config.Codec)
-	if err != nil {
-		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", bytes, maxProduceBytes))
-	}
+	calls := w.takeCalls(w.batchBytes())
+	data, count := w.client.producer.encode(calls, w.producer)
 	w.batches++
-	b := &inflightBatch{calls: w.queue[:n:n], number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
+	b := &inflightBatch{calls: calls, number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
 		Topic:     &api.TopicRef{Name: w.key.topic, Id: uint64(w.topic)},
 		Partition: int32(w.key.partition),
 		Batch:     data,
 	}}
-	w.queue = w.queue[n:]
-	w.queuedBytes -= bytes
 	if w.key.mode == Idempotent {
-		w.producer.Sequence = sequenceAfter(w.producer.Sequence, len(records))
+		w.producer.Sequence = sequenceAfter(w.producer.Sequence, count)
 	}
 	return b
+}
+
+// takeCalls removes calls from the head of the queue: as many as fit into maxBytes, but at least
+// one.
+func (w *partitionWriter) takeCalls(maxBytes int) []*produceCall {
+	n, bytes := 1, w.queue[0].bytes
+	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBytes; n++ {
+		bytes += w.queue[n].bytes
+	}
+	calls := slices.Clone(w.queue[:n])
+	clear(w.queue[:n]) // otherwise the queue's array would keep answered records in memory
+	if n == len(w.queue) {
+		w.queue = w.queue[:0]
+	} else {
+		w.queue = w.queue[n:]
+	}
+	w.queuedBytes -= bytes
+	return calls
 }
 
 // sequenceAfter returns the sequence n records later. After 2^31-1 comes 0.

@@ -11,7 +11,9 @@ type operations struct {
 	// the bytes of their records, up to config.BufferedBytes.
 	waiting  int
 	buffered int
-	finished []completion
+	// finished has the results that the next Flush delivers. spare is empty. The two slices swap
+	// places, so that neither has to grow again.
+	finished, spare []completion
 }
 
 // completion is a result that the next Flush delivers.
@@ -56,4 +58,16 @@ func (o *operations) finish(bytes int, done func(Result), result Result) {
 		panic("core: more operations ended than began")
 	}
 	o.finished = append(o.finished, completion{done, result})
+}
+
+// deliver passes the collected results to their functions. Results that arise meanwhile wait for
+// the next call.
+func (o *operations) deliver() {
+	finished := o.finished
+	o.finished, o.spare = o.spare, nil
+	for i := range finished {
+		finished[i].done(finished[i].result)
+	}
+	clear(finished)
+	o.spare = finished[:0]
 }

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -271,7 +273,12 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	})
 }
 
+// addRecords buffers fetched records. It may keep and overwrite the slice.
 func (p *ownedPartition) addRecords(records []Record) {
+	if len(p.records) == 0 {
+		p.records = records[:0]
+	}
+	p.records = slices.Grow(p.records, len(records))
 	for _, r := range records {
 		// Offsets must ascend, even if an answer is damaged.
 		if r.Offset >= p.fetchFrom && !(p.isBounded && r.Offset >= p.end) {

@@ -2,18 +2,23 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 )
 
 // producer holds the writers of a client: one for each partition and mode that it writes to.
 type producer struct {
 	client  *Client
 	writers map[writerKey]*partitionWriter
-	// scheduled lists the writers to pump in the next Flush, each once.
-	scheduled []*partitionWriter
+	// scheduled lists the writers to pump in the next Flush, each once. spare is empty. The two
+	// slices swap places, so that neither has to grow again.
+	scheduled, spare []*partitionWriter
+	// records is the room in which encode collects the records of a batch; empty between calls.
+	records []batch.Record
 }
 
 type writerKey struct {
@@ -54,11 +59,29 @@ func (p *producer) schedule(w *partitionWriter) {
 // next call.
 func (p *producer) pump() {
 	writers := p.scheduled
-	p.scheduled = nil
+	p.scheduled, p.spare = p.spare, nil
 	for _, w := range writers {
 		w.scheduled = false
 		w.pump()
 	}
+	clear(writers)
+	p.spare = writers[:0]
+}
+
+// encode makes one batch of the records of calls, and counts the records. Nothing may change or
+// reuse the bytes, because the network may still read them after the attempt has ended.
+func (p *producer) encode(calls []*produceCall, identity batch.Producer) (data []byte, count int) {
+	records := p.records
+	for _, call := range calls {
+		records = append(records, call.records...)
+	}
+	data, err := batch.Encode(records, identity, p.client.config.Codec)
+	if err != nil {
+		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), maxProduceBytes))
+	}
+	clear(records)
+	p.records = records[:0]
+	return data, len(records)
 }
 
 // topics returns the topics that the client writes to.

@@ -1,0 +1,92 @@
+package core_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/client/core/coretest"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// instant is a network that answers produces and fetches without reading or copying records. So a
+// benchmark measures only the core.
+type instant struct {
+	world    *coretest.World
+	client   *core.Client
+	requests []*api.Request
+	// fetched is the answer to every fetch.
+	fetched []byte
+}
+
+func newInstant() *instant {
+	n := &instant{world: coretest.NewWorld(1, 1)}
+	n.world.CreateTopic("t", 1)
+	n.client = core.New(core.Config{Bootstrap: n.world.Endpoints()}, n.world.NewHost("client"), n, prng.New(1))
+	return n
+}
+
+func (n *instant) Send(_ env.Endpoint, m *api.Message) {
+	n.requests = append(n.requests, m.GetRequest())
+}
+
+// settle answers requests until the client sends no more.
+func (n *instant) settle() {
+	for n.client.Flush(); len(n.requests) > 0; n.client.Flush() {
+		q := n.requests[0]
+		n.requests = slices.Delete(n.requests, 0, 1)
+		r := n.answer(q)
+		r.Id = q.Id
+		n.client.Receive(n.world.Endpoints()[0], &api.Message{Body: &api.Message_Response{Response: r}})
+	}
+}
+
+func (n *instant) answer(q *api.Request) *api.Response {
+	switch {
+	case isProduce(q):
+		return api.NewResponse(&api.ProduceResponse{})
+	case q.GetFetch() != nil:
+		return api.NewResponse(&api.FetchResponse{Batches: n.fetched})
+	}
+	return n.world.Answer(1, q)
+}
+
+// BenchmarkProduce measures one record of 1 KiB, in bursts of several sizes.
+func BenchmarkProduce(b *testing.B) {
+	records := []batch.Record{{Value: make([]byte, 1024)}}
+	for _, burst := range []int{1, 16, 4096} {
+		b.Run(fmt.Sprint("burst-", burst), func(b *testing.B) {
+			n := newInstant()
+			done := func(r core.Result) {
+				if r.Err != nil {
+					b.Fatal(r.Err)
+				}
+			}
+			b.ReportAllocs()
+			for i := 1; b.Loop(); i++ {
+				n.client.Produce("t", 0, records, core.ProduceOptions{}, done)
+				if i%burst == 0 {
+					n.settle()
+				}
+			}
+		})
+	}
+}
+
+// BenchmarkFetch measures one fetch of 1,000 records of 1 KiB.
+func BenchmarkFetch(b *testing.B) {
+	n := newInstant()
+	n.fetched, _ = batch.Encode(slices.Repeat([]batch.Record{{Value: make([]byte, 1024)}}, 1000), batch.NoProducer, batch.Plain{})
+	b.ReportAllocs()
+	for b.Loop() {
+		var result core.Result
+		n.client.Fetch("t", 0, 0, core.FetchOptions{}, func(r core.Result) { result = r })
+		if n.settle(); len(result.Records) != 1000 {
+			b.Fatal(len(result.Records), result.Err)
+		}
+	}
+}
