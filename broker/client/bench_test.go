@@ -17,6 +17,7 @@ func BenchmarkProduce(b *testing.B) {
 			c := newCluster(b).client(client.Config{})
 			var wg sync.WaitGroup
 			b.SetBytes(1024)
+			b.ReportAllocs()
 			b.ResetTimer()
 			for caller := range callers {
 				wg.Go(func() {
@@ -34,6 +35,7 @@ func BenchmarkProduce(b *testing.B) {
 		c := newCluster(b).client(client.Config{})
 		var last *client.Produced
 		b.SetBytes(1024)
+		b.ReportAllocs()
 		b.ResetTimer()
 		for i := range b.N {
 			last = c.ProduceAsync(context.Background(), client.Idempotent, "t", int32(i%3), client.Record{Value: value})

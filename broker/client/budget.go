@@ -36,6 +36,9 @@ func newBudget(limit int, full func(), changed func(bytes int)) *budget {
 
 // acquire takes room for an operation.
 func (b *budget) acquire(ctx context.Context, bytes int) error {
+	if b.tryAcquire(bytes) {
+		return nil
+	}
 	c := &claim{bytes: bytes, answer: make(chan error, 1)}
 	b.claim(c)
 	select {
@@ -51,6 +54,22 @@ func (b *budget) acquire(ctx context.Context, bytes int) error {
 		b.withdraw(c)
 		return ctx.Err()
 	}
+}
+
+// tryAcquire takes room if that is possible without a wait.
+func (b *budget) tryAcquire(bytes int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed || len(b.waiting) > 0 || !b.hasRoom(bytes) {
+		return false
+	}
+	b.calls++
+	b.take(bytes)
+	return true
+}
+
+func (b *budget) hasRoom(bytes int) bool {
+	return b.calls == 0 || b.calls < maxCalls && b.bytes+bytes <= b.limit
 }
 
 func (b *budget) claim(c *claim) {
@@ -95,7 +114,7 @@ func (b *budget) free(bytes int) {
 func (b *budget) grant() {
 	for len(b.waiting) > 0 {
 		c := b.waiting[0]
-		if b.calls > 0 && (b.calls >= maxCalls || b.bytes+c.bytes > b.limit) {
+		if !b.hasRoom(c.bytes) {
 			return
 		}
 		b.waiting = b.waiting[1:]

@@ -11,24 +11,23 @@ type callbacks struct {
 
 	mu sync.Mutex
 	// waiting has the callbacks whose records have no result yet.
-	waiting map[*callback]struct{}
+	waiting table[*callback]
 }
 
-// callback has the function done, which is called with the result of one record. op describes the
-// operation in errors.
+// callback has the function done, which is called with the result of one record.
 type callback struct {
-	op   string
-	done func(Appended)
+	topic string
+	done  func(Appended)
+	// slot is the callback's place in callbacks.waiting, until it has ended.
+	slot  int
+	ended bool
 }
 
-func (b *callbacks) add(op string, done func(Appended)) *callback {
-	f := &callback{op, done}
+func (b *callbacks) add(topic string, done func(Appended)) *callback {
+	f := &callback{topic: topic, done: done}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.waiting == nil {
-		b.waiting = map[*callback]struct{}{}
-	}
-	b.waiting[f] = struct{}{}
+	f.slot = b.waiting.add(f)
 	return f
 }
 
@@ -36,10 +35,10 @@ func (b *callbacks) add(op string, done func(Appended)) *callback {
 // already, end does nothing.
 func (b *callbacks) end(f *callback, a Appended) {
 	b.mu.Lock()
-	_, waits := b.waiting[f]
-	delete(b.waiting, f)
-	b.mu.Unlock()
-	if waits {
+	defer b.mu.Unlock()
+	if !f.ended {
+		f.ended = true
+		b.waiting.remove(f.slot)
 		b.calls.run(func() { f.done(a) })
 	}
 }
@@ -48,13 +47,10 @@ func (b *callbacks) end(f *callback, a Appended) {
 // functions have returned, or when ctx ends.
 func (b *callbacks) close(ctx context.Context) {
 	b.mu.Lock()
-	var left []*callback
-	for f := range b.waiting {
-		left = append(left, f)
-	}
+	left := b.waiting.members()
 	b.mu.Unlock()
 	for _, f := range left {
-		b.end(f, notAppended(AnyPartition, unansweredError(f.op, context.Background())))
+		b.end(f, notAppended(AnyPartition, unansweredError("produce to "+f.topic, context.Background())))
 	}
 	b.calls.wait(ctx)
 }

@@ -34,7 +34,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/rpc"
-	"github.com/reprise-mq/reprise/histories"
 )
 
 // Config configures a client. A zero field takes the default given in parentheses.
@@ -92,6 +91,8 @@ type Client struct {
 	// observer reports events to Config.Logger and Config.Hooks.
 	observer  *observer
 	callbacks callbacks
+	intake    intake
+	contexts  contexts
 	// stopped is closed when no operation will be answered any more.
 	stopped chan struct{}
 	stop    sync.Once
@@ -132,7 +133,9 @@ func New(config Config) (*Client, error) {
 	c.observer = newObserver(config, c.trouble)
 	c.budget = newBudget(config.Buffer, func() { c.observer.log.isFull(config.Buffer) }, c.observer.buffered)
 	c.network = rpc.NewClientNetwork(c.driver, config.Credentials)
-	c.core = core.New(c.coreConfig(nodes, codec), c.driver.Clock(), c.network, prng.New(seed()))
+	c.contexts = contexts{driver: c.driver, watches: map[<-chan struct{}]*watch{}}
+	c.intake = intake{driver: c.driver, clock: heldClock{Clock: c.driver.Clock()}}
+	c.core = core.New(c.coreConfig(nodes, codec), &c.intake.clock, c.network, prng.New(seed()))
 	c.driver.Start(c.core)
 	return c, nil
 }
@@ -226,6 +229,7 @@ func (c *Client) Close(ctx context.Context) error {
 	c.stop.Do(func() {
 		close(c.stopped)
 		c.driver.Stop()
+		c.contexts.close()
 		c.network.Close()
 		c.observer.close()
 		c.budget.abandon()
@@ -233,175 +237,4 @@ func (c *Client) Close(ctx context.Context) error {
 	c.callbacks.close(ctx)
 	c.observer.log.wait(ctx)
 	return err
-}
-
-// request is an operation to run.
-type request struct {
-	// op describes the operation in errors.
-	op string
-	// bytes is the size of the records to produce.
-	bytes int
-	// start begins the operation in the core.
-	start func(timeout env.Time, done func(core.Result))
-	// call is the operation in the history; nil if the history does not record such operations.
-	call func() histories.Call
-	// process performs the operation in the history. It is nil if the history may choose any process.
-	process *process
-	// ended, if set, is called on the driver's goroutine when the result is there.
-	ended func(*pending)
-}
-
-// pending is an operation in flight.
-type pending struct {
-	client *Client
-	op     string
-	// ctx bounds the operation; nil for no bound. Each wait for the result may have a context of
-	// its own.
-	ctx context.Context
-	// operation is the core's handle of the operation. Only the driver's goroutine may use it.
-	operation core.Operation
-	// answered is closed when result is set.
-	answered chan struct{}
-	result   core.Result
-	// ended is copied from the request. It may be nil.
-	ended func(*pending)
-}
-
-// begin starts an operation in the core, once the budget has room.
-func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
-	if err := c.admit(ctx, q); err != nil {
-		return nil, err
-	}
-	p := &pending{client: c, op: q.op, ctx: ctx, answered: make(chan struct{}), ended: q.ended}
-	event := c.config.History.invoke(q)
-	heeded := func() bool { return true }
-	if ctx.Done() != nil {
-		heeded = context.AfterFunc(ctx, p.giveUp)
-	}
-	done := func(r core.Result) {
-		heeded()
-		event.end(r)
-		p.result = r
-		close(p.answered)
-		if p.ended != nil {
-			p.ended(p)
-		}
-		// Release the room last, because Close continues when all room is free.
-		if q.bytes > 0 {
-			c.budget.release(q.bytes)
-		}
-	}
-	if !c.driver.Post(func() { p.start(q, done) }) {
-		p.ended = nil // the returned error tells the caller
-		done(core.Result{Err: api.Errorf(api.Code_SHUTTING_DOWN, "the client is closed"), Definite: true})
-		return nil, neverBegunError(q.op, ErrClosed)
-	}
-	return p, nil
-}
-
-// start begins the operation in the core. If the context has already ended, start ends the
-// operation at once: giveUp may have run before, when there was nothing to end yet.
-func (p *pending) start(q request, done func(core.Result)) {
-	if p.ctx.Err() != nil {
-		done(core.Result{Err: api.Errorf(api.Code_NOT_LEADER, "given up before it began"), Definite: true})
-		return
-	}
-	q.start(p.client.timeout(p.ctx), done)
-	p.operation = p.client.core.Latest()
-}
-
-// giveUp makes the core end the operation. The core then reports at once whether the operation may
-// have happened.
-func (p *pending) giveUp() {
-	p.client.driver.Post(func() {
-		if p.operation != nil {
-			p.operation.GiveUp()
-		}
-	})
-}
-
-// admit waits until the budget has room for an operation. Only produces need room.
-func (c *Client) admit(ctx context.Context, q request) error {
-	if err := ctx.Err(); err != nil {
-		return neverBegunError(q.op, err)
-	}
-	if q.bytes == 0 {
-		if c.budget.isClosed() {
-			return neverBegunError(q.op, ErrClosed)
-		}
-		return nil
-	}
-	switch err := c.budget.acquire(ctx, q.bytes); {
-	case err == nil:
-		return nil
-	case errors.Is(err, ErrClosed):
-		return neverBegunError(q.op, err)
-	default:
-		return noRoomError(q.op, err)
-	}
-}
-
-// verdict is the time between the end of the core's operation and the context's deadline. In this
-// time the caller gets the core's answer. The answer says whether the operation definitely did not
-// happen.
-const verdict = 20 * time.Millisecond
-
-// timeout is the time limit of the core's operation.
-func (c *Client) timeout(ctx context.Context) env.Time {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return duration(c.config.Timeout)
-	}
-	left := time.Until(deadline)
-	return max(1, duration(left-min(verdict, left/8)))
-}
-
-// lastWord is how long a call still waits for the core's answer after its context has ended.
-// Usually the core answers at once.
-const lastWord = time.Second
-
-// wait returns the result. If ctx ends first, the outcome is unknown. The operation itself
-// continues until its own context ends.
-func (p *pending) wait(ctx context.Context) (core.Result, error) {
-	select {
-	case <-p.answered:
-	case <-ctx.Done():
-	case <-p.client.stopped:
-	}
-	if !p.isDone() && p.ctx != nil && p.ctx.Err() != nil {
-		select {
-		case <-p.answered:
-		case <-time.After(lastWord):
-		case <-p.client.stopped:
-		}
-	}
-	if p.ctx != nil && p.ctx.Err() != nil {
-		ctx = p.ctx // which ended the operation
-	}
-	// A result that has arrived counts, even if a context has ended or the client was closed.
-	if p.isDone() {
-		return p.result, errorOf(p.op, ctx, p.result)
-	}
-	return core.Result{}, unansweredError(p.op, ctx)
-}
-
-// isDone reports whether the result is there.
-func (p *pending) isDone() bool { return isClosed(p.answered) }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-// do runs an operation and waits for its result.
-func (c *Client) do(ctx context.Context, q request) (core.Result, error) {
-	p, err := c.begin(ctx, q)
-	if err != nil {
-		return core.Result{}, err
-	}
-	return p.wait(ctx)
 }

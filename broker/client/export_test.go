@@ -10,3 +10,6 @@ func (c *Client) AgeSpreads() {
 		s.until = time.Time{}
 	}
 }
+
+// AwaitDriver returns when the core has handled all earlier calls.
+func (c *Client) AwaitDriver() { c.driver.Do(func() {}) }

@@ -58,15 +58,15 @@ type event struct {
 	lent bool
 }
 
-// invoke records the start of an operation.
-func (h *History) invoke(q request) *event {
-	if h == nil || q.call == nil {
+// invoke records the start of an operation; see request for the arguments.
+func (h *History) invoke(describe func() histories.Call, by *process) *event {
+	if h == nil || describe == nil {
 		return nil
 	}
-	call := q.call()
+	call := describe()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &event{history: h, process: q.process, op: call.Op}
+	e := &event{history: h, process: by, op: call.Op}
 	if e.process == nil {
 		e.process, e.lent = &process{}, true
 		if n := len(h.free); n > 0 {

@@ -77,12 +77,12 @@ func (m *memberHistory) recordCommit(member uint64, list []core.CommitPosition) 
 	if m == nil {
 		return func(core.Result) {}
 	}
-	e := m.history.invoke(request{call: func() histories.Call {
+	e := m.history.invoke(func() histories.Call {
 		call := histories.Call{Op: histories.Commit, Group: m.group, Member: member}
 		for _, p := range list {
 			call.Offsets = append(call.Offsets, histories.GroupOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
 		}
 		return call
-	}})
+	}, nil)
 	return e.end
 }

@@ -84,15 +84,15 @@ func call[T any](hook func(T), with T) {
 
 // timeProduce returns the function that receives the result of a produce. If the hook Produced is
 // set, the hook gets the result, too.
-func (o *observer) timeProduce(q production) func(Appended) {
+func (o *observer) timeProduce(topic string, records []Record, ended func(Appended)) func(Appended) {
 	if o.hooks.Produced == nil {
-		return q.ended
+		return ended
 	}
 	begun := time.Now()
 	return func(a Appended) {
-		o.produced(q.topic, q.records, time.Since(begun), a.Err)
-		if q.ended != nil {
-			q.ended(a)
+		o.produced(topic, records, time.Since(begun), a.Err)
+		if ended != nil {
+			ended(a)
 		}
 	}
 }

@@ -2,8 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -49,11 +49,27 @@ func (c *Client) ProduceMode(ctx context.Context, mode Mode, topic string, parti
 
 // Produced stands for a call of ProduceAsync. Its methods wait for the result.
 type Produced struct {
-	pending *pending
-	mode    Mode
-	// partition that was chosen, or AnyPartition if none was.
+	operation
+	topic string
+	// partition that was named or chosen, or AnyPartition if none was.
 	partition int32
-	failed    error
+	mode      Mode
+	// chosen: the client has chosen the partition. anywhere: the core may choose another one.
+	chosen, anywhere bool
+	// records is a copy of the caller's slice, because the core sets timestamps. A single record
+	// lies in the field one, which saves an allocation. bytes is the room that the records take
+	// in the budget.
+	records []Record
+	one     [1]Record
+	bytes   int
+	event   *event
+	// ended, if set, receives the result, once. It must not block.
+	ended func(Appended)
+
+	// result is valid once the operation is done, unless failure is set. A failure of the core
+	// becomes an error only in a wait, because the error depends on the context of the wait.
+	result  Appended
+	failure *core.Result
 }
 
 // Appended is the result for one record: its place in the log, or an error.
@@ -72,7 +88,7 @@ type Appended struct {
 // partition keep their order. ctx limits the whole operation, even after ProduceAsync has returned.
 // Do not change keys, values and headers before the answer.
 func (c *Client) ProduceAsync(ctx context.Context, mode Mode, topic string, partition int32, records ...Record) *Produced {
-	return c.produce(ctx, production{mode: mode, topic: topic, partition: partition, records: records})
+	return c.newProduced(ctx, mode, topic, partition).produce(records, nil)
 }
 
 // Wait returns the offset of the first record once the records are synced on a majority.
@@ -83,96 +99,138 @@ func (p *Produced) Wait(ctx context.Context) (int64, error) {
 
 // Result waits like Wait, and also returns the partition. The error is also in Appended.
 func (p *Produced) Result(ctx context.Context) (Appended, error) {
-	if p.failed != nil {
-		return notAppended(p.partition, p.failed), p.failed
+	ctx = p.await(ctx)
+	if !p.isDone() {
+		err := unansweredError(p.describe(), ctx)
+		return notAppended(p.partition, err), err
 	}
-	r, err := p.pending.wait(ctx)
-	return p.appended(r, err), err
+	a := p.appended(ctx)
+	return a, a.Err
 }
 
-// appended returns the place of the first record, taken from the core's result.
-func (p *Produced) appended(r core.Result, err error) Appended {
-	switch {
-	case err != nil:
-		return notAppended(p.partition, err)
-	case p.mode == Unacknowledged:
-		return Appended{Partition: int32(r.Partition), Offset: NoOffset}
+// appended returns the result of a produce that is done.
+func (p *Produced) appended(ctx context.Context) Appended {
+	if p.failure != nil {
+		return notAppended(p.partition, errorOf(p.describe(), ctx, *p.failure))
 	}
-	return Appended{Partition: int32(r.Partition), Offset: int64(r.Offset)}
+	return p.result
 }
 
 func notAppended(partition int32, err error) Appended {
 	return Appended{Partition: partition, Offset: NoOffset, Err: err}
 }
 
-// production is a call that produces records.
-type production struct {
-	mode      Mode
-	topic     string
-	partition int32
-	records   []Record
-	bytes     int // the size of the records
-	// spread chooses the partition if the call names AnyPartition. If spread is nil, the method
-	// place looks it up.
-	spread *partitioner
-	// ended, if set, receives the result, once. It must not block.
-	ended func(Appended)
+// describe names the operation in errors.
+func (p *Produced) describe() string {
+	if p.anywhere {
+		return "produce to " + p.topic
+	}
+	return fmt.Sprintf("produce to %s partition %d", p.topic, p.partition)
 }
 
-func (c *Client) produce(ctx context.Context, q production) *Produced {
-	q.ended, q.bytes = c.observer.timeProduce(q), size(q.records)
-	p := &Produced{mode: q.mode, partition: q.partition}
-	if p.failed = c.choosePartition(ctx, p, &q); p.failed == nil {
-		p.pending, p.failed = c.begin(ctx, c.produceRequest(p, q))
+func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, partition int32) *Produced {
+	return &Produced{operation: operation{client: c, ctx: ctx}, mode: mode, topic: topic, partition: partition}
+}
+
+// produce starts to append records, and returns p. spread chooses the partition if the call names
+// none. If spread is nil, produce looks it up.
+func (p *Produced) produce(records []Record, spread *partitioner) *Produced {
+	p.records, p.bytes = append(p.one[:0], records...), size(records)
+	p.ended = p.client.observer.timeProduce(p.topic, p.records, p.ended)
+	err := p.choosePartition(spread)
+	if err == nil {
+		err = p.admit()
 	}
-	if p.failed != nil && q.ended != nil {
-		q.ended(notAppended(p.partition, p.failed))
+	if err == nil {
+		err = p.handOver()
+	}
+	if err != nil {
+		p.result = notAppended(p.partition, err)
+		p.report()
 	}
 	return p
 }
 
 // choosePartition chooses the partition if the call names none.
-func (c *Client) choosePartition(ctx context.Context, p *Produced, q *production) (err error) {
-	if len(q.records) == 0 {
-		return &Error{Op: "produce to " + q.topic, Code: api.Code_INVALID_REQUEST, Definite: true, Message: "no record was given"}
+func (p *Produced) choosePartition(spread *partitioner) (err error) {
+	if len(p.records) == 0 {
+		return &Error{Op: "produce to " + p.topic, Code: api.Code_INVALID_REQUEST, Definite: true, Message: "no record was given"}
 	}
-	if q.partition != AnyPartition {
+	if p.partition != AnyPartition {
 		return nil
 	}
-	if q.spread == nil {
-		if q.spread, err = c.partitionerOf(ctx, q.topic); err != nil {
+	c, key := p.client, p.records[0].Key
+	if spread == nil {
+		if spread, err = c.partitionerOf(p.ctx, p.topic); err != nil {
 			return err
 		}
 	}
-	p.partition = c.choose(q.spread, q.records[0].Key, q.bytes)
+	p.partition, p.chosen = c.choose(spread, key, p.bytes), true
+	// The history names the partition before the records are sent, so the core must not choose another
+	// one.
+	p.anywhere = key == nil && c.config.History == nil
 	return nil
 }
 
-// produceRequest is the operation that appends records to the partition of p.
-func (c *Client) produceRequest(p *Produced, q production) request {
-	topic, partition, chosen := q.topic, p.partition, q.partition == AnyPartition
-	records := slices.Clone(q.records) // the core sets their timestamps
-	// The history names the partition before the records are sent, so the core must not choose another
-	// one.
-	options := core.ProduceOptions{Mode: q.mode, Anywhere: chosen && records[0].Key == nil && c.config.History == nil}
-	r := request{op: "produce to " + topic, bytes: q.bytes}
-	if !options.Anywhere {
-		r.op = fmt.Sprintf("%s partition %d", r.op, partition)
+// admit waits until the budget has room for the records.
+func (p *Produced) admit() error {
+	if err := p.ctx.Err(); err != nil {
+		return neverBegunError(p.describe(), err)
 	}
-	r.start = func(timeout env.Time, done func(core.Result)) {
-		options.Timeout = timeout
-		c.core.Produce(topic, api.Partition(partition), records, options, func(r core.Result) {
-			if chosen {
-				c.checkPartitionCount(topic, r)
-			}
-			done(r)
-		})
+	switch err := p.client.budget.acquire(p.ctx, p.bytes); {
+	case err == nil:
+		return nil
+	case errors.Is(err, ErrClosed):
+		return neverBegunError(p.describe(), err)
+	default:
+		return noRoomError(p.describe(), err)
 	}
-	r.call = func() histories.Call { return produceCall(p.mode, topic, partition, records) }
-	if ended := q.ended; ended != nil {
-		r.ended = func(a *pending) { ended(p.appended(a.result, errorOf(a.op, a.ctx, a.result))) }
+}
+
+// handOver passes an admitted produce to the driver's goroutine.
+func (p *Produced) handOver() error {
+	c := p.client
+	p.event = c.config.History.invoke(func() histories.Call { return produceCall(p.mode, p.topic, p.partition, p.records) }, nil)
+	if c.intake.add(p) {
+		return nil
 	}
-	return r
+	p.event.end(closedResult())
+	c.budget.release(p.bytes)
+	return neverBegunError(p.describe(), ErrClosed)
+}
+
+// start begins the produce in the core.
+func (p *Produced) start(timeout env.Time, done func(core.Result)) {
+	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout}
+	p.client.core.Produce(p.topic, api.Partition(p.partition), p.records, options, done)
+}
+
+// finish receives the core's result.
+func (p *Produced) finish(r core.Result) {
+	if p.chosen {
+		p.client.checkPartitionCount(p.topic, r)
+	}
+	p.event.end(r)
+	switch {
+	case r.Err != nil:
+		p.failure = new(r)
+	case p.mode == Unacknowledged:
+		p.result = Appended{Partition: int32(r.Partition), Offset: NoOffset}
+	default:
+		p.result = Appended{Partition: int32(r.Partition), Offset: int64(r.Offset)}
+	}
+	p.report()
+	// Release the room last, because Close continues when all room is free.
+	p.client.budget.release(p.bytes)
+}
+
+// report makes the result known. It drops the records, because the caller may keep p for long.
+func (p *Produced) report() {
+	if p.ended != nil {
+		p.ended(p.appended(p.ctx))
+	}
+	p.records, p.one, p.ended = nil, [1]Record{}, nil
+	p.end()
 }
 
 // size is an upper bound of the memory that records need in the core, in bytes.

@@ -21,7 +21,7 @@ func (c *Client) ProduceAll(ctx context.Context, topic string, records ...Record
 	}
 	sent := make([]*Produced, len(records))
 	for i := range records {
-		sent[i] = c.produce(ctx, production{topic: topic, partition: AnyPartition, spread: spread, records: records[i : i+1]})
+		sent[i] = c.newProduced(ctx, Idempotent, topic, AnyPartition).produce(records[i:i+1], spread)
 	}
 	all := make([]Appended, len(records))
 	for i, p := range sent {
@@ -54,9 +54,8 @@ func firstError(all []Appended) error {
 // it blocks, the results of other records wait in memory. Close waits for all these calls, so done
 // must not call Close.
 func (c *Client) ProduceFunc(ctx context.Context, topic string, record Record, done func(Appended)) {
-	f := c.callbacks.add("produce to "+topic, done)
-	c.produce(ctx, production{
-		topic: topic, partition: AnyPartition, records: []Record{record},
-		ended: func(a Appended) { c.callbacks.end(f, a) },
-	})
+	f := c.callbacks.add(topic, done)
+	p := c.newProduced(ctx, Idempotent, topic, AnyPartition)
+	p.ended = func(a Appended) { c.callbacks.end(f, a) }
+	p.produce([]Record{record}, nil)
 }

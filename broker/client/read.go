@@ -78,7 +78,7 @@ func (c *Client) pollReader(ctx context.Context, reader *core.Reader) (core.Read
 		return core.ReadResult{}, err
 	}
 	answered := make(chan core.ReadResult, 1)
-	c.driver.Do(func() { reader.Poll(0, duration(pollWait), func(r core.ReadResult) { answered <- r }) })
+	c.driver.Post(func() { reader.Poll(0, duration(pollWait), func(r core.ReadResult) { answered <- r }) })
 	select {
 	case r := <-answered:
 		c.observer.polled(r.Records)

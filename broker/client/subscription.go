@@ -359,7 +359,7 @@ func (s *Subscription) Close(ctx context.Context) error {
 		select {
 		case <-s.news:
 			continue
-		case <-p.answered:
+		case <-p.answered.channel():
 		case <-ctx.Done():
 			s.client.driver.Do(func() { s.abandoned = true })
 		case <-s.client.stopped:
@@ -382,7 +382,7 @@ func (s *Subscription) call(ctx context.Context, op string, start func(done func
 
 // begin starts an operation of the core, unless the client is closed.
 func (s *Subscription) begin(op string, start func(done func(*api.Error))) (*pending, error) {
-	p := &pending{client: s.client, op: op, answered: make(chan struct{})}
+	p := &pending{operation: operation{client: s.client}, op: op}
 	begun := false
 	// The result of Do does not say whether the function ran, because the driver may run it and then
 	// stop.
@@ -390,7 +390,7 @@ func (s *Subscription) begin(op string, start func(done func(*api.Error))) (*pen
 		begun = true
 		start(func(err *api.Error) {
 			p.result = resultOf(err)
-			close(p.answered)
+			p.end()
 		})
 	})
 	if !begun {

@@ -1,0 +1,86 @@
+package client
+
+import (
+	"sync"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/osenv"
+)
+
+// intake hands produces to the driver's goroutine. Produces that come while the driver is busy
+// share one event of the driver and one reading of the clock.
+type intake struct {
+	driver *osenv.Driver
+	// clock is the core's clock. spare is empty, and swaps places with queue. Only the driver's
+	// goroutine may use these two.
+	clock heldClock
+	spare []*Produced
+
+	mu sync.Mutex
+	// queue is bounded by the budget. While it is not empty, a call of startAll is posted.
+	queue []*Produced
+}
+
+// add queues a produce. It returns false if it finds that the driver has stopped.
+func (n *intake) add(p *Produced) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	// Post may wait for the driver. The driver does not need the lock meanwhile, because no call of
+	// startAll is posted.
+	if len(n.queue) == 0 && !n.driver.Post(n.startAll) {
+		return false
+	}
+	n.queue = append(n.queue, p)
+	return true
+}
+
+// startAll begins the queued produces in the core, in their order.
+func (n *intake) startAll() {
+	n.mu.Lock()
+	queue := n.queue
+	n.queue = n.spare
+	n.mu.Unlock()
+	n.clock.hold()
+	for _, p := range queue {
+		p.run(p.start, p.finish)
+	}
+	n.clock.release()
+	clear(queue)
+	n.spare = queue[:0]
+}
+
+// heldClock is a clock that stands still between hold and release.
+type heldClock struct {
+	env.Clock
+	held bool
+	now  env.Time
+	wall time.Time
+}
+
+func (c *heldClock) hold()    { c.held, c.now, c.wall = true, c.Clock.Now(), time.Now() }
+func (c *heldClock) release() { c.held = false }
+
+// Now implements env.Clock.
+func (c *heldClock) Now() env.Time {
+	if c.held {
+		return c.now
+	}
+	return c.Clock.Now()
+}
+
+// Wall implements env.Clock.
+func (c *heldClock) Wall() int64 {
+	if c.held {
+		return c.wall.UnixMilli()
+	}
+	return c.Clock.Wall()
+}
+
+// until is the time from Now to a deadline.
+func (c *heldClock) until(deadline time.Time) time.Duration {
+	if c.held {
+		return deadline.Sub(c.wall)
+	}
+	return time.Until(deadline)
+}

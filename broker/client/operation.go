@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// operation is an operation of the core for which goroutines can wait. Its result is in the type
+// that contains it: Produced or pending.
+type operation struct {
+	client *Client
+	// ctx bounds the operation; nil for no bound. Each wait for the result may have a context of
+	// its own.
+	ctx context.Context
+	// answered is set when the result is there.
+	answered signal
+	// watched is the operation's entry in Client.contexts. Only the driver's goroutine may use it.
+	watched watched
+}
+
+// run calls start, which begins the operation in the core. If the context has already ended, run
+// passes an error to done instead. Only the driver's goroutine may call run.
+func (o *operation) run(start func(timeout env.Time, done func(core.Result)), done func(core.Result)) {
+	if o.ctx.Err() != nil {
+		done(core.Result{Err: api.Errorf(api.Code_NOT_LEADER, "given up before it began"), Definite: true})
+		return
+	}
+	c := o.client
+	start(c.timeout(o.ctx), done)
+	o.watched = c.contexts.add(o.ctx, c.core.Latest())
+}
+
+// end wakes the goroutines that wait. The result must be stored before.
+func (o *operation) end() {
+	o.client.contexts.remove(o.watched)
+	o.watched = watched{}
+	o.answered.set()
+}
+
+// isDone reports whether the result is there.
+func (o *operation) isDone() bool { return o.answered.isSet() }
+
+// verdict is the time between the end of the core's operation and the context's deadline. In this
+// time the caller gets the core's answer. The answer says whether the operation definitely did not
+// happen.
+const verdict = 20 * time.Millisecond
+
+// timeout is the time limit of the core's operation.
+func (c *Client) timeout(ctx context.Context) env.Time {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return duration(c.config.Timeout)
+	}
+	left := c.intake.clock.until(deadline)
+	return max(1, duration(left-min(verdict, left/8)))
+}
+
+// lastWord is how long a call still waits for the core's answer after its context has ended.
+// Usually the core answers at once.
+const lastWord = time.Second
+
+// await waits until the result is there, ctx ends, or the client has stopped. It returns the
+// context that explains a failure: the operation's own if that has ended, otherwise ctx.
+func (o *operation) await(ctx context.Context) context.Context {
+	if !o.isDone() {
+		select {
+		case <-o.answered.channel():
+		case <-ctx.Done():
+		case <-o.client.stopped:
+		}
+	}
+	if o.ctx == nil || o.ctx.Err() == nil {
+		return ctx
+	}
+	if !o.isDone() {
+		select {
+		case <-o.answered.channel():
+		case <-time.After(lastWord):
+		case <-o.client.stopped:
+		}
+	}
+	return o.ctx
+}
+
+// closedResult is the result of an operation that did not reach the core before the client stopped.
+func closedResult() core.Result {
+	return core.Result{Err: api.Errorf(api.Code_SHUTTING_DOWN, "the client is closed"), Definite: true}
+}

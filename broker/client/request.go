@@ -1,0 +1,70 @@
+package client
+
+import (
+	"context"
+
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// request is an operation to run, other than a produce.
+type request struct {
+	// op describes the operation in errors.
+	op string
+	// start begins the operation in the core.
+	start func(timeout env.Time, done func(core.Result))
+	// call is the operation in the history; nil if the history does not record such operations.
+	call func() histories.Call
+	// process performs the operation in the history. It is nil if the history may choose any process.
+	process *process
+}
+
+// pending is a request in flight.
+type pending struct {
+	operation
+	op     string
+	result core.Result
+}
+
+// do runs a request and waits for its result.
+func (c *Client) do(ctx context.Context, q request) (core.Result, error) {
+	p, err := c.begin(ctx, q)
+	if err != nil {
+		return core.Result{}, err
+	}
+	return p.wait(ctx)
+}
+
+// begin starts a request in the core.
+func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, neverBegunError(q.op, err)
+	}
+	if c.budget.isClosed() {
+		return nil, neverBegunError(q.op, ErrClosed)
+	}
+	p := &pending{operation: operation{client: c, ctx: ctx}, op: q.op}
+	event := c.config.History.invoke(q.call, q.process)
+	done := func(r core.Result) {
+		event.end(r)
+		p.result = r
+		p.end()
+	}
+	if !c.driver.Post(func() { p.run(q.start, done) }) {
+		event.end(closedResult())
+		return nil, neverBegunError(q.op, ErrClosed)
+	}
+	return p, nil
+}
+
+// wait returns the result. If ctx ends first, the outcome is unknown. The operation itself
+// continues until its own context ends.
+func (p *pending) wait(ctx context.Context) (core.Result, error) {
+	ctx = p.await(ctx)
+	// A result that has arrived counts, even if a context has ended or the client was closed.
+	if p.isDone() {
+		return p.result, errorOf(p.op, ctx, p.result)
+	}
+	return core.Result{}, unansweredError(p.op, ctx)
+}
