@@ -6,7 +6,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
-	"github.com/reprise-mq/reprise/broker/peerbatch"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"go.etcd.io/raft/v3"
@@ -104,7 +103,7 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 		return
 	}
 	out := h.outbox.batchFor(to)
-	out.bytes += peerbatch.Add(&out.batch, group, m)
+	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
 	if out.bytes >= maxPeerBatch {
 		h.outbox.send(out)
 	}

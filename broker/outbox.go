@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
 // outbox collects the messages to other nodes until the end of a flush. Then it sends each node one
@@ -18,6 +19,8 @@ type outbox struct {
 	space     *diskSpace
 	// batches are ascending by node.
 	batches []*outgoingBatch
+	// packer has the memory of the raft messages in all batches.
+	packer peerbatch.Packer
 }
 
 // batchFor returns the batch that is being collected for a node.
@@ -42,6 +45,7 @@ func (o *outbox) sendAll() {
 			o.send(out)
 		}
 	}
+	o.packer.Reset()
 }
 
 func (o *outbox) send(out *outgoingBatch) {

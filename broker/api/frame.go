@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -35,13 +36,21 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeFrame returns the frame of a message.
-func EncodeFrame(m *Message) []byte {
-	b := make([]byte, frameHeader, frameHeader+proto.Size(m))
+func EncodeFrame(m *Message) []byte { return AppendFrame(nil, m) }
+
+// FrameSize returns the length of a message's frame, in bytes.
+func FrameSize(m *Message) int { return frameHeader + proto.Size(m) }
+
+// AppendFrame appends the frame of a message to b.
+func AppendFrame(b []byte, m *Message) []byte {
+	start := len(b)
+	b = slices.Grow(b, FrameSize(m))[:start+frameHeader]
 	b, err := proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(b, m)
 	if err != nil {
 		panic(fmt.Sprintf("api: message cannot be encoded: %T", m.Body))
 	}
-	return writeChecksum(b)
+	writeChecksum(b[start:])
+	return b
 }
 
 // writeChecksum writes the checksum of the bytes after the header into the header.

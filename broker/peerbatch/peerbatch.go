@@ -11,15 +11,33 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/inplace"
 )
 
 // maxNumberBytes is the maximum length of an encoded number, in bytes.
 const maxNumberBytes = 10
 
+// maxKeptBytes is the largest buffer that a Packer keeps after Reset.
+const maxKeptBytes = 8 << 20
+
+// Packer encodes raft messages into memory that it uses again. The zero value is ready for use.
+type Packer struct {
+	// buffer holds the newest messages since the last Reset.
+	buffer []byte
+}
+
+// Reset lets the Packer overwrite all messages that it has added to batches.
+func (p *Packer) Reset() {
+	p.buffer = p.buffer[:0]
+	if cap(p.buffer) > maxKeptBytes {
+		p.buffer = nil
+	}
+}
+
 // Add puts a message of a group into a batch. It returns how many bytes this adds to the batch, not
 // counting headers. For heartbeats and their answers, the result is an upper limit. The batch
-// shares no memory with m.
-func Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message) (bytes int) {
+// shares no memory with m, and is valid until Reset.
+func (p *Packer) Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message) (bytes int) {
 	if len(m.GetContext()) == 0 {
 		switch m.GetType() {
 		case raftpb.MsgHeartbeat:
@@ -30,12 +48,23 @@ func Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message) (bytes int)
 			return api.HeartbeatAnswerNumbers * maxNumberBytes
 		}
 	}
-	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	data := p.encode(m)
+	batch.Raft = append(batch.Raft, &api.RaftMessage{Group: uint64(group), Message: data})
+	return len(data)
+}
+
+func (p *Packer) encode(m *raftpb.Message) []byte {
+	if size := proto.Size(m); size > cap(p.buffer)-len(p.buffer) {
+		// Earlier messages stay in the old buffer, where their batches find them.
+		p.buffer = make([]byte, 0, max(size, min(2*cap(p.buffer), maxKeptBytes)))
+	}
+	start := len(p.buffer)
+	b, err := proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(p.buffer, m)
 	if err != nil {
 		panic("peerbatch: raft message cannot be encoded")
 	}
-	batch.Raft = append(batch.Raft, &api.RaftMessage{Group: uint64(group), Message: data})
-	return len(data)
+	p.buffer = b
+	return b[start:len(b):len(b)]
 }
 
 // Messages returns the messages of a batch, each with its group. It skips messages that cannot be
@@ -45,7 +74,7 @@ func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 	return func(yield func(api.GroupID, *raftpb.Message) bool) {
 		for _, packed := range batch.GetRaft() {
 			m := &raftpb.Message{}
-			if proto.Unmarshal(packed.GetMessage(), m) != nil {
+			if inplace.Unmarshal(packed.GetMessage(), m) != nil {
 				continue
 			}
 			if !yield(api.GroupID(packed.GetGroup()), m) {

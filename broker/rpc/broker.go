@@ -211,7 +211,7 @@ func (c *session) endIfRefused() {
 }
 
 func (c *session) say(m *Sasl) {
-	c.out.put(mustEncode(proto.Marshal(&Responses{Sasl: m})))
+	c.out.put(encode(&Responses{Sasl: m}))
 	c.endIfRefused()
 }
 
@@ -226,8 +226,7 @@ func (c *session) answer(r *api.Response) {
 		}
 	}
 	c.watch.end(r)
-	piece := mustEncode(proto.Marshal(&Responses{Responses: []*api.Response{c.visitor.filter(r)}}))
-	c.out.put(piece)
+	c.out.put(encode(&Responses{Responses: []*api.Response{c.visitor.filter(r)}}))
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()
 	}

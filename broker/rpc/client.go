@@ -32,7 +32,7 @@ func NewClientNetwork(inbox Inbox, c Credentials) *ClientNetwork {
 // Send queues a request; see env.Network. It never waits.
 func (n *ClientNetwork) Send(to env.Endpoint, m *api.Message) {
 	q := m.GetRequest()
-	n.nodes.send(to, mustEncode(proto.Marshal(&Requests{Requests: []*api.Request{q}})), !wantsAnswer(q))
+	n.nodes.send(to, encode(&Requests{Requests: []*api.Request{q}}), !wantsAnswer(q))
 }
 
 // Trouble says why the last link to a node broke or could not be made.

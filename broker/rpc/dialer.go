@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 )
 
@@ -79,7 +80,7 @@ type dialState struct {
 
 // send queues an encoded message for an endpoint. If no link can be opened now, it reports the link
 // as lost. last marks a message that gets no answer, so that close waits for its delivery.
-func (d *dialer) send(to env.Endpoint, piece []byte, last bool) {
+func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.links[to]
@@ -92,8 +93,8 @@ func (d *dialer) send(to env.Endpoint, piece []byte, last bool) {
 	}
 	l.used.Store(true)
 	l.awaited = l.awaited || last
+	l.silence.noteSent(piece.Len())
 	l.out.put(piece)
-	l.silence.noteSent(len(piece))
 }
 
 // dial starts to open a link. It returns nil if no link may be opened now.

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 )
 
 // Network is the network of a node: it serves clients and peers, and connects to peers.
@@ -139,8 +138,7 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 		n.answer(to, m.GetResponse())
 		return
 	}
-	frames := &Frames{From: string(n.address), Frames: [][]byte{api.EncodeFrame(m)}}
-	n.peers.send(to, mustEncode(proto.Marshal(frames)), false)
+	n.peers.send(to, encodeFrames(n.address, m), false)
 }
 
 func (n *Network) answer(to env.Endpoint, r *api.Response) {

@@ -13,7 +13,7 @@ const pieceOverhead = 64
 type outbox struct {
 	mu       sync.Mutex
 	changed  sync.Cond
-	pieces   [][]byte
+	pieces   []mem.Buffer
 	bytes    int  // size of the pieces, each with pieceOverhead; at most maxQueued
 	finished bool // no more messages are accepted
 	ended    bool // done is closed
@@ -30,13 +30,14 @@ func newOutbox() *outbox {
 }
 
 // put queues a message. If there is no room for it, the outbox ends, and takes no further messages.
-func (o *outbox) put(piece []byte) {
+// The caller must not use the buffer afterwards, because it is freed as soon as it is sent.
+func (o *outbox) put(piece mem.Buffer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	size := len(piece) + pieceOverhead
+	size := piece.Len() + pieceOverhead
 	switch {
 	case o.finished:
-	case len(piece) > MaxMessage || o.bytes+size > maxQueued:
+	case piece.Len() > MaxMessage || o.bytes+size > maxQueued:
 		o.overrun = true
 		o.drop()
 	default:
@@ -60,9 +61,9 @@ func (o *outbox) next() (encoded, bool) {
 	}
 	var taken mem.BufferSlice
 	bytes := 0
-	for len(o.pieces) > 0 && (len(taken) == 0 || bytes+len(o.pieces[0]) <= maxWrite) {
-		taken = append(taken, mem.SliceBuffer(o.pieces[0]))
-		bytes += len(o.pieces[0])
+	for len(o.pieces) > 0 && (len(taken) == 0 || bytes+o.pieces[0].Len() <= maxWrite) {
+		taken = append(taken, o.pieces[0])
+		bytes += o.pieces[0].Len()
 		o.pieces[0] = nil
 		o.pieces = o.pieces[1:]
 	}

@@ -8,7 +8,7 @@ import (
 func TestOutboxFillsWrites(t *testing.T) {
 	o := newOutbox()
 	for _, size := range []int{10, maxWrite - 10, 1, MaxMessage, 5, 5} {
-		o.put(make([]byte, size))
+		o.put(sliceOf(make([]byte, size)))
 	}
 	for _, want := range []int{2, 1, 1, 2} {
 		if pieces, ok := o.next(); !ok || len(pieces) != want {
@@ -26,14 +26,14 @@ func TestOutboxIsBounded(t *testing.T) {
 			o := newOutbox()
 			piece := make([]byte, MaxMessage-pieceOverhead)
 			for range maxQueued / MaxMessage {
-				o.put(piece)
+				o.put(sliceOf(piece))
 			}
 			o.next()
-			o.put(piece)
+			o.put(sliceOf(piece))
 			if !o.hadRoom() {
 				t.Fatal("no room up to the bound")
 			}
-			o.put(last)
+			o.put(sliceOf(last))
 			<-o.done
 			if _, more := o.next(); more || o.hadRoom() || o.bytes != 0 {
 				t.Fatal("over the bound the outbox goes on")
@@ -44,9 +44,9 @@ func TestOutboxIsBounded(t *testing.T) {
 
 func TestOutboxEnds(t *testing.T) {
 	o := newOutbox()
-	o.put([]byte("last"))
+	o.put(sliceOf([]byte("last")))
 	o.finish()
-	o.put([]byte("late"))
+	o.put(sliceOf([]byte("late")))
 	select {
 	case <-o.done:
 		t.Fatal("done before the last message was sent")
@@ -61,7 +61,7 @@ func TestOutboxEnds(t *testing.T) {
 	<-o.done
 
 	o = newOutbox()
-	o.put([]byte("dropped"))
+	o.put(sliceOf([]byte("dropped")))
 	waiting := make(chan struct{})
 	go func() { o.awaitRoom(0); close(waiting) }()
 	time.Sleep(time.Millisecond)

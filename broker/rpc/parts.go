@@ -3,8 +3,6 @@ package rpc
 import (
 	"fmt"
 
-	"github.com/reprise-mq/reprise/broker/api"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -15,19 +13,13 @@ import (
 // without this limit, one message could take more than a gigabyte.
 const maxParts = 1 << 18
 
-// Unmarshal decodes a message. A client's message may have at most maxParts parts.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	switch m := v.(type) {
-	case *Requests, *api.Request:
-		whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
-		defer whole.Free()
-		left := maxParts
-		if subtractParts(whole.ReadOnlyData(), m.(proto.Message).ProtoReflect().Descriptor(), &left); left < 0 {
-			return fmt.Errorf("the message is made of more than %d parts", maxParts)
-		}
-		data = mem.BufferSlice{whole}
+// unmarshalLimited decodes a message, unless it has more than maxParts parts.
+func unmarshalLimited(b []byte, m proto.Message) error {
+	left := maxParts
+	if subtractParts(b, m.ProtoReflect().Descriptor(), &left); left < 0 {
+		return fmt.Errorf("the message is made of more than %d parts", maxParts)
 	}
-	return c.CodecV2.Unmarshal(data, v)
+	return proto.Unmarshal(b, m)
 }
 
 // subtractParts subtracts the number of parts in an encoded message from left. It stops when left

@@ -73,17 +73,27 @@ func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard 
 	s.network.peers.noteReachable(env.Endpoint(from))
 	s.network.replaceLink(env.Endpoint(from), heard)
 	defer s.network.removeLink(env.Endpoint(from), heard)
-	for ; err == nil; batch, err = stream.Recv() {
-		if batch.From != from {
-			return errFrom
-		}
-		if err := s.deliver(env.Endpoint(from), batch.Frames); err != nil {
-			return err
-		}
+	err = s.deliver(env.Endpoint(from), batch.Frames)
+	for err == nil {
+		err = s.deliverNext(env.Endpoint(from), stream.RecvMsg)
 	}
 	return err
 }
 
+// deliverNext waits for the next frames of a link, and delivers them.
+func (s *peerService) deliverNext(from env.Endpoint, receive func(any) error) error {
+	var next borrowedFrames
+	if err := receive(&next); err != nil {
+		return err
+	}
+	defer next.buffer.Free()
+	if env.Endpoint(next.frames.From) != from {
+		return errFrom
+	}
+	return s.deliver(from, next.frames.Frames)
+}
+
+// deliver passes a copy of each frame's message to the inbox.
 func (s *peerService) deliver(from env.Endpoint, frames [][]byte) error {
 	for _, frame := range frames {
 		m, err := api.DecodeFrame(frame)

@@ -26,10 +26,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers the codec that the type codec wraps
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/tap"
 	"google.golang.org/protobuf/proto"
 )
@@ -133,6 +131,7 @@ func serverOptions(c credentials.TransportCredentials, meet tap.ServerInHandle) 
 	return []grpc.ServerOption{
 		grpc.Creds(c),
 		grpc.ForceServerCodecV2(newCodec()),
+		experimental.BufferPool(buffers),
 		grpc.MaxRecvMsgSize(maxReceive),
 		grpc.InTapHandle(meet),
 		grpc.MaxConcurrentStreams(maxStreams),
@@ -151,6 +150,7 @@ func dialOptions(c Credentials) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(c.client()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec()), grpc.MaxCallRecvMsgSize(maxReceive)),
+		experimental.WithBufferPool(buffers),
 		grpc.WithInitialWindowSize(windowSize),
 		grpc.WithInitialConnWindowSize(windowSize),
 		grpc.WithReadBufferSize(bufferSize),
@@ -158,22 +158,6 @@ func dialOptions(c Credentials) []grpc.DialOption {
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: aliveTime, Timeout: aliveTimeout}),
 		grpc.WithNoProxy(),
 	}
-}
-
-// encoded is a message that is already encoded.
-type encoded mem.BufferSlice
-
-// codec is gRPC's protobuf codec, but it also accepts messages that are already encoded.
-type codec struct{ encoding.CodecV2 }
-
-func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
-
-// Marshal encodes a message, unless it is already encoded.
-func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if e, ok := v.(encoded); ok {
-		return mem.BufferSlice(e), nil
-	}
-	return c.CodecV2.Marshal(v)
 }
 
 // wantsAnswer reports whether a request gets an answer.
@@ -186,13 +170,4 @@ func wantsAnswer(q *api.Request) bool {
 func weight(q *api.Request) int {
 	const without = 256
 	return without + proto.Size(q)
-}
-
-// mustEncode returns an encoded message, and panics on an error. Only text that is not UTF-8 causes
-// an error, and callers check such text before.
-func mustEncode(b []byte, err error) []byte {
-	if err != nil {
-		panic("rpc: message cannot be encoded")
-	}
-	return b
 }

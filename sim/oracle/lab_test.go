@@ -204,7 +204,7 @@ func changeRaftMessages(f func(m *raftpb.Message, add func(*raftpb.Message))) fu
 		shown := proto.Clone(sent).(*api.PeerBatch)
 		shown.Raft, shown.Heartbeats, shown.HeartbeatAnswers = nil, nil, nil
 		for group, message := range peerbatch.Messages(sent) {
-			add := func(m *raftpb.Message) { peerbatch.Add(shown, group, m) }
+			add := func(m *raftpb.Message) { new(peerbatch.Packer).Add(shown, group, m) }
 			f(message, add)
 			add(message)
 		}

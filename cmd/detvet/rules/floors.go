@@ -20,6 +20,7 @@ var Floors = &analysis.Analyzer{
 var plan = map[string]int{
 	"broker/api":         0,
 	"broker/codec":       0,
+	"broker/inplace":     0,
 	"broker/prng":        0,
 	"histories/edn":      0,
 	"histories/textfile": 0,

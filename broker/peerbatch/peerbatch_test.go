@@ -22,9 +22,10 @@ type sent struct {
 // that come out.
 func sendThroughBatch(t interface{ Fatal(...any) }, in []sent) (out []sent, batch *api.PeerBatch) {
 	batch = &api.PeerBatch{}
+	var packer peerbatch.Packer
 	for _, s := range in {
 		before := proto.Size(batch)
-		grows := peerbatch.Add(batch, s.group, s.message)
+		grows := packer.Add(batch, s.group, s.message)
 		// The headers of the message and of its lists take a few more bytes.
 		if after := proto.Size(batch); after > before+grows+24 {
 			t.Fatal("the batch grew by more than was said", after-before, grows)

@@ -1,0 +1,91 @@
+// Package inplace decodes protobuf messages without copying their large byte strings. Records
+// travel in messages within messages, and the protobuf library would copy them at each level.
+//
+// The package knows no type of message, and leaves all small fields to the library.
+package inplace
+
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+const (
+	// largeBytes is the size from which a copy of a field costs more than reflection does.
+	largeBytes = 4 << 10
+	// maxDepth limits the recursion. The library decodes the messages that lie deeper.
+	maxDepth = 8
+)
+
+// Unmarshal is proto.Unmarshal, except that byte strings of m may be parts of b. So b must not
+// change while they are in use, and each of them keeps all of b in memory. m must be empty, and its
+// type must have no required fields.
+func Unmarshal(b []byte, m proto.Message) error {
+	return decoder{large: largeBytes}.merge(b, m)
+}
+
+// decoder shares the fields of at least large bytes. depth counts the enclosing messages.
+type decoder struct{ large, depth int }
+
+var library = proto.UnmarshalOptions{Merge: true}
+
+// merge decodes the fields in their order, because a later field may replace an earlier one.
+func (d decoder) merge(b []byte, m proto.Message) error {
+	for len(b) >= d.large && d.depth < maxDepth {
+		before, f, after := d.cut(b, m.ProtoReflect().Descriptor())
+		if f.FieldDescriptor == nil {
+			break
+		}
+		if err := library.Unmarshal(before, m); err != nil {
+			return err
+		}
+		if err := d.set(m.ProtoReflect(), f); err != nil {
+			return err
+		}
+		b = after
+	}
+	return library.Unmarshal(b, m)
+}
+
+// field is a byte string or an encoded message, without its tag and length.
+type field struct {
+	protoreflect.FieldDescriptor
+	content []byte
+}
+
+// cut slices b around its first large field. The field is zero if there is none, or if b is
+// malformed before it.
+func (d decoder) cut(b []byte, m protoreflect.MessageDescriptor) (before []byte, f field, after []byte) {
+	for at := 0; at < len(b); {
+		number, kind, size := protowire.ConsumeField(b[at:])
+		if size < 0 {
+			break
+		}
+		if kind == protowire.BytesType && size >= d.large && canShare(m.Fields().ByNumber(number)) {
+			_, _, tag := protowire.ConsumeTag(b[at:])
+			content, _ := protowire.ConsumeBytes(b[at+tag:])
+			return b[:at], field{m.Fields().ByNumber(number), content[:len(content):len(content)]}, b[at+size:]
+		}
+		at += size
+	}
+	return b, field{}, nil
+}
+
+func canShare(f protoreflect.FieldDescriptor) bool {
+	return f != nil && !f.IsMap() && (f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.MessageKind)
+}
+
+func (d decoder) set(m protoreflect.Message, f field) error {
+	inner, which := decoder{d.large, d.depth + 1}, f.FieldDescriptor
+	switch isMessage := f.Kind() == protoreflect.MessageKind; {
+	case isMessage && f.IsList():
+		return inner.merge(f.content, m.Mutable(which).List().AppendMutable().Message().Interface())
+	case isMessage:
+		return inner.merge(f.content, m.Mutable(which).Message().Interface())
+	case f.IsList():
+		m.Mutable(which).List().Append(protoreflect.ValueOfBytes(f.content))
+	default:
+		m.Set(which, protoreflect.ValueOfBytes(f.content))
+	}
+	return nil
+}

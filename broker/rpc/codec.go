@@ -1,0 +1,101 @@
+package rpc
+
+import (
+	"bytes"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/inplace"
+	"google.golang.org/grpc/encoding"
+	_ "google.golang.org/grpc/encoding/proto" // registers the codec that the type codec wraps
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// buffers is the pool of all links of the process. No decoded message that reaches an Inbox points
+// into its memory.
+var buffers mem.BufferPool = &bufferPool{}
+
+// codec is gRPC's protobuf codec, with fewer copies for the messages that carry records.
+type codec struct{ encoding.CodecV2 }
+
+func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
+
+// encoded is a message that is already encoded. gRPC frees its buffers when it has written them.
+type encoded mem.BufferSlice
+
+// Marshal encodes a message, unless it is already encoded.
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	if e, ok := v.(encoded); ok {
+		return mem.BufferSlice(e), nil
+	}
+	return c.CodecV2.Marshal(v)
+}
+
+// borrowedFrames are Frames that point into a pooled buffer. They are valid until it is freed.
+type borrowedFrames struct {
+	frames Frames
+	buffer mem.Buffer
+}
+
+// Unmarshal decodes a message. A client's message may have at most maxParts parts.
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	switch m := v.(type) {
+	case *Requests, *api.Request:
+		whole := data.MaterializeToBuffer(buffers)
+		defer whole.Free()
+		return unmarshalLimited(whole.ReadOnlyData(), m.(proto.Message))
+	case *borrowedFrames:
+		m.buffer = data.MaterializeToBuffer(buffers)
+		return inplace.Unmarshal(m.buffer.ReadOnlyData(), &m.frames)
+	case *Responses:
+		return inplace.Unmarshal(join(data), m)
+	}
+	return c.CodecV2.Unmarshal(data, v)
+}
+
+// join copies data into memory of its own. Unlike make, bytes.Join does not clear the memory first.
+func join(data mem.BufferSlice) []byte {
+	pieces := make([][]byte, len(data))
+	for i, b := range data {
+		pieces[i] = b.ReadOnlyData()
+	}
+	return bytes.Join(pieces, nil)
+}
+
+// encode encodes a message into a pooled buffer.
+func encode(m proto.Message) mem.Buffer {
+	b := buffers.Get(proto.Size(m))
+	*b = mustEncode(proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*b)[:0], m))
+	return mem.NewBuffer(b, buffers)
+}
+
+// Numbers of the fields of Frames; see service.proto.
+const (
+	fieldFrom   = 1
+	fieldFrames = 2
+)
+
+// encodeFrames is like encode, for Frames with one frame. It writes the two fields by hand, so that
+// the frame is encoded in its final place.
+func encodeFrames(from env.Endpoint, m *api.Message) mem.Buffer {
+	const tags = 2
+	size := api.FrameSize(m)
+	b := buffers.Get(tags + protowire.SizeBytes(len(from)) + protowire.SizeBytes(size))
+	head := protowire.AppendTag((*b)[:0], fieldFrom, protowire.BytesType)
+	head = protowire.AppendString(head, string(from))
+	head = protowire.AppendTag(head, fieldFrames, protowire.BytesType)
+	head = protowire.AppendVarint(head, uint64(size))
+	*b = api.AppendFrame(head, m)
+	return mem.NewBuffer(b, buffers)
+}
+
+// mustEncode returns an encoded message, and panics on an error. Only text that is not UTF-8 causes
+// an error, and callers check such text before.
+func mustEncode(b []byte, err error) []byte {
+	if err != nil {
+		panic("rpc: message cannot be encoded")
+	}
+	return b
+}

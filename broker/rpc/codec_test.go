@@ -1,0 +1,85 @@
+package rpc
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+)
+
+// spoilingPool overwrites each buffer that comes back. So in all tests of this package, a message
+// that still points into such a buffer arrives damaged.
+type spoilingPool struct{ mem.BufferPool }
+
+func (p spoilingPool) Put(b *[]byte) {
+	copy(*b, bytes.Repeat([]byte{0xdb}, len(*b)))
+	p.BufferPool.Put(b)
+}
+
+func init() { buffers = spoilingPool{buffers} }
+
+// edgeSizes lie around the limits of the pool's classes.
+var edgeSizes = []int{0, 1, 1 << 10, 1<<10 + 1, 1 << minClass, 5000, 1 << 20, 1<<maxClass + 1}
+
+func TestPoolLendsTheLengthAskedFor(t *testing.T) {
+	var pool bufferPool
+	pool.Put(new(make([]byte, 4100))) // too small for its class
+	for range 2 {
+		for _, size := range edgeSizes {
+			b := pool.Get(size)
+			if len(*b) != size || cap(*b) > 2*size {
+				t.Errorf("asked for %d bytes, got %d with a capacity of %d", size, len(*b), cap(*b))
+			}
+			pool.Put(b)
+		}
+	}
+}
+
+func peerMessage(size int) *api.Message {
+	m := batchFrom(1)
+	m.GetPeer().Raft = []*api.RaftMessage{{Group: 1, Message: bytes.Repeat([]byte("x"), size)}}
+	return m
+}
+
+func TestFramesByHandAreThoseOfTheLibrary(t *testing.T) {
+	for _, size := range edgeSizes {
+		m := peerMessage(size)
+		want := mustEncode(proto.Marshal(&Frames{From: "host:1", Frames: [][]byte{api.EncodeFrame(m)}}))
+		if !bytes.Equal(encodeFrames("host:1", m).ReadOnlyData(), want) {
+			t.Errorf("the encodings of %d bytes differ", size)
+		}
+	}
+}
+
+func TestMessagesOutliveTheirBuffers(t *testing.T) {
+	for _, size := range edgeSizes {
+		records := bytes.Repeat([]byte("x"), size)
+		for _, want := range []proto.Message{
+			&Requests{Requests: []*api.Request{api.NewRequest(&api.ProduceRequest{Batch: records})}},
+			&Responses{Responses: []*api.Response{api.NewResponse(&api.FetchResponse{Batches: records})}},
+		} {
+			data, got := mem.BufferSlice{encode(want)}, want.ProtoReflect().New().Interface()
+			err := newCodec().Unmarshal(data, got)
+			if data.Free(); err != nil || !proto.Equal(got, want) {
+				t.Errorf("%T of %d bytes has changed; error %v", want, size, err)
+			}
+		}
+	}
+}
+
+func TestFramesOutliveTheirBuffers(t *testing.T) {
+	for _, size := range edgeSizes {
+		inbox, want := &notes{}, peerMessage(size)
+		s := &peerService{network: &Network{inbox: inbox}}
+		err := s.deliverNext("host:1", func(v any) error {
+			data := mem.BufferSlice{encodeFrames("host:1", want)}
+			defer data.Free()
+			return newCodec().Unmarshal(data, v)
+		})
+		if err != nil || len(inbox.received) != 1 || !proto.Equal(inbox.received[0], want) {
+			t.Errorf("a frame of %d bytes has changed; error %v", size, err)
+		}
+	}
+}
