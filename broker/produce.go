@@ -25,11 +25,12 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	}
 	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
-		if _, err := batch.Validate(q.GetBatch(), h.cfg.Codecs, h.maxBatchBytes(g)); err != nil {
+		info, err := batch.Validate(q.GetBatch(), h.cfg.Codecs, h.maxBatchBytes(g))
+		if err != nil {
 			refuse(h.batchError(g, q, err))
 			return
 		}
-		if out, certain := g.partition.state.Past(q.GetBatch()); certain && g.replica.Serves() {
+		if out, certain := g.partition.state.Past(info); certain && g.replica.Serves() {
 			answer(partitionResponse(out))
 			return
 		}

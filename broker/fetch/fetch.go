@@ -120,7 +120,8 @@ func Check(q *api.FetchRequest) *api.Error {
 }
 
 // Fetch answers with committed records. If there are none, it waits for new ones as long as the
-// request allows, and then answers without records.
+// request allows, and then answers without records. The function answer must not keep the records,
+// because their memory is used again.
 func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(*api.Response)) {
 	f := &fetch{
 		partition: p, client: client, answer: answer, offset: api.Offset(q.GetOffset()),
@@ -205,7 +206,7 @@ func (f *fetch) read(over func()) {
 			f.failed(store)
 			return
 		}
-		batches, next := join(frames, f.maxBytes)
+		batches, next := p.reader.join(frames, f.maxBytes)
 		if f.late || len(batches) >= f.minBytes || next < end {
 			f.succeed(batches)
 			return
@@ -230,8 +231,9 @@ func (f *fetch) failed(store *segment.Store) {
 
 // join copies the batches of frames into one answer: always the first batch, and then as many as
 // fit. It sets their offsets, which are 0 on the disk, and returns the offset that follows the last
-// record.
-func join(frames []segment.Frame, limit int) (out []byte, next api.Offset) {
+// record. The next call overwrites the answer.
+func (r *Reader) join(frames []segment.Frame, limit int) (out []byte, next api.Offset) {
+	out = r.joined[:0]
 	for _, frame := range frames {
 		data := batchOf(frame)
 		if len(out) > 0 && len(out)+len(data) > limit {
@@ -242,6 +244,7 @@ func join(frames []segment.Frame, limit int) (out []byte, next api.Offset) {
 		batch.SetBaseOffset(out[at:], frame.Base)
 		next = frame.Base + api.Offset(frame.Count)
 	}
+	r.joined = out
 	return out, next
 }
 

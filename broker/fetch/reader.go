@@ -25,6 +25,8 @@ type Reader struct {
 	queue []*fetch
 	// seeks is the number of running searches by time.
 	seeks int
+	// joined is the memory in which the batches of an answer are put together.
+	joined []byte
 }
 
 const (

@@ -11,8 +11,9 @@ import (
 // poolWorkers is how many calls for files in one top folder can run at the same time.
 const poolWorkers = 8
 
-// mergeMax limits the bytes of queued appends that are written in one call.
-const mergeMax = 1 << 20
+// mergeMax limits the bytes of queued appends that are copied together, to be written in one call.
+// A larger copy would cost more than the calls that it saves.
+const mergeMax = 32 << 10
 
 type kind uint8
 

@@ -87,11 +87,11 @@ func merge(calls []*call) []byte {
 	if len(calls) == 1 {
 		return calls[0].data
 	}
-	var b bytes.Buffer
-	for _, c := range calls {
-		b.Write(c.data)
+	pieces := make([][]byte, len(calls))
+	for i, c := range calls {
+		pieces[i] = c.data
 	}
-	return b.Bytes()
+	return bytes.Join(pieces, nil)
 }
 
 // write writes to the open file. If that fails, it tries to restore the file's size.

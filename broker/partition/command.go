@@ -24,7 +24,9 @@ const toEnd api.Offset = -1
 // itself.
 func EncodeProduce(tag Tag, now, age api.Milliseconds, batch []byte) []byte {
 	const headBytes = 2 + 5*10
-	b := make([]byte, 0, headBytes+len(batch))
+	// The slice has no room for the batch yet: append does not clear the memory that it is about to
+	// fill, but make would.
+	b := make([]byte, 0, headBytes)
 	b = command.Append(b, command.Head{Kind: kindProduce, Tag: tag, Now: now})
 	b = codec.AppendUvarint(b, uint64(age))
 	return codec.AppendBytes(b, batch)

@@ -283,7 +283,8 @@ func (m *machine) produce(t *rapid.T, id, epoch int64, b modelBatch) {
 	}
 	m.model.kept.time = rapid.Int64Range(-20, 20).Draw(t, "time")
 	wrapped := stamped(headerOnlyBatch(id, epoch, b.sequence%wrap, b.count), m.model.kept.time)
-	early, certain := m.live.Past(wrapped)
+	info, _ := batch.Parse(wrapped) // the zero Info of a bad batch is never past
+	early, certain := m.live.Past(info)
 	out := m.apply(t, EncodeProduce(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(m.age), wrapped))
 	m.model.advance(m.wall)
 	known := m.model.producers[id] != nil // and has not been forgotten since the call of Past

@@ -193,10 +193,9 @@ func (s *State) produce(data []byte, out *Outcome) {
 //
 // A leader may call Past only after it has applied everything that was acknowledged before its
 // election.
-func (s *State) Past(data []byte) (out Outcome, certain bool) {
+func (s *State) Past(info batch.Info) (out Outcome, certain bool) {
 	out = Outcome{Base: NoOffset, LogStart: s.start}
-	info, err := batch.Parse(data)
-	if err != nil || info.Producer == 0 {
+	if info.Producer == 0 {
 		return out, false
 	}
 	p := s.producers.Get(info.Producer)

@@ -115,8 +115,13 @@ func (fr *Frame) valid() bool {
 	return false
 }
 
-// appendFrame appends the encoded frame to b. It copies the data only once.
+// appendFrame appends the encoded frame to b.
 func appendFrame(group api.GroupID, b []byte, fr *Frame) []byte {
+	return append(appendHeader(group, b, fr), fr.Data...)
+}
+
+// appendHeader appends the bytes that stand before the frame's data.
+func appendHeader(group api.GroupID, b []byte, fr *Frame) []byte {
 	fr.check()
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
@@ -128,7 +133,7 @@ func appendFrame(group api.GroupID, b []byte, fr *Frame) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(fr.Base))
 	b = append(b, byte(fr.Kind), byte(fr.Type))
 	binary.LittleEndian.PutUint32(b[start:], headerSum(group, b[start+4:]))
-	return append(b, fr.Data...)
+	return b
 }
 
 // header is a frame of which only the header has been read.

@@ -83,7 +83,7 @@ func (r *logRead) addWanted(frames []Frame) bool {
 		if !r.wanted(fr) {
 			continue
 		}
-		if len(r.frames) > 0 && r.size+fr.bytes() > r.max {
+		if !r.fits(fr.bytes()) {
 			return false
 		}
 		r.frames = append(r.frames, *fr)
@@ -91,6 +91,9 @@ func (r *logRead) addWanted(frames []Frame) bool {
 	}
 	return len(r.frames) == 0 || r.size < r.max
 }
+
+// fits reports whether the read has room for another frame. The first frame always fits.
+func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+bytes <= r.max }
 
 // start begins to read the segment g, shortly before the first wanted frame. beyond is the
 // parameter of seek.
@@ -100,7 +103,7 @@ func (r *logRead) start(g *segment, beyond func(place) bool) {
 	w := &walk{
 		f: r.s.f, group: r.s.group, name: g.name, at: g.seek(beyond), end: g.length,
 		load: min(max(r.max, minLoadBytes)+int(g.pointSpacing), maxLoadBytes),
-		done: r.ended,
+		fits: r.fits, done: r.ended,
 	}
 	w.visit = func(at place, _ []byte, frames []Frame) bool {
 		for i := range frames {

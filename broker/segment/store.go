@@ -24,6 +24,10 @@ var (
 // least stateFactor times the bytes of the state. So states take at most a fifth of the log.
 const stateFactor = 4
 
+// From largeDataBytes on, an entry's data is written from where it is. For smaller data, a copy
+// behind the header costs less than a second write.
+const largeDataBytes = 32 << 10
+
 // Position says up to where a log is synced.
 type Position struct {
 	// Index is the index of the last synced entry.
@@ -89,15 +93,19 @@ func Create(log Log, first State) *Store {
 	return s
 }
 
-// Append writes the next entry, and copies its data. If the disk fails, the next Checkpoint returns
-// the error.
+// Append writes the next entry, whose data must not change afterwards. If the disk fails, the next
+// Checkpoint returns the error.
 func (s *Store) Append(fr Frame) {
 	if fr.Kind == KindState || fr.Index != s.last+1 || fr.Base != s.next || fr.Term < s.lastTerm() {
 		panic(fmt.Sprintf("segment: frame of kind %d, index %d, term %d, base %d does not follow index %d, term %d, next offset %d",
 			fr.Kind, fr.Index, fr.Term, fr.Base, s.last, s.lastTerm(), s.next))
 	}
-	b := s.tail.encode(s.group, &fr)
-	s.f.Append(s.active().name, b)
+	if name := s.active().name; len(fr.Data) < largeDataBytes {
+		s.f.Append(name, s.tail.encode(s.group, &fr))
+	} else {
+		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr))
+		s.f.Append(name, fr.Data)
+	}
 	s.noteAppended(fr)
 }
 

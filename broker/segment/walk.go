@@ -28,6 +28,9 @@ type walk struct {
 	// visit gets the next frames, the place where they begin, and their encoded bytes (raw). It
 	// returns false to end the walk.
 	visit func(at place, raw []byte, frames []Frame) bool
+	// fits, if not nil, reports whether visit would take a frame of this length. If not, the walk
+	// ends without loading the frame.
+	fits func(bytes int) bool
 	// done is called once, at the end of the walk. An error means damage: the frame at w.at cannot
 	// be read, or is not the expected one.
 	done func(error)
@@ -36,7 +39,7 @@ type walk struct {
 // loadNext loads the bytes from w.at on. It loads at least need bytes, if the file has them.
 func (w *walk) loadNext(need int) {
 	length := min(int64(max(need, w.load)), w.end-w.at.position)
-	if length == 0 {
+	if length == 0 || w.fits != nil && !w.fits(need) {
 		w.done(nil)
 		return
 	}
