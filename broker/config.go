@@ -29,6 +29,10 @@ type Config struct {
 	// CheckpointBytes is how many bytes of a raft group's entries may gather in the journal. Then the
 	// node syncs the group's segments, and the journal no longer needs these entries.
 	CheckpointBytes int
+	// MemoryBytes is the memory for records that all raft groups and fetches of the node share; 0
+	// means 64 MiB. With less memory, the node syncs its segments more often, and reads more from
+	// the disk.
+	MemoryBytes int
 	// CopyBytes is how much the node requests at a time when it copies a segment from another node. An
 	// answer has at most 1 MiB.
 	CopyBytes int
@@ -83,6 +87,7 @@ func DefaultConfig() Config {
 		JournalFileBytes:  64 << 20,
 		JournalFiles:      8,
 		CheckpointBytes:   16 << 20,
+		MemoryBytes:       defaultMemoryBytes,
 		CopyBytes:         1 << 20,
 		CopyRate:          100 << 20,
 		Tick:              50 * env.Millisecond,

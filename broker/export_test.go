@@ -2,7 +2,6 @@ package broker
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/fetch"
 )
 
 // Groups lists the raft groups that have a replica on the node, and the groups of which the journal
@@ -12,7 +11,7 @@ func (n *Node) Groups() []api.GroupID { return n.journal.Groups() }
 // Readings returns how many bytes are reserved for fetches that read, and how many fetches wait.
 func (n *Node) Readings() (bytes, waiting int) { return n.reader.Load() }
 
-const MaxReadingBytes = fetch.MaxReadingBytes
+var MaxReadingBytes = new(Config).memoryShares().fetches
 
 // Open returns the number of raft groups with a replica on the node.
 func (n *Node) Open() int { return len(n.local.order) }

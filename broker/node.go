@@ -60,7 +60,7 @@ func assemble(me *self, world World) *Node {
 		host:      &groupHost{self: me, copies: copyLimiter{rate: me.cfg.CopyRate}, nonce: world.Random.Uint64()},
 		directory: newDirectory(me),
 		calls:     newCalls(me, world.Network, world.Random),
-		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter},
+		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches},
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta
@@ -80,6 +80,7 @@ func assemble(me *self, world World) *Node {
 	h := n.host
 	h.calls, h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = calls, directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
+	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
 		self: me, network: world.Network, announcer: n.announcer, directory: directory, local: local, meta: meta,
 		reader: n.reader, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
@@ -162,7 +163,8 @@ func (n *Node) Flush() {
 	clear(n.host.dirty)
 	n.host.dirty = n.host.dirty[:0]
 	if n.journal != nil {
-		n.checkpointOldest()
+		n.checkpoint(n.journal.NeedCheckpoint())
+		n.checkpoint(n.journal.OverLimit(n.cfg.memoryShares().entries))
 		n.journal.Flush()
 	}
 	n.outbox.sendAll()
@@ -207,9 +209,9 @@ func (n *Node) tick() {
 	}
 }
 
-// checkpointOldest makes checkpoints, so that the journal can release its oldest file.
-func (n *Node) checkpointOldest() {
-	for _, id := range n.journal.NeedCheckpoint() {
+// checkpoint makes checkpoints of groups, so that the journal can release files or memory.
+func (n *Node) checkpoint(groups []api.GroupID) {
+	for _, id := range groups {
 		if g := n.local.groups[id]; g != nil && g.replica != nil {
 			g.replica.Checkpoint()
 		}

@@ -17,9 +17,11 @@ type Reader struct {
 	// After calls a function when some time has passed.
 	After  func(wait env.Time, do func())
 	Codecs batch.Codecs
+	// MaxBytes limits the memory that fetches reserve. A fetch that needs more reads alone.
+	MaxBytes int
 
 	// taken is the number of reserved bytes. Fetches that do not have to wait may raise it above
-	// MaxReadingBytes.
+	// MaxBytes.
 	taken int
 	// queue has the fetches that wait for their turn, oldest first. Some may be answered already.
 	queue []*fetch
@@ -30,8 +32,6 @@ type Reader struct {
 }
 
 const (
-	// MaxReadingBytes limits the memory that the fetches on a node reserve.
-	MaxReadingBytes = 256 << 20
 	// minReadingBytes is the least that a fetch reserves, because a batch is read whole.
 	minReadingBytes = 1 << 20
 	maxQueue        = 16384
@@ -45,7 +45,9 @@ func (r *Reader) Partition(log Log) *Partition { return &Partition{Log: log, rea
 
 func (f *fetch) reservedBytes() int { return max(f.maxBytes, minReadingBytes) }
 
-func (r *Reader) hasRoom(f *fetch) bool { return r.taken+f.reservedBytes() <= MaxReadingBytes }
+func (r *Reader) hasRoom(f *fetch) bool {
+	return r.taken == 0 || r.taken+f.reservedBytes() <= r.MaxBytes
+}
 
 // admit reads the records for a fetch, or lets the fetch wait for its turn.
 func (r *Reader) admit(f *fetch) {

@@ -3,6 +3,7 @@ package journal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/codec"
@@ -82,7 +83,7 @@ var zeros [chunk]byte
 // disk. The size is 0 if the batch is torn. The header is then unchecked. If no batch begins there,
 // the header is zero, too.
 func readHeader(data []byte) (h Header, size int64) {
-	if len(data) < sector || data[0] != tagHead || string(data[1:1+len(magic)]) != magic {
+	if !beginsBatch(data) {
 		return Header{}, 0
 	}
 	r := codec.NewReader(data[1+checkedFrom : 1+headerBytes])
@@ -98,6 +99,23 @@ func readHeader(data []byte) (h Header, size int64) {
 		return h, 0
 	}
 	return h, sectors(headerBytes + int(records))
+}
+
+func beginsBatch(data []byte) bool {
+	return len(data) >= sector && data[0] == tagHead && string(data[1:1+len(magic)]) == magic
+}
+
+// claimedSize returns the size on the disk of the batch at the start of data, as its unchecked
+// header has it. The size is 0 if no batch can begin there.
+func claimedSize(data []byte) int64 {
+	if !beginsBatch(data) {
+		return 0
+	}
+	records := binary.LittleEndian.Uint64(data[1+checkedFrom:])
+	if records > math.MaxInt/2 {
+		return 0
+	}
+	return sectors(headerBytes + int(records))
 }
 
 // syncMark makes the sector which records that a batch was synced.

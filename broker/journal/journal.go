@@ -22,6 +22,8 @@ type Options struct {
 	// Files is the maximum number of files, at least minFiles. All files together should have room
 	// for several times the entries that the raft groups hold.
 	Files int
+	// ReadBytes is how much Open reads at a time; 0 means a whole file. A larger batch is read whole.
+	ReadBytes int64
 	// HasSpace reports whether the disk has space for another file of this size. If not, the
 	// journal makes do with its present files.
 	HasSpace func(bytes int64) bool
@@ -39,6 +41,8 @@ type Journal struct {
 	disk   *files.Files
 	opts   Options
 	images map[api.GroupID]*Image
+	// uncounted is the size of the entries that were appended since OverLimit last counted.
+	uncounted int
 
 	// The next batch. gathering has its bytes so far. mustSync: it holds more than commit indexes,
 	// so it must be synced. waiting has the callbacks for the sync. newImages has the images that
@@ -113,6 +117,7 @@ func (j *Journal) add(u *Update) (promise bool) {
 	}
 	promise = i.mustSync(u)
 	j.gathering = u.append(j.gathering)
+	j.uncounted += totalBytes(u.Entries)
 	before := i.bytes
 	i.apply(u)
 	if i.firstFile != nil {

@@ -45,11 +45,12 @@ func newMachine(t *rapid.T, marks map[string]int) *machine {
 	}
 	m.opts = Options{
 		Folder: "journal/", FileBytes: 512 * rapid.Int64Range(2, 12).Draw(t, "sectors"),
-		Files:    rapid.IntRange(minFiles, 7).Draw(t, "files"),
-		HasSpace: func(int64) bool { return !m.random.Chance(1, 4) },
-		Salt:     m.random.Uint64,
-		Fail:     func(error) { m.failed = true },
-		Trace:    func(e trace.Event) { marks[e.Name]++ },
+		Files:     rapid.IntRange(minFiles, 7).Draw(t, "files"),
+		ReadBytes: rapid.Int64Range(0, 4000).Draw(t, "piece"),
+		HasSpace:  func(int64) bool { return !m.random.Chance(1, 4) },
+		Salt:      m.random.Uint64,
+		Fail:      func(error) { m.failed = true },
+		Trace:     func(e trace.Event) { marks[e.Name]++ },
 	}
 	m.open(t)
 	return m

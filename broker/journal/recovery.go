@@ -66,6 +66,8 @@ type location struct {
 	at, size int64
 }
 
+func (l *location) end() int64 { return l.at + l.size }
+
 func (r *recovery) fail(err error) {
 	r.done(nil, fmt.Errorf("open journal %s: %w", r.opts.Folder, err))
 }
@@ -83,34 +85,54 @@ func (r *recovery) listed(entries []env.FileInfo, err error) {
 		r.slots = append(r.slots, &slot{name: e.Name, size: e.Size})
 		r.journal.nextName = max(r.journal.nextName, n+1)
 	}
-	r.scan(0)
+	r.scan(0, 0, 0)
 }
 
-// scan looks for batches in the slots from number n on.
-func (r *recovery) scan(n int) {
+// scan looks for batches in the slots, from position at of slot n on. Its first read has at least
+// need bytes.
+func (r *recovery) scan(n int, at, need int64) {
 	if n == len(r.slots) {
 		r.checkBatches()
 		return
 	}
 	s := r.slots[n]
-	r.load(s, 0, s.size, func(data []byte) {
-		for at := int64(0); at < int64(len(data)); {
-			h, size := readHeader(data[at:])
-			seen, marked := decodeSyncMark(data[at:])
-			switch {
-			case size > 0:
-				r.found = append(r.found, location{Header: h, slot: n, at: at, size: size})
-			case h.Number > 0:
-				r.torn = append(r.torn, h)
-			case marked:
-				r.syncMarks = append(r.syncMarks, seen)
-			case otherVersion(data[at:]):
-				r.otherVersion = true
-			}
-			at += max(size, sector)
+	r.load(s, at, min(max(need, r.pieceBytes()), s.size-at), func(data []byte) {
+		if next, need := r.scanPiece(n, at, data); next < s.size {
+			r.scan(n, next, need)
+			return
 		}
-		r.scan(n + 1)
+		r.scan(n+1, 0, 0)
 	})
+}
+
+// pieceBytes is how much recovery reads at a time, in whole sectors.
+func (r *recovery) pieceBytes() int64 {
+	return max(cmp.Or(r.opts.ReadBytes, math.MaxInt64)/sector, 1) * sector
+}
+
+// scanPiece notes the batches in data, which was read at a position of slot n. It returns where to
+// go on. If the piece ends inside a batch, need is the size of that batch.
+func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64) {
+	for at = position; at < position+int64(len(data)); {
+		rest := data[at-position:]
+		if claimed := claimedSize(rest); claimed > int64(len(rest)) && claimed <= r.slots[n].size-at {
+			return at, claimed
+		}
+		h, size := readHeader(rest)
+		seen, marked := decodeSyncMark(rest)
+		switch {
+		case size > 0:
+			r.found = append(r.found, location{Header: h, slot: n, at: at, size: size})
+		case h.Number > 0:
+			r.torn = append(r.torn, h)
+		case marked:
+			r.syncMarks = append(r.syncMarks, seen)
+		case otherVersion(rest):
+			r.otherVersion = true
+		}
+		at += max(size, sector)
+	}
+	return at, 0
 }
 
 // load reads a range of a slot. If any of it cannot be read the recovery fails.
@@ -222,22 +244,26 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 	return chain, true
 }
 
-// replay applies the batches of the chain from the n-th on, a file at a time.
+// replay applies the batches of the chain from the n-th on, a piece of a file at a time.
 func (r *recovery) replay(n int) {
 	if n == len(r.chain) {
 		r.findFreeSlots()
 		return
 	}
 	first := r.chain[n]
-	end := n
-	for end < len(r.chain) && r.chain[end].slot == first.slot {
+	end := n + 1
+	for end < len(r.chain) && r.chain[end].slot == first.slot && r.chain[end].end()-first.at <= r.pieceBytes() {
 		end++
 	}
 	last := r.chain[end-1]
 	s := r.slots[first.slot]
-	r.load(s, first.at, last.at+last.size-first.at, func(data []byte) {
-		f := &file{slot: s, first: first.Number, last: last.Number, end: last.at + last.size}
-		r.journal.live = append(r.journal.live, f)
+	r.load(s, first.at, last.end()-first.at, func(data []byte) {
+		j := r.journal
+		if n == 0 || r.chain[n-1].slot != first.slot {
+			j.live = append(j.live, &file{slot: s, first: first.Number})
+		}
+		f := j.live[len(j.live)-1]
+		f.last, f.end = last.Number, last.end()
 		for _, l := range r.chain[n:end] {
 			if !r.apply(l, f, data[l.at-first.at:]) {
 				r.fail(ErrDamaged)
@@ -276,6 +302,9 @@ func (r *recovery) apply(l location, f *file, data []byte) bool {
 		}
 		if i.check(u) != nil {
 			return false
+		}
+		for _, e := range u.Entries {
+			e.Data = slices.Clone(e.Data) // or one small entry would keep its whole batch in memory
 		}
 		home := i.firstFile
 		i.detach()

@@ -265,7 +265,7 @@ func folderName(cfg Config, number uint64) string {
 
 // logIn describes the replica's log with the given number.
 func logIn(cfg Config, number uint64) segment.Log {
-	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group}
+	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache}
 }
 
 // clearFolder removes the files that a crash may have left in a folder, before the folder is used.

@@ -40,7 +40,7 @@ type segmentRepair struct {
 const maxRefusals = 8
 
 func (s *segmentRepair) log() segment.Log {
-	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group}
+	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache}
 }
 
 // enqueue queues a file, unless it is queued already.

@@ -75,6 +75,7 @@ type Config struct {
 	Host    Host
 	Files   *files.Files
 	Journal *journal.Journal
+	Cache   *segment.Cache
 	Trace   trace.Sink
 	// Nonce is different each time the node starts. It marks the node's reads, so that a late answer
 	// to a read from before a restart is ignored.

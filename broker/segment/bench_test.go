@@ -63,7 +63,7 @@ func BenchmarkReadDisk(b *testing.B) {
 	d := newDisk(1)
 	s := filled(d, 50_000, 4<<20)
 	end := s.Next()
-	s.tail = tail{}
+	s.tail.empty()
 	size := 0
 	b.ReportAllocs()
 	from := api.Offset(0)

@@ -54,7 +54,7 @@ func smallLog(t *testing.T) (files map[string][]byte, synced Position) {
 // data.
 func rightOrDamaged(t *testing.T, d *disk, s *Store) {
 	t.Helper()
-	s.tail = tail{}
+	s.tail.empty()
 	for i := s.First() + 1; i <= s.Last(); i++ {
 		s.Entries(i, 0, func(got []*raftpb.Entry, err error) {
 			if err == nil && (got[0].GetIndex() != uint64(i) || !bytes.Equal(got[0].GetData(), dataOf(i))) {
@@ -330,7 +330,7 @@ func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 			}
 			if err == nil {
 				var failure error
-				s.tail = tail{}
+				s.tail.empty()
 				s.Read(s.Start(), 1<<20, func(_ []Frame, e error) { failure = e })
 				d.run()
 				if what != "term" && !errors.Is(failure, ErrDamaged) {
@@ -425,7 +425,7 @@ func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	}
 	d := diskOf(whole)
 	s, _ := opened(t, d, synced)
-	s.tail = tail{}
+	s.tail.empty()
 	d.failLoad = 1
 	failures, told := 0, 0
 	s.OnDamage(func(api.Index) { told++ })

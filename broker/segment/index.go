@@ -121,7 +121,7 @@ func (s *Store) touch(g *segment) {
 // frames, and the index points of old segments.
 func (s *Store) DropCaches() {
 	if !s.used {
-		s.tail = tail{}
+		s.tail.empty()
 		for _, g := range s.indexed {
 			g.dropPoints()
 		}

@@ -245,7 +245,7 @@ func (m *machine) Restart(t *rapid.T) {
 // maybeEmptyCache sometimes empties the cache, so that reads go to the disk.
 func (m *machine) maybeEmptyCache(t *rapid.T) {
 	if rapid.Bool().Draw(t, "cold") {
-		m.store.tail = tail{}
+		m.store.tail.empty()
 	}
 }
 

@@ -77,7 +77,7 @@ type recovery struct {
 }
 
 func newRecovery(log Log, synced Position, replayer Replayer, done func(*Store, Torn, error)) *recovery {
-	return &recovery{s: &Store{f: log.Files, folder: log.Folder, group: log.Group}, synced: synced, readWholeFrom: synced.Segment, replayer: replayer, done: done}
+	return &recovery{s: newStore(log), synced: synced, readWholeFrom: synced.Segment, replayer: replayer, done: done}
 }
 
 func (r *recovery) start() {

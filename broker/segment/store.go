@@ -47,6 +47,8 @@ type Log struct {
 	Files  *files.Files
 	Folder string // ends with a slash
 	Group  api.GroupID
+	// Cache is shared by the logs of a node. It may be nil.
+	Cache *Cache
 }
 
 // Store is the log of one raft group. Do not call its methods concurrently. Callbacks run when the
@@ -63,7 +65,7 @@ type Store struct {
 	// last is the index of the last entry, and next the offset that the next record takes.
 	last api.Index
 	next api.Offset
-	tail tail
+	tail *tail
 	// indexed lists the old segments that may have index points, in the order of their last use.
 	// There are at most maxIndexed.
 	indexed []*segment
@@ -87,10 +89,15 @@ type Store struct {
 // Create starts a new log in a folder without segments. The log is durable after its first
 // Checkpoint.
 func Create(log Log, first State) *Store {
-	s := &Store{f: log.Files, folder: log.Folder, group: log.Group, last: first.Index, next: first.Next}
+	s := newStore(log)
+	s.last, s.next = first.Index, first.Next
 	s.terms = []termStart{{first.Index, first.Term}}
 	s.beginSegment(encodeState(&first, 0, termStart{}, nil))
 	return s
+}
+
+func newStore(log Log) *Store {
+	return &Store{f: log.Files, folder: log.Folder, group: log.Group, tail: log.Cache.newTail()}
 }
 
 // Append writes the next entry, whose data must not change afterwards. If the disk fails, the next
@@ -150,7 +157,7 @@ func (s *Store) Term(i api.Index) (api.Term, bool) {
 	return s.termStartAt(i).term, true
 }
 
-func (s *Store) log() Log { return Log{s.f, s.folder, s.group} }
+func (s *Store) log() Log { return Log{s.f, s.folder, s.group, s.tail.cache} }
 
 func (s *Store) active() *segment { return s.segments[len(s.segments)-1] }
 

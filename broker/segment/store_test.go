@@ -448,7 +448,7 @@ func TestIndexPointsAreBounded(t *testing.T) {
 	if len(g.points) > maxPoints || len(g.points) < maxPoints/2 {
 		t.Errorf("%d places are remembered", len(g.points))
 	}
-	s.tail = tail{}
+	s.tail.empty()
 	d.run()
 	for _, from := range []api.Offset{0, 1, 100, 5000, 20_000, s.Next() - 1} {
 		if got := read(t, d, s, from, 1); got[0].Base != from/3*3 {
@@ -469,7 +469,7 @@ func TestIdleLogKeepsNothing(t *testing.T) {
 	d := newDisk(1)
 	s := filled(d, 1000, 20_000)
 	d.run()
-	s.tail = tail{}
+	s.tail.empty()
 	for o := api.Offset(0); o < s.Next(); o += 30 {
 		read(t, d, s, o, 1000)
 	}

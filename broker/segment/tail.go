@@ -21,6 +21,9 @@ const (
 // tail holds the newest frames in order. They are not copied: they use the memory from which they
 // were written to the disk.
 type tail struct {
+	cache *Cache
+	// listed: the tail is in cache.turns.
+	listed bool
 	frames []Frame
 	// size is the memory that the frames take, at most tailBytes.
 	size int
@@ -48,6 +51,7 @@ func (t *tail) encode(group api.GroupID, fr *Frame) []byte {
 // add adds a frame, whose data must not change later. It drops the oldest frames while the size is
 // above tailBytes.
 func (t *tail) add(fr Frame) {
+	before := t.size
 	t.frames = append(t.frames, fr)
 	t.size += cost(&fr)
 	n := 0
@@ -56,6 +60,13 @@ func (t *tail) add(fr Frame) {
 		t.frames[n] = Frame{} // so that the slice's array does not keep the data
 	}
 	t.frames = t.frames[n:]
+	t.cache.charge(t, t.size-before)
+}
+
+// empty drops all frames.
+func (t *tail) empty() {
+	t.cache.bytes -= t.size
+	t.frames, t.size, t.chunk = nil, 0, nil
 }
 
 func cost(fr *Frame) int { return fr.bytes() + tailFrameBytes }

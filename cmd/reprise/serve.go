@@ -23,6 +23,9 @@ import (
 // told not to restart a node that exits with this code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
+// minMemoryBytes is the least --memory-bytes. With less, nearly every batch would cost a checkpoint.
+const minMemoryBytes = 8 << 20
+
 type serveFlags struct {
 	data, listen, advertise string
 	init                    bool
@@ -30,6 +33,7 @@ type serveFlags struct {
 	segmentBytes            uint64
 	reserveBytes            int64
 	copyRate                int64
+	memoryBytes             int
 	balanceLeaders          bool
 	logLevel                string
 	monitor                 string
@@ -78,6 +82,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
+	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes about three times as much")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
@@ -109,6 +114,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		return server.Config{}, cli.Usagef("--slow %v: it is a time, 0 or more", f.slow)
 	case f.reserveBytes < 0:
 		return server.Config{}, cli.Usagef("--reserve-bytes %d: it is a number of bytes, 0 or more", f.reserveBytes)
+	case f.memoryBytes < minMemoryBytes:
+		return server.Config{}, cli.Usagef("--memory-bytes %d: it is a number of bytes, %d or more", f.memoryBytes, minMemoryBytes)
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--copy-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.copyRate, int64(broker.MaxCopyRate))
 	}
@@ -133,7 +140,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		return server.Config{}, err
 	}
 	node := server.NodeConfig(cli.Version(version))
-	node.FirstUser = first
+	node.FirstUser, node.MemoryBytes = first, f.memoryBytes
 	node.Address = env.Endpoint(f.advertise)
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
 	if !f.balanceLeaders {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -71,6 +72,9 @@ func (n *Node) Boot() {
 // version is the release name of simulated nodes.
 const version = "simulated"
 
+// ampleMemory is the memory of a node whose plan sets no limit.
+const ampleMemory = 1 << 30
+
 // Config returns the broker's config for the node's next life.
 func (n *Node) Config() broker.Config {
 	c := &n.run.Plan.Config
@@ -83,6 +87,7 @@ func (n *Node) Config() broker.Config {
 	config.SegmentBytes = c.SegmentBytes
 	config.JournalFileBytes, config.JournalFiles = c.JournalFileBytes, c.JournalFiles
 	config.CheckpointBytes, config.CopyBytes = c.CheckpointBytes, c.CopyBytes
+	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
 	if c.CopyRate > 0 {
 		config.CopyRate = c.CopyRate
 	}

@@ -68,6 +68,8 @@ type Config struct {
 	JournalFiles     int    `json:"journal_files" needed:"true"`
 	CheckpointBytes  int    `json:"checkpoint_bytes" needed:"true"`
 	CopyBytes        int    `json:"copy_bytes" needed:"true"`
+	// MemoryBytes is a node's memory for records; 0 stands for more than a run can fill.
+	MemoryBytes int `json:"memory_bytes,omitempty"`
 	// CopyRate limits how many bytes a node copies in a second; 0 stands for the broker's default.
 	CopyRate   int64 `json:"copy_rate,omitempty"`
 	TickMillis int64 `json:"tick_ms" needed:"true"`
