@@ -40,6 +40,9 @@ type Config struct {
 	// them for new replicas, for replicas that were away too long, and to repair damage. 0 means no
 	// limit. The highest possible value is MaxCopyRate.
 	CopyRate int64
+	// HoldCommits lets the leader of a partition tell its followers of a commit with the next append,
+	// or after two ticks at the latest. That saves half of the messages of a single produce.
+	HoldCommits bool
 	// Tick is raft's unit of time. Followers call an election after 10 to 20 ticks without a
 	// leader.
 	Tick env.Time
@@ -90,6 +93,7 @@ func DefaultConfig() Config {
 		MemoryBytes:       defaultMemoryBytes,
 		CopyBytes:         1 << 20,
 		CopyRate:          100 << 20,
+		HoldCommits:       true,
 		Tick:              50 * env.Millisecond,
 		BalanceTicks:      100,
 		SpreadTicks:       20,

@@ -17,3 +17,11 @@ var MaxReadingBytes = new(Config).memoryShares().fetches
 func (n *Node) Open() int { return len(n.local.order) }
 
 const MaxRemovals = maxRemovals
+
+// EntryBytes returns the size of the entries that the journal holds in memory.
+func (n *Node) EntryBytes() (bytes int) {
+	for _, g := range n.journal.Groups() {
+		bytes += n.journal.Image(g).Bytes()
+	}
+	return bytes
+}

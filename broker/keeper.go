@@ -169,6 +169,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		cfg.Machine = k.meta
 	} else {
 		cfg.Machine = groupMachine{g}
+		cfg.HoldCommits = k.cfg.HoldCommits // not in meta, whose followers answer clients
 	}
 	return cfg
 }

@@ -50,6 +50,9 @@ type cluster struct {
 	loss disk.Crash
 	// journalBytes is the size of a journal's file.
 	journalBytes int64
+	// holdCommits is the replicas' setting of that name. messages counts what they have sent.
+	holdCommits bool
+	messages    int
 	// acknowledged are the records whose clients have got an answer, by offset.
 	acknowledged map[api.Offset]string
 	// leaders maps each term to its only leader.
@@ -140,7 +143,7 @@ func (n *node) start(begin func(replica.Config)) {
 		begin(replica.Config{
 			Group: group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n,
 			Files: l.files, Journal: j, Trace: n.note, Nonce: uint64(n.agenda.Now()),
-			CheckpointBytes: 1 << 20, CopyBytes: 100,
+			CheckpointBytes: 1 << 20, CopyBytes: 100, HoldCommits: n.holdCommits,
 		})
 	})
 }
@@ -258,6 +261,7 @@ func (c *cluster) elect(candidate *node) {
 
 // send delivers a raft message to its receiver, unless the sender or the receiver is cut off.
 func (n *node) send(m *raftpb.Message) {
+	n.messages++
 	to := n.nodes[m.GetTo()-1]
 	m = proto.Clone(m).(*raftpb.Message)
 	n.agenda.After(latency, func() {

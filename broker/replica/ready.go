@@ -109,7 +109,9 @@ func (r *Replica) transmit(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgSnap {
 		r.snapshotSent(api.ReplicaID(m.GetTo()))
 	}
-	r.cfg.Host.Transmit(r.cfg.Group, m)
+	if !r.holdCommit(m) {
+		r.cfg.Host.Transmit(r.cfg.Group, m)
+	}
 }
 
 // apply runs committed entries through the machine and appends them to the segments. The segments
@@ -177,6 +179,7 @@ func (r *Replica) updateRole() {
 	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
 		r.reads.FailReads()
 		r.snapshots.sent = nil
+		r.heldCommits = nil
 	}
 	if now.State == raft.StateLeader && (was.State != raft.StateLeader || now.Term != was.Term) {
 		r.traceEvent(trace.Info, "became leader", api.Index(0))

@@ -85,6 +85,8 @@ type Config struct {
 	CheckpointBytes int
 	// CopyBytes is how many bytes of a segment are requested from another replica in one request.
 	CopyBytes int
+	// HoldCommits lets a leader tell followers of a commit with its next append or tick.
+	HoldCommits bool
 }
 
 // Limits and timeouts of one raft group. Timeouts are in ticks of the node (see broker.Config).
@@ -123,6 +125,7 @@ type Replica struct {
 	snapshots     snapshots
 	deferredTicks deferredTicks
 	entryCache    entryCache
+	heldCommits   heldCommits
 
 	// folder is the number of the live log's folder. lastFolder is the highest number that was ever
 	// used.

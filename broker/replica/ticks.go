@@ -37,6 +37,7 @@ func (r *Replica) Tick(ticks int) {
 	}
 	if r.role.State == raft.StateLeader {
 		r.sampleCommit(ticks)
+		r.sendHeldCommits()
 	}
 	for range ticks {
 		if !deferred {

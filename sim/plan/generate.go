@@ -177,6 +177,7 @@ func (g *generator) drawConfig() {
 		c.Network.HalfOpenLimit = netsim.Time(s.Between(100, 2000)) * millisecond
 	}
 	c.Mixed = g.seed.Split("mixed").Chance(1, 2)
+	c.HoldCommits = g.seed.Split("hold commits").Chance(3, 4)
 	if memory := g.seed.Split("memory"); memory.Chance(1, 3) {
 		c.MemoryBytes = int(memory.Between(1, 8) * 32 * kibi)
 	}

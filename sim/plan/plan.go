@@ -76,6 +76,8 @@ type Config struct {
 	// On average, one in LateIn calls of Flush comes late, by at most LateMicros; see world.Config.
 	LateIn     int64 `json:"late_in"`
 	LateMicros int64 `json:"late_us"`
+	// HoldCommits is the setting of that name in broker.Config.
+	HoldCommits bool `json:"hold_commits,omitempty"`
 	// Mixed: the nodes have different ticks and sizes, such as the size of their journals.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run a release without cluster levels.

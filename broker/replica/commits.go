@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// heldCommits are appends without entries that wait for the leader's next tick, at most one for
+// each follower.
+//
+// After each commit, raft sends such an append to tell the new commit index, and the follower
+// answers it. That doubles the messages of a produce, although no client waits for a follower to
+// apply. Mostly the next append comes before the tick, and tells the commit index, too.
+//
+// The appends are delayed and not dropped, because raft also uses them to find lost messages.
+type heldCommits []*raftpb.Message
+
+// holdCommit keeps a message for the next tick if it can wait, and reports whether it did.
+func (r *Replica) holdCommit(m *raftpb.Message) bool {
+	if !r.cfg.HoldCommits || m.GetType() != raftpb.MsgApp {
+		return false
+	}
+	r.heldCommits = slices.DeleteFunc(r.heldCommits, func(older *raftpb.Message) bool { return older.GetTo() == m.GetTo() })
+	if len(m.GetEntries()) > 0 || !r.isCommand(api.Index(m.GetCommit())) {
+		return false
+	}
+	r.heldCommits = append(r.heldCommits, m)
+	return true
+}
+
+// isCommand reports whether the journal holds an entry for the machine at an index. The other
+// entries begin a term or change the members, and followers should apply them soon.
+func (r *Replica) isCommand(index api.Index) bool {
+	entries := r.image.Entries(index, index+1, 0)
+	return len(entries) == 1 && entries[0].GetType() == raftpb.EntryNormal && len(entries[0].GetData()) > 0
+}
+
+func (r *Replica) sendHeldCommits() {
+	for _, m := range r.heldCommits {
+		r.cfg.Host.Transmit(r.cfg.Group, m)
+	}
+	r.heldCommits = nil
+}
