@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -41,6 +42,11 @@ type Disk struct {
 	barriers []*call               // calls for which all later calls below the same folder wait
 	made     map[string]bool       // folders that exist and are synced
 	unmade   map[string]error      // by folder: why it could not be made, until it is
+	// lingering has the queues whose appends wait for further ones, with their size so far.
+	// lingerEnds: a timer is set that ends all these waits, within lingerTime.
+	lingering  map[*fileQueue]int
+	lingerEnds bool
+	lingerTime time.Duration
 }
 
 var _ env.Disk = (*Disk)(nil)
@@ -48,13 +54,15 @@ var _ env.Disk = (*Disk)(nil)
 // NewDisk makes the disk of the process that the driver will run.
 func NewDisk(fs FS, d *Driver) *Disk {
 	disk := &Disk{
-		fs:        &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
-		driver:    d,
-		poolFiles: poolFilesOf(fileLimit()),
-		queues:    make(map[string]*fileQueue),
-		pools:     make(map[string]*pool),
-		made:      map[string]bool{"": true},
-		unmade:    make(map[string]error),
+		fs:         &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
+		driver:     d,
+		poolFiles:  poolFilesOf(fileLimit()),
+		queues:     make(map[string]*fileQueue),
+		pools:      make(map[string]*pool),
+		made:       map[string]bool{"": true},
+		lingering:  make(map[*fileQueue]int),
+		lingerTime: lingerTime,
+		unmade:     make(map[string]error),
 	}
 	disk.measure()
 	return disk

@@ -85,7 +85,9 @@ func (d *Disk) enqueue(c *call) {
 		d.barriers = append(d.barriers, c)
 	}
 	l.calls = append(l.calls, c)
-	d.schedule(l)
+	if !d.linger(l, c) {
+		d.schedule(l)
+	}
 }
 
 func (d *Disk) queueOf(name string) *fileQueue {
@@ -128,6 +130,7 @@ func (d *Disk) waitForOthers(c *call, l *fileQueue) {
 		}
 		if b := below.lastBefore(c); b != nil {
 			c.startAfter(b)
+			d.schedule(below) // its appends may linger
 		}
 	}
 }
@@ -150,6 +153,7 @@ func (c *call) startAfter(b *call) {
 
 // schedule hands a queue to the workers if its first call can begin.
 func (d *Disk) schedule(l *fileQueue) {
+	delete(d.lingering, l)
 	if l.owned || len(l.calls) == 0 || l.calls[0].waits > 0 || d.closed {
 		return
 	}
