@@ -12,7 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// groupHost gives raft groups what they need from their node. It implements replica.Host.
+// groupHost gives raft groups what they need from their node. It implements replica.Host and
+// replica.Copier.
 type groupHost struct {
 	*self
 	calls     *calls
@@ -57,7 +58,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	}
 }
 
-// CopyFromAny implements replica.Host. If the log of the meta group is damaged, the node does not
+// CopyFromAny implements replica.Copier. If the log of the meta group is damaged, the node does not
 // know the cluster's nodes. It then asks the nodes from which it receives messages.
 func (h *groupHost) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
 	peers := h.directory.holders(id)
@@ -68,12 +69,12 @@ func (h *groupHost) CopyFromAny(id api.GroupID, attempt int, segment api.Index, 
 	h.copyFrom(peers[attempt%len(peers)], id, segment, position, length, done)
 }
 
-// RetryLater implements replica.Host.
+// RetryLater implements replica.Copier.
 func (h *groupHost) RetryLater(times int, then func()) {
 	h.clock.callAfter(min(env.Time(times)*repairPause, maxRepairPause), then)
 }
 
-// LogLost implements replica.Host. It asks the meta group to replace this replica by a new one on
+// LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
 // the same node. For the meta group itself it does nothing: its replicas never give up their log.
 func (h *groupHost) LogLost(id api.GroupID) {
 	p := h.meta.state.PartitionOf(id)
@@ -87,7 +88,7 @@ func (h *groupHost) LogLost(id api.GroupID) {
 	}))
 }
 
-// NeedsLog implements replica.Host.
+// NeedsLog implements replica.Copier.
 func (h *groupHost) NeedsLog(id api.GroupID) bool {
 	return h.failed == nil && h.local.groups[id] != nil && h.local.groups[id].restoring
 }
@@ -144,7 +145,7 @@ func (h *groupHost) leaderLost(g *group) {
 	}
 }
 
-// CopyFrom implements replica.Host.
+// CopyFrom implements replica.Copier.
 func (h *groupHost) CopyFrom(group api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error)) {
 	var address env.Endpoint
 	node, ok := h.directory.nodeOf(group, from)

@@ -162,7 +162,7 @@ func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config {
 	cfg := replica.Config{
 		Group: g.id, ID: id, Folder: groupFolder(g.id),
-		Host: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
+		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes,
 	}
 	if g.id == api.MetaGroup {

@@ -27,7 +27,7 @@ func (n *node) Transmit(_ api.GroupID, m *raftpb.Message) {
 	}
 }
 
-// CopyFrom implements replica.Host.
+// CopyFrom implements replica.Copier.
 func (n *node) CopyFrom(_ api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error)) {
 	l, source, answered := n.life, n.nodes[from-1], false
 	answer := func(after env.Time, data []byte, err error) {
@@ -50,23 +50,23 @@ func (n *node) CopyFrom(_ api.GroupID, from api.ReplicaID, file api.Index, posit
 	})
 }
 
-// CopyFromAny implements replica.Host.
+// CopyFromAny implements replica.Copier.
 func (n *node) CopyFromAny(id api.GroupID, attempt int, file api.Index, position int64, length int, done func([]byte, error)) {
 	others := len(n.nodes) - 1
 	from := (int(n.id)+attempt%others)%len(n.nodes) + 1
 	n.CopyFrom(id, api.ReplicaID(from), file, position, length, done)
 }
 
-// RetryLater implements replica.Host.
+// RetryLater implements replica.Copier.
 func (n *node) RetryLater(times int, then func()) {
 	l := n.life
 	n.agenda.After(env.Time(times)*pause, func() { n.event(l, then) })
 }
 
-// LogLost implements replica.Host.
+// LogLost implements replica.Copier.
 func (n *node) LogLost(api.GroupID) { n.say("finds its log nowhere") }
 
-// NeedsLog implements replica.Host.
+// NeedsLog implements replica.Copier.
 func (n *node) NeedsLog(api.GroupID) bool { return n.life != nil }
 
 // Dirty implements replica.Host.

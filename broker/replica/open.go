@@ -97,7 +97,7 @@ func (o *logOpener) open() {
 		r := newReplica(o.cfg, nil, image.Folder)
 		segment.Open(logIn(o.cfg, image.Folder), position(image.Checkpoint), replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
-			case o.onRepair == nil && !o.cfg.Host.NeedsLog(o.cfg.Group):
+			case o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group):
 				// The replica was given up meanwhile.
 			case errors.Is(err, segment.ErrDamaged):
 				o.repair(image, fmt.Errorf("group %d: open %s: %w", o.cfg.Group, name, err))
@@ -146,9 +146,9 @@ func (o *logOpener) run(r *Replica, image *journal.Image) {
 // reportLost tells the host that the log is lost. It repeats this as long as the host needs the
 // log.
 func (o *logOpener) reportLost(times int) {
-	if o.cfg.Host.NeedsLog(o.cfg.Group) {
-		o.cfg.Host.LogLost(o.cfg.Group)
-		o.cfg.Host.RetryLater(times, func() { o.reportLost(times + 1) })
+	if o.cfg.Copier.NeedsLog(o.cfg.Group) {
+		o.cfg.Copier.LogLost(o.cfg.Group)
+		o.cfg.Copier.RetryLater(times, func() { o.reportLost(times + 1) })
 	}
 }
 

@@ -108,7 +108,7 @@ func (s *segmentRepair) copyNext(file *segment.Repair) {
 // request asks the replica whose turn it is for bytes of a segment. An empty answer counts as an
 // error.
 func (s *segmentRepair) request(index api.Index, position int64, length int, done func([]byte, error)) {
-	s.cfg.Host.CopyFromAny(s.cfg.Group, s.attempt, index, position, length, func(data []byte, err error) {
+	s.cfg.Copier.CopyFromAny(s.cfg.Group, s.attempt, index, position, length, func(data []byte, err error) {
 		if s.cancelled() {
 			return
 		}
@@ -160,7 +160,7 @@ func (s *segmentRepair) checkRetention(index api.Index, err error) {
 // between attempts become short again.
 func (s *segmentRepair) countRefusal() {
 	if s.refusals++; s.refusals >= maxRefusals {
-		s.cfg.Host.LogLost(s.cfg.Group)
+		s.cfg.Copier.LogLost(s.cfg.Group)
 	}
 	s.failures = min(s.failures, s.refusals-1)
 	s.retryLater()
@@ -172,7 +172,7 @@ func (s *segmentRepair) retryLater() {
 		// Perhaps no reachable replica has this file, so another file gets its turn.
 		s.queue = append(s.queue[1:], s.queue[0])
 	}
-	s.cfg.Host.RetryLater(s.failures, s.retry)
+	s.cfg.Copier.RetryLater(s.failures, s.retry)
 }
 
 // retry continues the repair after a failed attempt. Sometimes it first checks the file on this
@@ -266,7 +266,7 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		if done {
 			again()
 		} else {
-			r.cfg.Host.RetryLater(maxRefusals, again)
+			r.cfg.Copier.RetryLater(maxRefusals, again)
 		}
 	})
 }
@@ -293,7 +293,7 @@ func (r *Replica) Scrub(bytes int) {
 func repairLog(cfg Config, image *journal.Image, whenRepaired, whenIntact func()) {
 	repair := &segmentRepair{
 		cfg: cfg, folder: folderName(cfg, image.Folder),
-		cancelled: func() bool { return !cfg.Host.NeedsLog(cfg.Group) },
+		cancelled: func() bool { return !cfg.Copier.NeedsLog(cfg.Group) },
 		dropped:   func(api.Index) bool { return false },
 		newest:    image.Checkpoint.Segment,
 	}

@@ -45,6 +45,16 @@ type Machine interface {
 type Host interface {
 	// Transmit sends a message to another replica of the raft group. The message may be lost.
 	Transmit(group api.GroupID, m *raftpb.Message)
+	// Dirty says that the replica has work for Pump. It is called at most once before each Pump.
+	Dirty(r *Replica)
+	// Changed says that the replica's role, term or leader has changed.
+	Changed(r *Replica)
+	// Fail says that the node cannot go on.
+	Fail(err error)
+}
+
+// Copier gets segments from other nodes, for snapshots and repairs.
+type Copier interface {
 	// CopyFrom requests a range of bytes of a segment from the node that holds the given replica.
 	CopyFrom(group api.GroupID, replica api.ReplicaID, segment api.Index, position int64, length int, done func([]byte, error))
 	// CopyFromAny requests bytes of a segment from another node that has the raft group. attempt
@@ -58,12 +68,6 @@ type Host interface {
 	LogLost(group api.GroupID)
 	// NeedsLog reports whether a log that is being repaired is still needed.
 	NeedsLog(group api.GroupID) bool
-	// Dirty says that the replica has work for Pump. It is called at most once before each Pump.
-	Dirty(r *Replica)
-	// Changed says that the replica's role, term or leader has changed.
-	Changed(r *Replica)
-	// Fail says that the node cannot go on.
-	Fail(err error)
 }
 
 // Config describes one replica.
@@ -73,6 +77,7 @@ type Config struct {
 	Folder  string // of the group; each log has a numbered folder in it
 	Machine Machine
 	Host    Host
+	Copier  Copier
 	Files   *files.Files
 	Journal *journal.Journal
 	Cache   *segment.Cache

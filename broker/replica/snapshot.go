@@ -130,7 +130,7 @@ func (r *Replica) copyNext(c *logCopy) {
 		return
 	}
 	from := api.ReplicaID(c.message.GetFrom())
-	r.cfg.Host.CopyFrom(r.cfg.Group, from, file, at, length, func(data []byte, err error) {
+	r.cfg.Copier.CopyFrom(r.cfg.Group, from, file, at, length, func(data []byte, err error) {
 		if r.closed || r.snapshots.copying != c {
 			return
 		}
