@@ -40,8 +40,8 @@ func TestUsersAndACLs(t *testing.T) {
 	c := newCluster(t, 1, three...)
 	c.waitFor("the cluster", func() bool { return len(c.metadata(three...).GetNodes()) == 3 })
 	first := func(cfg *broker.Config) { cfg.FirstUser = someUser("root", false) }
-	c.hosts[three[0]].Kill()
-	c.start(three[0], first)
+	c.Hosts[three[0]].Kill()
+	c.Start(three[0], first)
 	c.waitFor("the first user", func() bool { return c.users(three[1]) == "root" })
 	c.ok(func() *api.Request { return api.NewRequest(someUser("ann", true)) }, three...)
 	rule := access.Rule{Principal: "User:ann", Operation: api.Acl_READ, Resource: api.Acl_TOPIC, Name: "t", Pattern: api.Acl_LITERAL, Permission: api.Acl_ALLOW}
@@ -64,20 +64,20 @@ func TestUsersAndACLs(t *testing.T) {
 			if r := c.askUntilFinal(describe(nil), at); fmt.Sprint(r.GetDescribeAcls().GetAcls()) != fmt.Sprint([]*api.Acl{rule.Acl()}) {
 				t.Errorf("%s node %s knows the ACLs %v", when, at, r)
 			}
-			view := c.nodes[at].Access()
-			if version, ok := c.nodes[at].AccessVersion(); !ok || version != view.Version || len(view.Users) != 1 || len(view.Rules) != 1 {
+			view := c.Nodes[at].Access()
+			if version, ok := c.Nodes[at].AccessVersion(); !ok || version != view.Version || len(view.Users) != 1 || len(view.Rules) != 1 {
 				t.Errorf("%s node %s shows %+v of version %d", when, at, view, version)
 			}
 		}
 	}
 	check("at first")
 	for _, at := range three {
-		c.hosts[at].Kill()
+		c.Hosts[at].Kill()
 	}
 	for _, at := range three {
-		c.start(at, first)
+		c.Start(at, first)
 	}
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	check("after all have lost power")
 	if r := c.askUntilFinal(describe(&api.Acl{Name: "u"}), three[1]); len(r.GetDescribeAcls().GetAcls()) != 0 {
 		t.Errorf("another topic has %v", r)
@@ -100,22 +100,22 @@ func TestUsersWithoutAMajority(t *testing.T) {
 		}
 		return voters == 3
 	})
-	c.hosts[three[1]].Kill()
-	c.hosts[three[2]].Kill()
-	c.run(3 * env.Second)
+	c.Hosts[three[1]].Kill()
+	c.Hosts[three[2]].Kill()
+	c.Run(3 * env.Second)
 	if r := c.ask(three[0], describeUsers()); r.GetError().GetCode() != api.Code_META_UNAVAILABLE {
 		t.Errorf("without a majority: %v", r)
 	}
 	var confirmed *api.Error
-	c.nodes[three[0]].ConfirmAccess(func(e *api.Error) { confirmed = e })
-	c.run(10 * env.Second)
+	c.Nodes[three[0]].ConfirmAccess(func(e *api.Error) { confirmed = e })
+	c.Run(10 * env.Second)
 	if confirmed.GetCode() != api.Code_META_UNAVAILABLE {
 		t.Errorf("confirmed without a majority: %v", confirmed)
 	}
-	c.hosts[three[0]].Kill()
-	c.start(three[0], func(*broker.Config) {})
-	c.nodes[three[0]].ConfirmAccess(func(e *api.Error) { confirmed = e })
-	if _, ok := c.nodes[three[0]].AccessVersion(); ok || confirmed.GetCode() != api.Code_NOT_READY {
+	c.Hosts[three[0]].Kill()
+	c.Start(three[0], func(*broker.Config) {})
+	c.Nodes[three[0]].ConfirmAccess(func(e *api.Error) { confirmed = e })
+	if _, ok := c.Nodes[three[0]].AccessVersion(); ok || confirmed.GetCode() != api.Code_NOT_READY {
 		t.Errorf("a node that has just begun says %v, and knows users: %v", confirmed, ok)
 	}
 }

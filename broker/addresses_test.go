@@ -18,24 +18,24 @@ import (
 func (c *cluster) restartElsewhere(hub env.Endpoint, to map[env.Endpoint]env.Endpoint) {
 	for _, name := range three {
 		if to[name] != "" {
-			c.hosts[name].Kill()
+			c.Hosts[name].Kill()
 		}
 	}
 	for _, name := range three {
 		if at := to[name]; at != "" {
-			c.hosts[name].MoveTo(at)
+			c.Hosts[name].MoveTo(at)
 		}
 	}
 	for _, name := range three {
 		if at := to[name]; at != "" {
-			c.start(name, func(cfg *broker.Config) { cfg.Address, cfg.Join = at, []env.Endpoint{hub} })
+			c.Start(name, func(cfg *broker.Config) { cfg.Address, cfg.Join = at, []env.Endpoint{hub} })
 		}
 	}
 }
 
 // locate returns a node's address as another node knows it.
 func (c *cluster) locate(name, by env.Endpoint) env.Endpoint {
-	_, id := c.nodes[name].Identity()
+	_, id := c.Nodes[name].Identity()
 	for _, n := range c.metadata(by).GetNodes() {
 		if n.GetId() == uint64(id) {
 			return env.Endpoint(n.GetAddress())
@@ -88,7 +88,7 @@ func TestNodesMeetThroughOneWithoutMeta(t *testing.T) {
 		c.ok(func() *api.Request { return createTopic(fmt.Sprint("u", n), 1) }, three...)
 	}
 	c.fill(1200, three...) // so that the journal no longer has the log of the meta group
-	c.run(20 * env.Second)
+	c.Run(20 * env.Second)
 	c.loseLogOf("n1:1", api.MetaGroup)
 	c.restartElsewhere("m1:1", map[env.Endpoint]env.Endpoint{"n1:1": "m1:1", "n2:1": "m2:1", "n3:1": "m3:1"})
 	c.askUntilFinal(func() *api.Request { return createTopic("v", 1) }, "m1:1", "m2:1", "m3:1")
@@ -112,20 +112,20 @@ func movesInTurn(t *testing.T, seed uint64) {
 			cfg.BalanceTicks = 1 << 30 // the third node must not lead
 		})
 	}
-	c.start("n1:1", settings("n1:1"))
-	c.start("n2:1", settings("n2:1", "n1:1"))
-	c.start("n3:1", settings("n3:1", "n1:1"))
+	c.Start("n1:1", settings("n1:1"))
+	c.Start("n2:1", settings("n2:1", "n1:1"))
+	c.Start("n3:1", settings("n3:1", "n1:1"))
 	c.prepareTopic(three...)
-	c.hosts["n2:1"].Kill()
-	c.hosts["n3:1"].Kill()
-	c.hosts["n3:1"].MoveTo("m3:1")
-	c.start("n3:1", settings("m3:1", "n1:1"))
+	c.Hosts["n2:1"].Kill()
+	c.Hosts["n3:1"].Kill()
+	c.Hosts["n3:1"].MoveTo("m3:1")
+	c.Start("n3:1", settings("m3:1", "n1:1"))
 	c.waitFor("the first move", func() bool { return c.locate("n3:1", "n1:1") == "m3:1" })
-	c.hosts["n1:1"].Kill()
-	c.start("n1:1", settings("n1:1", "m3:1"))
+	c.Hosts["n1:1"].Kill()
+	c.Start("n1:1", settings("n1:1", "m3:1"))
 	c.askUntilFinal(func() *api.Request { return createTopic("u", 1) }, "n1:1", "m3:1")
-	c.hosts["n2:1"].MoveTo("m2:1")
-	c.start("n2:1", settings("m2:1", "n1:1"))
+	c.Hosts["n2:1"].MoveTo("m2:1")
+	c.Start("n2:1", settings("m2:1", "n1:1"))
 	c.waitFor("the second move", func() bool {
 		return c.locate("n3:1", "m2:1") == "m3:1" && c.locate("n2:1", "m3:1") == "m2:1"
 	})
@@ -154,7 +154,7 @@ func TestLatestAddressCounts(t *testing.T) {
 	for _, told := range []*api.UpdateNodeRequest{first, forged} {
 		for _, to := range []env.Endpoint{"n1:1", "n2:1"} {
 			c.ask(to, api.NewRequest(told))
-			c.run(100 * env.Millisecond)
+			c.Run(100 * env.Millisecond)
 			if at := c.locate("n3:1", to); at != "o3:1" {
 				t.Errorf("%s has the node at %s once it is told %v", to, at, told)
 			}
@@ -168,7 +168,7 @@ func TestLatestAddressCounts(t *testing.T) {
 func TestUnknownAddressesAreAskedInTurn(t *testing.T) {
 	c := newCluster(t, 51, three...)
 	c.prepareTopic(three...)
-	cluster, id := c.nodes["n1:1"].Identity()
+	cluster, id := c.Nodes["n1:1"].Identity()
 	batch := &api.PeerBatch{ClusterId: cluster, From: c.nodeAt("n3:1", "n1:1"), To: uint64(id)}
 	asked := 0
 	c.sent = func(from, to env.Endpoint, m *api.Message) {
@@ -176,16 +176,16 @@ func TestUnknownAddressesAreAskedInTurn(t *testing.T) {
 			asked++
 		}
 	}
-	begun := c.world.Agenda.Now()
+	begun := c.World.Agenda.Now()
 	for i := range 200 {
 		from := env.Endpoint(fmt.Sprintf("x%d:1", i))
-		c.world.Host(from, world.Config{Disk: disk.Normal}).Start(func(p world.Place) env.Process {
+		c.World.Host(from, world.Config{Disk: disk.Normal}).Start(func(p world.Place) env.Process {
 			return &bare{network: p.Network, answers: make(map[uint64]*api.Response)}
 		})
-		c.hosts["n1:1"].Do(func(p env.Process) { p.Receive(from, &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
-		c.run(10 * env.Millisecond)
+		c.Hosts["n1:1"].Do(func(p env.Process) { p.Receive(from, &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
+		c.Run(10 * env.Millisecond)
 	}
-	if seconds := int((c.world.Agenda.Now() - begun) / env.Second); asked < seconds || asked > 3*seconds {
+	if seconds := int((c.World.Agenda.Now() - begun) / env.Second); asked < seconds || asked > 3*seconds {
 		t.Errorf("200 messages from unknown addresses in %d s led to %d questions", seconds, asked)
 	}
 }
@@ -196,7 +196,7 @@ func TestRevisionOutlivesPower(t *testing.T) {
 	c := newCluster(t, 43, three...)
 	c.prepareTopic(three...)
 	told := make(map[uint64]string)
-	_, id := c.nodes["n3:1"].Identity()
+	_, id := c.Nodes["n3:1"].Identity()
 	c.sent = func(_, _ env.Endpoint, m *api.Message) {
 		q := m.GetRequest().GetUpdateNode()
 		if q.GetNodeId() != uint64(id) || q.GetRevision() == 0 {
@@ -207,13 +207,13 @@ func TestRevisionOutlivesPower(t *testing.T) {
 		}
 		told[q.GetRevision()] = q.GetAddress()
 	}
-	c.hosts["n1:1"].Kill() // without a quorum nothing is recorded
-	c.hosts["n2:1"].Kill()
+	c.Hosts["n1:1"].Kill() // without a quorum nothing is recorded
+	c.Hosts["n2:1"].Kill()
 	for _, at := range []env.Endpoint{"a:1", "b:1", "c:1", "b:1"} {
-		c.hosts["n3:1"].Crash(disk.Crash{Lose: 100})
-		c.hosts["n3:1"].MoveTo(at)
-		c.start("n3:1", func(cfg *broker.Config) { cfg.Address = at })
-		c.run(5 * env.Second)
+		c.Hosts["n3:1"].Crash(disk.Crash{Lose: 100})
+		c.Hosts["n3:1"].MoveTo(at)
+		c.Start("n3:1", func(cfg *broker.Config) { cfg.Address = at })
+		c.Run(5 * env.Second)
 	}
 	if len(told) != 4 {
 		t.Errorf("four moves have the numbers %v", told)
@@ -223,18 +223,18 @@ func TestRevisionOutlivesPower(t *testing.T) {
 // A removed node stops with an error, whether it is running or started again.
 func TestRemovedNodeEnds(t *testing.T) {
 	c := newCluster(t, 44, three...)
-	c.waitFor("three nodes", func() bool { return len(c.metadata(three...).GetNodes()) == 3 && c.nodes["n3:1"].Serves() })
-	_, id := c.nodes["n3:1"].Identity()
+	c.waitFor("three nodes", func() bool { return len(c.metadata(three...).GetNodes()) == 3 && c.Nodes["n3:1"].Serves() })
+	_, id := c.Nodes["n3:1"].Identity()
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.RemoveNodeRequest{Node: uint64(id)})
 	}, three[:2]...)
 	for range 2 {
-		c.waitFor("its end", func() bool { return c.failed["n3:1"] != nil })
-		if err := c.failed["n3:1"]; !errors.Is(err, broker.ErrRemoved) {
+		c.waitFor("its end", func() bool { return c.Failed["n3:1"] != nil })
+		if err := c.Failed["n3:1"]; !errors.Is(err, broker.ErrRemoved) {
 			t.Errorf("it ends with %v", err)
 		}
-		delete(c.failed, "n3:1")
-		c.start("n3:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
+		delete(c.Failed, "n3:1")
+		c.Start("n3:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
 	}
 }
 
@@ -249,20 +249,20 @@ func TestJoinerMoves(t *testing.T) {
 		through = three[1]
 	}
 	join := func(at env.Endpoint) {
-		c.start("n4:1", func(cfg *broker.Config) { cfg.Address, cfg.Join = at, []env.Endpoint{through} })
+		c.Start("n4:1", func(cfg *broker.Config) { cfg.Address, cfg.Join = at, []env.Endpoint{through} })
 	}
 	join("n4:1")
 	for range 10_000 {
-		if _, id := c.nodes["n4:1"].Identity(); id != 0 {
+		if _, id := c.Nodes["n4:1"].Identity(); id != 0 {
 			break
 		}
-		c.run(env.Millisecond)
+		c.Run(env.Millisecond)
 	}
-	c.hosts["n4:1"].Kill()
-	c.hosts["n4:1"].MoveTo("m4:1")
+	c.Hosts["n4:1"].Kill()
+	c.Hosts["n4:1"].MoveTo("m4:1")
 	join("m4:1")
 	c.waitFor("the fourth node", func() bool {
-		_, known := c.nodes["n4:1"].Meta()
+		_, known := c.Nodes["n4:1"].Meta()
 		return known > 0 && c.locate("n4:1", three[0]) == "m4:1"
 	})
 	c.expectFine()

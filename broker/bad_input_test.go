@@ -32,8 +32,8 @@ func TestBadInputIsRefused(t *testing.T) {
 			}
 		})
 	}
-	for name := range c.failed {
-		t.Errorf("node %s failed: %v", name, c.failed[name])
+	for name := range c.Failed {
+		t.Errorf("node %s failed: %v", name, c.Failed[name])
 	}
 	r := c.ask(node, fetching(fetch("t", 0)))
 	got, _, err := batch.Next(r.GetFetch().GetBatches())

@@ -59,7 +59,7 @@ func (c *cluster) waitFor(what string, done func() bool) {
 		if done() {
 			return
 		}
-		c.run(50 * env.Millisecond)
+		c.Run(50 * env.Millisecond)
 	}
 	c.t.Fatalf("no %s in 30 s", what)
 }
@@ -94,9 +94,9 @@ func (c *cluster) elect(node uint64, nodes ...env.Endpoint) {
 // segments returns the segment files of a raft group on a node, by name without the folder.
 func (c *cluster) segments(name env.Endpoint, group uint64) map[string][]byte {
 	files := make(map[string][]byte)
-	for _, file := range c.hosts[name].Disk.Names() {
+	for _, file := range c.Hosts[name].Disk.Names() {
 		if strings.HasPrefix(file, fmt.Sprintf("groups/%d/", group)) {
-			files[file[strings.LastIndexByte(file, '/')+1:]] = c.hosts[name].Disk.Contents(file)
+			files[file[strings.LastIndexByte(file, '/')+1:]] = c.Hosts[name].Disk.Contents(file)
 		}
 	}
 	return files
@@ -110,11 +110,11 @@ func TestJoinerBehindTheLogStart(t *testing.T) {
 	c.prepareTopic(three...)
 	c.fill(100, three...)
 	c.ok(func() *api.Request { return trim("t", 60) }, three...)
-	c.run(env.Second)
+	c.Run(env.Second)
 	if _, there := c.segments("n1:1", 1)["00000000000000000001.seg"]; there {
 		t.Fatal("no leading segment was unlinked: the test shows nothing")
 	}
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	four := append(slices.Clone(three), "n4:1")
 	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	joined := c.nodeAt("n4:1", three...)
@@ -153,7 +153,7 @@ func (c *cluster) nodeAt(address env.Endpoint, nodes ...env.Endpoint) uint64 {
 }
 
 func (c *cluster) expectFine() {
-	for name, err := range c.failed {
+	for name, err := range c.Failed {
 		c.t.Errorf("node %s failed: %v", name, err)
 	}
 }
@@ -170,15 +170,15 @@ func TestTopicDeletedAndMadeAgain(t *testing.T) {
 	}, three...)
 	for _, name := range three {
 		c.waitFor("end of the files", func() bool { return len(c.segments(name, 1)) == 0 })
-		c.waitFor("end of the folder", func() bool { return !slices.Contains(c.hosts[name].Disk.Folders(), "groups/1/") })
+		c.waitFor("end of the folder", func() bool { return !slices.Contains(c.Hosts[name].Disk.Folders(), "groups/1/") })
 	}
 	c.ok(func() *api.Request { return createTopic("t", 1) }, three...)
 	c.fill(1, three...)
 	for _, name := range three {
-		c.hosts[name].Crash(disk.Crash{Lose: 100})
+		c.Hosts[name].Crash(disk.Crash{Lose: 100})
 	}
 	for _, name := range three {
-		c.start(name, func(*broker.Config) {})
+		c.Start(name, func(*broker.Config) {})
 	}
 	again := c.metadata(three...).GetTopics()
 	if len(again) != 1 || again[0].GetId() == first {
@@ -208,9 +208,9 @@ func TestMarksAreForgotten(t *testing.T) {
 			return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("u")})
 		}, three...)
 	}
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	for _, name := range three {
-		if marks := len(c.nodes[name].Groups()) - 2; marks >= topics {
+		if marks := len(c.Nodes[name].Groups()) - 2; marks >= topics {
 			t.Errorf("%s still has the marks of %d groups", name, marks)
 		}
 	}
@@ -222,11 +222,11 @@ func TestShutdownHandsOver(t *testing.T) {
 	c := newCluster(t, 13, three...)
 	c.prepareTopic(three...)
 	c.elect(1, three...)
-	node := c.nodes["n1:1"]
-	c.hosts["n1:1"].Do(func(env.Process) { node.Shutdown() })
-	begun := c.world.Agenda.Now()
+	node := c.Nodes["n1:1"]
+	c.Hosts["n1:1"].Do(func(env.Process) { node.Shutdown() })
+	begun := c.World.Agenda.Now()
 	c.waitFor("end of the shutdown", node.Done)
-	if took := c.world.Agenda.Now() - begun; took > 500*env.Millisecond {
+	if took := c.World.Agenda.Now() - begun; took > 500*env.Millisecond {
 		t.Errorf("handing over took %d ms", took/env.Millisecond)
 	}
 	for _, view := range node.Inspect() {
@@ -237,7 +237,7 @@ func TestShutdownHandsOver(t *testing.T) {
 	if e := c.ask("n1:1", produce("t", 0, records(t, batch.NoProducer, "x"))).GetError(); !e.GetCode().Definite() || !e.GetCode().Retriable() {
 		t.Errorf("a node that leaves answers %v", e)
 	}
-	c.hosts["n1:1"].Kill()
+	c.Hosts["n1:1"].Kill()
 	c.fill(1, "n2:1", "n3:1")
 }
 
@@ -245,11 +245,11 @@ func TestShutdownHandsOver(t *testing.T) {
 func TestLongPoll(t *testing.T) {
 	c := newCluster(t, 15, "n1:1")
 	c.prepareTopic("n1:1")
-	begun := c.world.Agenda.Now()
+	begun := c.World.Agenda.Now()
 	q := fetch("t", 0)
 	q.MaxWaitMs = 300
 	r := c.ask("n1:1", fetching(q))
-	if waited := c.world.Agenda.Now() - begun; r.GetFetch() == nil || len(r.GetFetch().GetBatches()) != 0 || waited < 300*env.Millisecond || waited > 400*env.Millisecond {
+	if waited := c.World.Agenda.Now() - begun; r.GetFetch() == nil || len(r.GetFetch().GetBatches()) != 0 || waited < 300*env.Millisecond || waited > 400*env.Millisecond {
 		t.Errorf("nothing came as %v after %d ms, want nothing after 300", r, waited/env.Millisecond)
 	}
 	data := records(t, batch.NoProducer, "x")
@@ -259,12 +259,12 @@ func TestLongPoll(t *testing.T) {
 	waiting.MaxWaitMs, waiting.MinBytes = 10_000, int32(2*len(data))
 	c.client.network.Send("n1:1", &api.Message{Body: &api.Message_Request{Request: &api.Request{Id: id, Body: &api.Request_Fetch{Fetch: waiting}}}})
 	c.ok(func() *api.Request { return produce("t", 0, data) }, "n1:1")
-	c.run(50 * env.Millisecond)
+	c.Run(50 * env.Millisecond)
 	if c.client.answers[id] != nil {
 		t.Fatalf("answered with half of what it waits for: %v", c.client.answers[id])
 	}
 	c.ok(func() *api.Request { return produce("t", 0, data) }, "n1:1")
-	c.run(50 * env.Millisecond)
+	c.Run(50 * env.Millisecond)
 	if got := len(c.client.answers[id].GetFetch().GetBatches()); got != 2*len(data) {
 		t.Errorf("answered with %d bytes, want %d", got, 2*len(data))
 	}
@@ -277,9 +277,9 @@ func TestForgetfulFollowerIsNotAskedAtOnce(t *testing.T) {
 	c.prepareTopic(three...)
 	c.elect(1, three...)
 	c.fill(5, three...)
-	leader, follower := c.nodes["n1:1"].Inspect()[1], c.nodes["n3:1"].Inspect()[1]
-	c.hosts["n3:1"].Kill()
-	c.run(100 * env.Millisecond)
+	leader, follower := c.Nodes["n1:1"].Inspect()[1], c.Nodes["n3:1"].Inspect()[1]
+	c.Hosts["n3:1"].Kill()
+	c.Run(100 * env.Millisecond)
 	refusal, err := proto.Marshal(&raftpb.Message{
 		Type: raftpb.MsgAppResp.Enum(), Term: new(uint64(leader.Term)),
 		From: new(uint64(follower.Replica)), To: new(uint64(leader.Replica)),
@@ -288,25 +288,25 @@ func TestForgetfulFollowerIsNotAskedAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, id := c.nodes["n1:1"].Identity()
+	cluster, id := c.Nodes["n1:1"].Identity()
 	batch := &api.PeerBatch{
 		ClusterId: cluster, From: c.nodeAt("n3:1", "n1:1", "n2:1"), To: uint64(id),
 		Raft: []*api.RaftMessage{{Group: uint64(leader.Group), Message: refusal}},
 	}
-	begun, asked := c.world.Agenda.Now(), 0
+	begun, asked := c.World.Agenda.Now(), 0
 	c.sent = func(_, to env.Endpoint, m *api.Message) {
 		if to == "n3:1" && m.GetPeer() != nil {
 			asked++
 		}
 	}
 	for range 50 {
-		c.hosts["n1:1"].Do(func(p env.Process) { p.Receive("n3:1", &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
-		c.run(env.Microsecond)
+		c.Hosts["n1:1"].Do(func(p env.Process) { p.Receive("n3:1", &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
+		c.Run(env.Microsecond)
 	}
-	if c.world.Agenda.Now()-begun > env.Millisecond || asked > 1 {
+	if c.World.Agenda.Now()-begun > env.Millisecond || asked > 1 {
 		t.Errorf("50 refusals in less than a millisecond were answered by %d batches", asked)
 	}
-	c.run(env.Second)
+	c.Run(env.Second)
 	if asked < 5 {
 		t.Errorf("%d batches in a second: the follower is not asked any more", asked)
 	}
@@ -317,14 +317,14 @@ func TestForgetfulFollowerIsNotAskedAtOnce(t *testing.T) {
 func TestHeartbeatsForOthersAreDropped(t *testing.T) {
 	c := newCluster(t, 28, three...)
 	c.prepareTopic(three...)
-	cluster, id := c.nodes["n3:1"].Identity()
-	before := c.nodes["n3:1"].Inspect()
+	cluster, id := c.Nodes["n3:1"].Identity()
+	before := c.Nodes["n3:1"].Inspect()
 	group, term := uint64(before[1].Group), uint64(before[1].Term)+100
 	mine := uint64(before[1].Replica)
 	tell := func(list, answers []uint64) broker.GroupView {
 		batch := &api.PeerBatch{ClusterId: cluster, From: 1, To: uint64(id), Heartbeats: list, HeartbeatAnswers: answers}
-		c.hosts["n3:1"].Do(func(p env.Process) { p.Receive("n1:1", &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
-		return c.nodes["n3:1"].Inspect()[1]
+		c.Hosts["n3:1"].Do(func(p env.Process) { p.Receive("n1:1", &api.Message{Body: &api.Message_Peer{Peer: batch}}) })
+		return c.Nodes["n3:1"].Inspect()[1]
 	}
 	other := mine%3 + 1
 	seen := tell(
@@ -337,7 +337,7 @@ func TestHeartbeatsForOthersAreDropped(t *testing.T) {
 	if seen = tell([]uint64{group, other, mine, term, 0}, nil); uint64(seen.Term) != term {
 		t.Errorf("a heartbeat of term %d was not taken: the test shows nothing", term)
 	}
-	c.run(env.Second)
+	c.Run(env.Second)
 	c.expectFine()
 }
 
@@ -347,7 +347,7 @@ func TestLostOfferIsRepeated(t *testing.T) {
 	c := newCluster(t, 26, three...)
 	c.prepareTopic(three...)
 	c.elect(1, three...)
-	c.hosts["n3:1"].Kill()
+	c.Hosts["n3:1"].Kill()
 	c.fill(80, "n1:1", "n2:1")
 	c.ok(func() *api.Request { return trim("t", 70) }, "n1:1", "n2:1")
 	c.waitFor("log that begins later", func() bool { return c.segments("n1:1", 1)["00000000000000000001.seg"] == nil })
@@ -359,18 +359,18 @@ func TestLostOfferIsRepeated(t *testing.T) {
 		})
 		if offers && to == "n3:1" && !lost {
 			lost = true
-			c.world.StartFault(1, netsim.Fault{Worse: netsim.Profile{Loss: 1_000_000}})
+			c.World.StartFault(1, netsim.Fault{Worse: netsim.Profile{Loss: 1_000_000}})
 		}
 	}
-	c.start("n3:1", func(*broker.Config) {})
+	c.Start("n3:1", func(*broker.Config) {})
 	c.waitFor("offer", func() bool { return lost })
-	c.world.HealFault(1)
+	c.World.HealFault(1)
 	others := api.NewRequest(&api.CopySegmentRequest{
 		Group: 1, Segment: 1, Length: 1,
 	})
 	c.waitFor("follower with the log", func() bool {
 		c.ask("n1:1", others)
-		return c.nodes["n3:1"].Inspect()[1].Applied == c.nodes["n1:1"].Inspect()[1].Applied
+		return c.Nodes["n3:1"].Inspect()[1].Applied == c.Nodes["n1:1"].Inspect()[1].Applied
 	})
 	c.expectFine()
 }
@@ -380,7 +380,7 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	c := newCluster(t, 18, "n1:1")
 	c.prepareTopic("n1:1")
 	c.fill(5, "n1:1")
-	c.start("n2:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
+	c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
 	both := []env.Endpoint{"n1:1", "n2:1"}
 	c.waitFor("second node", func() bool { return len(c.metadata(both...).GetNodes()) == 2 })
 	for _, way := range [][2]uint64{{1, 2}, {2, 1}} {
@@ -414,13 +414,13 @@ func TestTimeIsSoughtFromTheLogStart(t *testing.T) {
 func TestUnknownTopicIsLinearizable(t *testing.T) {
 	c := newCluster(t, 28, three...)
 	c.prepareTopic(three...)
-	c.world.StartFault(1, netsim.Fault{Sides: netsim.Isolate("n3:1", []string{"n1:1", "n2:1"}), Cut: true})
+	c.World.StartFault(1, netsim.Fault{Sides: netsim.Isolate("n3:1", []string{"n1:1", "n2:1"}), Cut: true})
 	c.ok(func() *api.Request { return createTopic("u", 1) }, "n1:1", "n2:1")
 	asked := produce("u", 0, records(t, batch.NoProducer, "a"))
 	if code := c.ask("n3:1", asked).GetError().GetCode(); code != api.Code_META_UNAVAILABLE {
 		t.Errorf("a node that is cut off says %v of a topic that it has not heard of", code)
 	}
-	c.world.HealFault(1)
+	c.World.HealFault(1)
 	c.ok(func() *api.Request { return produce("u", 0, records(t, batch.NoProducer, "a")) }, three...)
 	c.expectFine()
 }
@@ -432,13 +432,13 @@ func TestNodeDoesNotNameItself(t *testing.T) {
 	c := newCluster(t, 19, three...)
 	c.prepareTopic(three...)
 	c.elect(1, three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	cut := netsim.Fault{Sides: [][]string{{"n1:1"}, {"n2:1", "n3:1", "n4:1"}}, Cut: true}
-	c.world.StartFault(1, cut)
-	c.run(3 * env.Second)
+	c.World.StartFault(1, cut)
+	c.Run(3 * env.Second)
 	c.move(1, c.nodeAt("n4:1", "n2:1", "n3:1"), "n2:1", "n3:1", "n4:1")
-	c.world.HealFault(1)
+	c.World.HealFault(1)
 	named := func() uint64 {
 		q := &api.MetadataRequest{Topics: []*api.TopicRef{topic("t")}}
 		r := c.ask("n1:1", api.NewRequest(q))
@@ -458,8 +458,8 @@ func TestLargeTopicEndsBitByBit(t *testing.T) {
 	const partitions = 4*broker.MaxRemovals + 1
 	c := newCluster(t, 1, lone)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", partitions) }, lone)
-	c.run(env.Second)
-	n := c.nodes[lone]
+	c.Run(env.Second)
+	n := c.Nodes[lone]
 	last, most := n.Open(), 0
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")})
@@ -467,10 +467,10 @@ func TestLargeTopicEndsBitByBit(t *testing.T) {
 	most = last - n.Open()
 	for range 2 * partitions / broker.MaxRemovals {
 		last = n.Open()
-		c.run(broker.DefaultConfig().Tick)
+		c.Run(broker.DefaultConfig().Tick)
 		most = max(most, last-n.Open())
 	}
-	c.run(env.Second)
+	c.Run(env.Second)
 	left := 0
 	for group := range uint64(partitions) {
 		left += len(c.segments(lone, group+1))

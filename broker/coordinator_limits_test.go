@@ -19,14 +19,14 @@ func TestCommitsAreNoSignOfLife(t *testing.T) {
 		return len(a.GetKeeps()) == 2
 	})
 	ended := false
-	for n := int64(1); c.world.Agenda.Now() < 20*env.Second && !ended; n++ {
+	for n := int64(1); c.World.Agenda.Now() < 20*env.Second && !ended; n++ {
 		for _, to := range three {
 			q := committing(a, n, a.GetKeeps()[0])()
 			c.client.last++
 			q.Id = c.client.last
 			c.client.network.Send(to, &api.Message{Body: &api.Message_Request{Request: q}})
 		}
-		c.run(200 * env.Microsecond)
+		c.Run(200 * env.Microsecond)
 		for id, r := range c.client.answers {
 			ended = ended || r.GetError().GetCode() == api.Code_UNKNOWN_MEMBER
 			delete(c.client.answers, id)
@@ -57,11 +57,11 @@ func TestInstanceGivesUpInTime(t *testing.T) {
 			return len(a.GetKeeps()) == 2
 		})
 		b := c.ok(joining("b"), three...).GetMembership()
-		joined := c.world.Agenda.Now()
+		joined := c.World.Agenda.Now()
 		c.waitFor("partitions of the other, while an instance joins again "+what, func() bool {
 			r := c.askUntilFinal(beating(a), three...)
-			if r.GetError() != nil || c.world.Agenda.Now()-joined > again {
-				token, joined = token+"a", c.world.Agenda.Now()
+			if r.GetError() != nil || c.World.Agenda.Now()-joined > again {
+				token, joined = token+"a", c.World.Agenda.Now()
 				r = c.askUntilFinal(static(a.GetMember()), three...)
 			}
 			if r.GetError() == nil {
@@ -98,7 +98,7 @@ func TestGroupGetsItsTopicsWhenThereIsRoom(t *testing.T) {
 		}
 	}
 	m := c.ok(joining("a"), node).GetMembership()
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	if m = c.ok(beating(m), node).GetMembership(); len(m.GetKeeps()) != 0 {
 		t.Fatalf("the coordinator is not full: the member has %d partitions", len(m.GetKeeps()))
 	}

@@ -200,15 +200,15 @@ func TestSilentAndSlowMembersAreEnded(t *testing.T) {
 	slow = c.ok(func() *api.Request {
 		return join("b", func(q *api.JoinGroupRequest) { q.RebalanceMs, q.Member = 2000, slow.GetMember() })
 	}, three...).GetMembership()
-	told := c.world.Agenda.Now()
+	told := c.World.Agenda.Now()
 	c.waitFor("end of a slow member", func() bool {
 		if r := c.askUntilFinal(beating(slow), three...); r.GetError() == nil {
-			told = c.world.Agenda.Now()
+			told = c.World.Agenda.Now()
 		}
 		next = c.ok(beating(next), three...).GetMembership()
 		return len(next.GetKeeps()) == 4
 	})
-	if waited := c.world.Agenda.Now() - told; waited < 4900*env.Millisecond {
+	if waited := c.World.Agenda.Now() - told; waited < 4900*env.Millisecond {
 		t.Errorf("what the slow member had is another's %d ms after it heard that it may read it", waited/env.Millisecond)
 	}
 	c.expectFine()
@@ -228,22 +228,22 @@ func TestCoordinatorsEndLosesNothing(t *testing.T) {
 	}
 	before := c.committed()
 	for _, name := range three {
-		led := slices.ContainsFunc(c.nodes[name].Partitions(), func(v broker.PartitionView) bool { return v.Topic == api.GroupsTopic && v.Leads })
-		c.hosts[name].Crash(disk.Crash{Lose: 100})
-		c.run(3 * env.Second)
+		led := slices.ContainsFunc(c.Nodes[name].Partitions(), func(v broker.PartitionView) bool { return v.Topic == api.GroupsTopic && v.Leads })
+		c.Hosts[name].Crash(disk.Crash{Lose: 100})
+		c.Run(3 * env.Second)
 		if others := slices.DeleteFunc(slices.Clone(three), func(n env.Endpoint) bool { return n == name }); led {
 			for i, m := range ms {
 				ms[i] = c.ok(beating(m), others...).GetMembership()
 			}
 		}
-		c.start(name, func(*broker.Config) {})
+		c.Start(name, func(*broker.Config) {})
 		c.waitUntilBalanced(ms, 2, 2, 2)
 	}
 	for _, name := range three {
-		c.hosts[name].Crash(disk.Crash{Lose: 100})
+		c.Hosts[name].Crash(disk.Crash{Lose: 100})
 	}
 	for _, name := range three {
-		c.start(name, func(*broker.Config) {})
+		c.Start(name, func(*broker.Config) {})
 	}
 	c.waitUntilBalanced(ms, 2, 2, 2)
 	if after := c.committed(); len(before) != 6 || !slices.Equal(after, before) {
@@ -289,7 +289,7 @@ func TestShardMovesToAJoiner(t *testing.T) {
 	ms := c.joinMembers("a")
 	c.waitUntilBalanced(ms, 2)
 	c.ok(committing(ms[0], 3, ms[0].GetKeeps()...), three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	joined := c.nodeAt("n4:1", three...)
 	four := append(slices.Clone(three), "n4:1")
@@ -306,7 +306,7 @@ func TestShardMovesToAJoiner(t *testing.T) {
 	}
 	c.waitFor("leadership of the joiner", func() bool {
 		leads := 0
-		for _, v := range c.nodes["n4:1"].Partitions() {
+		for _, v := range c.Nodes["n4:1"].Partitions() {
 			if v.Topic == api.GroupsTopic && v.Leads {
 				leads++
 			}
@@ -474,8 +474,8 @@ func TestShardsLogIsTrimmed(t *testing.T) {
 		c.ok(committing(&api.MembershipResponse{}, n, at), "n1:1")
 	}
 	c.waitFor("end of the first segment", func() bool { return c.segments("n1:1", 1)["00000000000000000001.seg"] == nil })
-	c.hosts["n1:1"].Crash(disk.Crash{Lose: 100})
-	c.start("n1:1", func(*broker.Config) {})
+	c.Hosts["n1:1"].Crash(disk.Crash{Lose: 100})
+	c.Start("n1:1", func(*broker.Config) {})
 	r := c.ok(func() *api.Request {
 		return api.NewRequest(&api.FetchOffsetsRequest{Shard: topic(api.GroupsTopic), Group: "g"})
 	}, "n1:1")

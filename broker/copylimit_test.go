@@ -17,7 +17,7 @@ func joinsAtRate(t *testing.T, seed uint64, rate int64, meanwhile func(*cluster)
 	for i := range 30 {
 		c.fill(20, three...)
 		if i%10 == 9 {
-			c.run(env.Second)
+			c.Run(env.Second)
 		}
 	}
 	four := append([]env.Endpoint{"n4:1"}, three...)
@@ -27,12 +27,12 @@ func joinsAtRate(t *testing.T, seed uint64, rate int64, meanwhile func(*cluster)
 		if q == nil || from != "n4:1" || q.GetGroup() == 0 {
 			return
 		}
-		if last = c.world.Agenda.Now(); bytes == 0 {
+		if last = c.World.Agenda.Now(); bytes == 0 {
 			first = last
 		}
 		bytes += int64(q.GetLength())
 	}
-	c.start("n4:1", func(cfg *broker.Config) {
+	c.Start("n4:1", func(cfg *broker.Config) {
 		cfg.Join, cfg.CopyBytes, cfg.CopyRate = three, 2<<10, rate
 	})
 	c.waitFor("four nodes", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
@@ -88,7 +88,7 @@ func TestCopyShowsHowFarItIs(t *testing.T) {
 	var shown []int64
 	joinsAtRate(t, 45, 64<<10, func(c *cluster) {
 		for len(shown) < 5 {
-			c.run(200 * env.Millisecond)
+			c.Run(200 * env.Millisecond)
 			if done, of := c.copied(); of > 0 {
 				if done > of || len(shown) > 0 && done < shown[len(shown)-1] {
 					t.Errorf("%d of %d bytes are copied, after %v", done, of, shown)
@@ -96,8 +96,8 @@ func TestCopyShowsHowFarItIs(t *testing.T) {
 				shown = append(shown, done)
 			}
 		}
-		c.hosts["n4:1"].Kill()
-		c.start("n4:1", func(cfg *broker.Config) { cfg.CopyBytes = 2 << 10 })
+		c.Hosts["n4:1"].Kill()
+		c.Start("n4:1", func(cfg *broker.Config) { cfg.CopyBytes = 2 << 10 })
 	})
 	if shown[0] == shown[len(shown)-1] {
 		t.Errorf("in a second nothing was copied: %v", shown)
@@ -119,11 +119,11 @@ func TestCopyGoesOnFromAnotherLeader(t *testing.T) {
 				killed = []env.Endpoint{three[c.partition(three...).GetLeader()-1]}
 			}
 			for _, node := range killed {
-				c.hosts[node].Kill()
+				c.Hosts[node].Kill()
 			}
-			c.run(10 * env.Second)
+			c.Run(10 * env.Second)
 			for _, node := range killed {
-				c.start(node, func(*broker.Config) {})
+				c.Start(node, func(*broker.Config) {})
 			}
 		})
 		if most := whole + whole/5; bytes > most {
@@ -137,7 +137,7 @@ func TestCopyOfDeletedTopic(t *testing.T) {
 	c := newCluster(t, 44, three...)
 	c.prepareTopic(three...)
 	c.fill(100, three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join, cfg.CopyBytes, cfg.CopyRate = three, 2<<10, 16<<10 })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join, cfg.CopyBytes, cfg.CopyRate = three, 2<<10, 16<<10 })
 	c.waitFor("four nodes", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.MoveReplicaRequest{Topic: topic("t"), From: 1, To: 4})
@@ -146,7 +146,7 @@ func TestCopyOfDeletedTopic(t *testing.T) {
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")})
 	}, three...)
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	if files := c.segments("n4:1", 1); len(files) != 0 {
 		t.Errorf("%d files are left", len(files))
 	}

@@ -117,8 +117,8 @@ func TestCommitsComeInOrder(t *testing.T) {
 func TestAnswerThatIsTooLarge(t *testing.T) {
 	c := newGroupCluster(t, 93, 40)
 	for _, name := range three {
-		c.hosts[name].Kill()
-		c.start(name, func(cfg *broker.Config) { cfg.MaxBatchBytes = 4 << 10 })
+		c.Hosts[name].Kill()
+		c.Start(name, func(cfg *broker.Config) { cfg.MaxBatchBytes = 4 << 10 })
 	}
 	var all []*api.GroupPartition
 	for p := range int32(40) {
@@ -155,7 +155,7 @@ func TestBeatBehindAnEndWaitsForIt(t *testing.T) {
 	m = c.ok(beating(m), three...).GetMembership()
 	var leader env.Endpoint
 	for _, name := range three {
-		for _, v := range c.nodes[name].Partitions() {
+		for _, v := range c.Nodes[name].Partitions() {
 			if v.Topic == api.GroupsTopic && v.Partition == api.GroupShard("g", 8) && v.Leads {
 				leader = name
 			}
@@ -163,10 +163,10 @@ func TestBeatBehindAnEndWaitsForIt(t *testing.T) {
 	}
 	for _, name := range three {
 		if name != leader {
-			c.hosts[name].Disk.Stall(c.world.Agenda.Now() + 4*env.Second)
+			c.Hosts[name].Disk.Stall(c.World.Agenda.Now() + 4*env.Second)
 		}
 	}
-	c.run(2 * env.Second)
+	c.Run(2 * env.Second)
 	if r := c.ask(leader, beating(m)()); r.GetError().GetCode() != api.Code_UNKNOWN_MEMBER {
 		t.Errorf("a beat behind the member's end is answered %v", r)
 	}

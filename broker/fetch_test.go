@@ -36,8 +36,8 @@ func newColdCluster(t *testing.T) *cluster {
 		}
 		c.ok(func() *api.Request { return produce("t", 0, data) }, lone)
 	}
-	c.hosts[lone].Kill()
-	c.start(lone, func(*broker.Config) {})
+	c.Hosts[lone].Kill()
+	c.Start(lone, func(*broker.Config) {})
 	c.ok(func() *api.Request { return fetching(fetch("t", 79)) }, lone)
 	return c
 }
@@ -65,9 +65,9 @@ func TestReadOfDeletedTopic(t *testing.T) {
 			c := newColdCluster(t)
 			c.send(api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")}))
 			id := c.send(read)
-			c.run(env.Second)
-			if code := c.client.answers[id].GetError().GetCode(); code != api.Code_NOT_LEADER || c.failed[lone] != nil {
-				t.Errorf("it is answered %v; the node failed: %v", c.client.answers[id], c.failed[lone])
+			c.Run(env.Second)
+			if code := c.client.answers[id].GetError().GetCode(); code != api.Code_NOT_LEADER || c.Failed[lone] != nil {
+				t.Errorf("it is answered %v; the node failed: %v", c.client.answers[id], c.Failed[lone])
 			}
 		})
 	}
@@ -81,9 +81,9 @@ func TestFetchIsAnsweredOnce(t *testing.T) {
 	q := fetch("t", 33)
 	q.MaxBytes, q.MinBytes, q.MaxWaitMs = 2, 2, 1
 	id := c.send(fetching(q))
-	c.run(env.Second)
-	if code := c.client.answers[id].GetError().GetCode(); code != api.Code_OFFSET_OUT_OF_RANGE || c.failed[lone] != nil {
-		t.Errorf("it is answered %.200v; the node failed: %v", c.client.answers[id], c.failed[lone])
+	c.Run(env.Second)
+	if code := c.client.answers[id].GetError().GetCode(); code != api.Code_OFFSET_OUT_OF_RANGE || c.Failed[lone] != nil {
+		t.Errorf("it is answered %.200v; the node failed: %v", c.client.answers[id], c.Failed[lone])
 	}
 }
 
@@ -98,9 +98,9 @@ func TestLeastBytesAreThere(t *testing.T) {
 		for _, limit := range []int32{0, 8000} {
 			q := fetch("t", offset)
 			q.MinBytes, q.MaxBytes, q.MaxWaitMs = 8000, limit, 5000
-			begun := c.world.Agenda.Now()
+			begun := c.World.Agenda.Now()
 			r := c.ask(lone, fetching(q))
-			if took := c.world.Agenda.Now() - begun; len(r.GetFetch().GetBatches()) == 0 || took > env.Second {
+			if took := c.World.Agenda.Now() - begun; len(r.GetFetch().GetBatches()) == 0 || took > env.Second {
 				t.Errorf("from %d, %d bytes at most: %d bytes after %d ms", offset, limit, len(r.GetFetch().GetBatches()), took/env.Millisecond)
 			}
 		}
@@ -117,7 +117,7 @@ func TestLeastBytesAreWaitedFor(t *testing.T) {
 	q := fetch("t", 0)
 	q.MinBytes, q.MaxWaitMs = least, 30_000
 	id := c.send(fetching(q))
-	c.run(env.Millisecond)
+	c.Run(env.Millisecond)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	c.fill(360, lone)
@@ -148,15 +148,15 @@ func TestFetchesOfOldRecordsTakeTurns(t *testing.T) {
 	last := c.send(fetching(newest))
 	c.send(produce("t", 0, records(t, batch.NoProducer, "x")))
 	most, mostWaiting := 0, 0
-	c.world.Run(c.world.Agenda.Now()+10*env.Second, func() bool {
-		bytes, waiting := c.nodes[lone].Readings()
+	c.World.Run(c.World.Agenda.Now()+10*env.Second, func() bool {
+		bytes, waiting := c.Nodes[lone].Readings()
 		most, mostWaiting = max(most, bytes), max(mostWaiting, waiting)
 		return ok(last)
 	})
-	if _, waiting := c.nodes[lone].Readings(); !ok(last) || waiting == 0 {
+	if _, waiting := c.Nodes[lone].Readings(); !ok(last) || waiting == 0 {
 		t.Errorf("the newest record is answered (%v) when %d wait", ok(last), waiting)
 	}
-	c.run(10 * env.Second)
+	c.Run(10 * env.Second)
 	if most > broker.MaxReadingBytes || mostWaiting < 40 {
 		t.Errorf("%d bytes are read at a time, and %d wait at most", most, mostWaiting)
 	}
@@ -173,17 +173,17 @@ func TestFetchesOfWhoIsGone(t *testing.T) {
 	for range 80 {
 		c.send(fetching(fetch("t", 0)))
 	}
-	c.world.Run(c.world.Agenda.Now()+env.Second, func() bool {
-		_, waiting := c.nodes[lone].Readings()
+	c.World.Run(c.World.Agenda.Now()+env.Second, func() bool {
+		_, waiting := c.Nodes[lone].Readings()
 		return waiting >= 40
 	})
 	c.home.Kill()
-	c.run(env.Millisecond)
-	if _, waiting := c.nodes[lone].Readings(); waiting != 0 {
+	c.Run(env.Millisecond)
+	if _, waiting := c.Nodes[lone].Readings(); waiting != 0 {
 		t.Errorf("%d wait", waiting)
 	}
-	c.run(10 * env.Second)
-	if bytes, _ := c.nodes[lone].Readings(); bytes != 0 {
+	c.Run(10 * env.Second)
+	if bytes, _ := c.Nodes[lone].Readings(); bytes != 0 {
 		t.Errorf("%d bytes are taken for ever", bytes)
 	}
 }
@@ -194,14 +194,14 @@ func TestFetchesOfAnIdleLogTakeTurns(t *testing.T) {
 	c := newCluster(t, 62, lone)
 	c.prepareTopic(lone)
 	c.fill(250, lone)
-	c.run(130 * env.Second)
+	c.Run(130 * env.Second)
 	var ids []uint64
 	for range 200 {
 		ids = append(ids, c.send(fetching(fetch("t", 0))))
 	}
 	most := 0
-	c.world.Run(c.world.Agenda.Now()+10*env.Second, func() bool {
-		bytes, _ := c.nodes[lone].Readings()
+	c.World.Run(c.World.Agenda.Now()+10*env.Second, func() bool {
+		bytes, _ := c.Nodes[lone].Readings()
 		most = max(most, bytes)
 		return false
 	})
@@ -230,11 +230,11 @@ func TestReadersOfLargeBatchesTakeTurns(t *testing.T) {
 		q.MaxWaitMs = 20_000
 		ids = append(ids, c.send(fetching(q)))
 	}
-	c.run(100 * env.Millisecond)
+	c.Run(100 * env.Millisecond)
 	c.send(produce("t", 0, records(t, batch.NoProducer, strings.Repeat("x", 7<<20))))
 	most, mostWaiting := 0, 0
-	c.world.Run(c.world.Agenda.Now()+5*env.Second, func() bool {
-		bytes, waiting := c.nodes[lone].Readings()
+	c.World.Run(c.World.Agenda.Now()+5*env.Second, func() bool {
+		bytes, waiting := c.Nodes[lone].Readings()
 		most, mostWaiting = max(most, bytes), max(mostWaiting, waiting)
 		return false
 	})

@@ -26,12 +26,12 @@ func BenchmarkIdle(b *testing.B) {
 		}
 		return true
 	})
-	c.run(20 * env.Second)
+	c.Run(20 * env.Second)
 	tick := broker.DefaultConfig().Tick
 	b.ReportAllocs()
 	before := cpuTime(b)
 	for b.Loop() {
-		c.run(tick)
+		c.Run(tick)
 	}
 	b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N), "cpu-ns/op")
 	c.expectFine()

@@ -14,7 +14,7 @@ func (c *cluster) coordinated() broker.ConsumerGroupView {
 	c.t.Helper()
 	var all []broker.ConsumerGroupView
 	for _, name := range three {
-		all = append(all, c.nodes[name].ConsumerGroups()...)
+		all = append(all, c.Nodes[name].ConsumerGroups()...)
 	}
 	if len(all) != 1 {
 		c.t.Fatalf("the nodes coordinate %+v, want one group", all)
@@ -46,7 +46,7 @@ func TestConsumerGroups(t *testing.T) {
 		c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "x")) }, three...)
 	}
 	c.ok(committing(a, 2, a.GetKeeps()[0]), three...)
-	c.run(2 * broker.DefaultConfig().Tick) // the coordinator's replica of t/0 is a follower
+	c.Run(2 * broker.DefaultConfig().Tick) // the coordinator's replica of t/0 is a follower
 	want("behind", broker.ConsumerGroupView{State: broker.GroupStable, Members: 1, Lag: 3})
 	b := c.ok(joining("b"), three...).GetMembership()
 	want("with another member", broker.ConsumerGroupView{State: broker.GroupRebalancing, Members: 2, Lag: 3})
@@ -86,7 +86,7 @@ func TestConsumerGroups(t *testing.T) {
 func TestMetadataIsBounded(t *testing.T) {
 	const node = "n1:1"
 	c := newCluster(t, 73)
-	c.start(node, func(cfg *broker.Config) { cfg.Init, cfg.MaxBatchBytes = true, 64 })
+	c.Start(node, func(cfg *broker.Config) { cfg.Init, cfg.MaxBatchBytes = true, 64 })
 	c.askUntilFinal(func() *api.Request { return createTopic("small", 1) }, node)
 	c.askUntilFinal(func() *api.Request { return createTopic("large", 200) }, node)
 	ask := func(linearizable bool, topics ...*api.TopicRef) *api.Response {

@@ -31,7 +31,7 @@ const tenancy = 3 * env.Second
 
 // reads lists what the member reads now.
 func (m *tenant) reads() []*api.GroupPartition {
-	if m.now == nil || m.cluster.world.Agenda.Now() >= m.until {
+	if m.now == nil || m.cluster.World.Agenda.Now() >= m.until {
 		return nil
 	}
 	return m.now.GetKeeps()
@@ -39,7 +39,7 @@ func (m *tenant) reads() []*api.GroupPartition {
 
 // step takes the answer, if one has come, and then sends the next request to a random node.
 func (m *tenant) step() {
-	c, now := m.cluster, m.cluster.world.Agenda.Now()
+	c, now := m.cluster, m.cluster.World.Agenda.Now()
 	if r := c.client.answers[m.asked]; m.asked != 0 && r != nil {
 		m.asked = 0
 		switch heard := r.GetMembership(); {
@@ -87,13 +87,13 @@ func TestNoTwoMembersReadAPartition(t *testing.T) {
 			for _, m := range all {
 				m.step()
 			}
-			c.run(25 * env.Millisecond)
+			c.Run(25 * env.Millisecond)
 			readers := make(map[int32]*tenant)
 			for _, m := range all {
 				for _, p := range m.reads() {
 					read++
 					if other := readers[p.GetPartition()]; other != nil {
-						t.Fatalf("seed %d, at %d ms: members %d and %d both read partition %d", seed, c.world.Agenda.Now()/env.Millisecond,
+						t.Fatalf("seed %d, at %d ms: members %d and %d both read partition %d", seed, c.World.Agenda.Now()/env.Millisecond,
 							other.now.GetMember(), m.now.GetMember(), p.GetPartition())
 					}
 					readers[p.GetPartition()] = m
@@ -121,13 +121,13 @@ func disturb(c *cluster, random *prng.Stream) (heal func()) {
 	name, others := three[at], []string{string(three[(at+1)%3]), string(three[(at+2)%3])}
 	switch random.Below(4) {
 	case 0:
-		c.hosts[name].Pause()
-		return c.hosts[name].Resume
+		c.Hosts[name].Pause()
+		return c.Hosts[name].Resume
 	case 1:
-		c.hosts[name].Crash(disk.Crash{Lose: 100})
-		return func() { c.start(name, func(*broker.Config) {}) }
+		c.Hosts[name].Crash(disk.Crash{Lose: 100})
+		return func() { c.Start(name, func(*broker.Config) {}) }
 	default:
-		c.world.StartFault(1, netsim.Fault{Sides: netsim.Isolate(string(name), others), OneWay: random.Chance(1, 2), Cut: true})
-		return func() { c.world.HealFault(1) }
+		c.World.StartFault(1, netsim.Fault{Sides: netsim.Isolate(string(name), others), OneWay: random.Chance(1, 2), Cut: true})
+		return func() { c.World.HealFault(1) }
 	}
 }

@@ -28,18 +28,18 @@ func describe() *api.Request {
 func TestLevelFollowsTheOldestNode(t *testing.T) {
 	c := newCluster(t, 5)
 	same := func(*broker.Config) {}
-	c.start("n1:1", configureOldRelease(func(cfg *broker.Config) { cfg.Init = true }))
-	c.start("n2:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three[:1] }))
-	c.start("n3:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three[:1] }))
+	c.Start("n1:1", configureOldRelease(func(cfg *broker.Config) { cfg.Init = true }))
+	c.Start("n2:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three[:1] }))
+	c.Start("n3:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three[:1] }))
 	c.prepareTopic(three...)
 	for i, name := range three {
 		if level := c.metadata(three...).GetLevel(); level != 0 {
 			t.Fatalf("%d of 3 nodes are upgraded, and the level is %d", i, level)
 		}
-		c.hosts[name].Kill()
-		c.start(name, same)
+		c.Hosts[name].Kill()
+		c.Start(name, same)
 		c.fill(1, three...)
-		c.run(5 * env.Second)
+		c.Run(5 * env.Second)
 	}
 	c.waitFor("level 1", func() bool { return c.metadata(three...).GetLevel() == 1 })
 	r := c.ok(describe, "n2:1").GetDescribeNode()
@@ -49,15 +49,15 @@ func TestLevelFollowsTheOldestNode(t *testing.T) {
 	c.fill(1, three...)
 	c.expectFine()
 
-	c.start("n4:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three }))
-	c.waitFor("refusal", func() bool { return c.failed["n4:1"] != nil })
-	if text := c.failed["n4:1"].Error(); !strings.Contains(text, "start a newer release") {
+	c.Start("n4:1", configureOldRelease(func(cfg *broker.Config) { cfg.Join = three }))
+	c.waitFor("refusal", func() bool { return c.Failed["n4:1"] != nil })
+	if text := c.Failed["n4:1"].Error(); !strings.Contains(text, "start a newer release") {
 		t.Error(text)
 	}
-	c.hosts["n3:1"].Kill()
-	c.start("n3:1", configureOldRelease(same))
-	c.waitFor("end of the old node", func() bool { return c.failed["n3:1"] != nil })
-	if err := c.failed["n3:1"]; !errors.Is(err, command.ErrNewer) {
+	c.Hosts["n3:1"].Kill()
+	c.Start("n3:1", configureOldRelease(same))
+	c.waitFor("end of the old node", func() bool { return c.Failed["n3:1"] != nil })
+	if err := c.Failed["n3:1"]; !errors.Is(err, command.ErrNewer) {
 		t.Error(err)
 	}
 }

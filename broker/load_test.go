@@ -50,7 +50,7 @@ func (l *load) pump() {
 // producers continue. await returns false if the time limit comes first.
 func (l *load) await(limit env.Time, done func(*api.PartitionInfo) bool) (so bool) {
 	asked, steps := uint64(0), 0
-	l.world.Run(l.world.Agenda.Now()+limit, func() bool {
+	l.World.Run(l.World.Agenda.Now()+limit, func() bool {
 		if r := l.client.answers[asked]; r != nil {
 			so = done(r.GetMetadata().GetTopics()[0].GetPartitions()[0])
 			asked = 0
@@ -71,25 +71,25 @@ func (l *load) await(limit env.Time, done func(*api.PartitionInfo) bool) (so boo
 func TestMoveUnderLoad(t *testing.T) {
 	c := newCluster(t, 44, three...)
 	c.prepareTopic(three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
 	c.waitFor("four nodes", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	for _, name := range append([]env.Endpoint{"n4:1"}, three...) {
-		c.hosts[name].Kill()
-		c.start(name, func(cfg *broker.Config) { cfg.Tick = 10 * env.Millisecond })
+		c.Hosts[name].Kill()
+		c.Start(name, func(cfg *broker.Config) { cfg.Tick = 10 * env.Millisecond })
 	}
 	c.elect(1, three...)
-	c.world.StartFault(1, netsim.Fault{
+	c.World.StartFault(1, netsim.Fault{
 		Sides: netsim.Isolate("n4:1", []string{"n1:1", "n2:1", "n3:1"}), Worse: netsim.Profile{Latency: netsim.Time(10 * env.Millisecond)},
 	})
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.MoveReplicaRequest{Topic: topic("t"), From: 2, To: 4})
 	}, three...)
 	l := &load{cluster: c, leader: 1, data: records(t, batch.NoProducer, "x")}
-	begun := c.world.Agenda.Now()
+	begun := c.World.Agenda.Now()
 	moved := l.await(2*env.Second, func(p *api.PartitionInfo) bool {
 		return len(p.GetReplicas()) == 3 && !slices.ContainsFunc(p.GetReplicas(), func(r *api.ReplicaInfo) bool { return r.GetAdding() || r.GetRemoving() })
 	})
-	took := c.world.Agenda.Now() - begun
+	took := c.World.Agenda.Now() - begun
 	if rate := int64(l.acked) * int64(env.Second) / int64(took); !moved || rate < 6400 {
 		t.Fatalf("in %d ms under a load of %d batches a second the replica has moved (%t)", took/env.Millisecond, rate, moved)
 	}

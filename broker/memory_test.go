@@ -16,8 +16,8 @@ func TestPartitionsShareTheNodesMemory(t *testing.T) {
 	c := newCluster(t, 1, lone)
 	c.ok(func() *api.Request { return createTopic("t", partitions) }, lone)
 	restart := func() {
-		c.hosts[lone].Kill()
-		c.start(lone, func(cfg *broker.Config) {
+		c.Hosts[lone].Kill()
+		c.Start(lone, func(cfg *broker.Config) {
 			cfg.MemoryBytes, cfg.CheckpointBytes, cfg.JournalFileBytes = memory, 1<<20, 4<<20
 		})
 	}
@@ -25,7 +25,7 @@ func TestPartitionsShareTheNodesMemory(t *testing.T) {
 	data := records(t, batch.NoProducer, strings.Repeat("x", 4<<10))
 	for i := range int32(partitions * rounds) {
 		c.ok(func() *api.Request { return produce("t", i%partitions, data) }, lone)
-		if held := c.nodes[lone].EntryBytes(); held > memory {
+		if held := c.Nodes[lone].EntryBytes(); held > memory {
 			t.Fatalf("after %d batches the node holds %d bytes of entries", i+1, held)
 		}
 	}

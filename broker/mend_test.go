@@ -17,7 +17,7 @@ import (
 // leaves out files of which nothing is synced.
 func (c *cluster) syncedSegments(name env.Endpoint, group string) []string {
 	c.t.Helper()
-	d := c.hosts[name].Disk
+	d := c.Hosts[name].Disk
 	all := slices.DeleteFunc(d.Names(), func(f string) bool {
 		return !strings.HasPrefix(f, "groups/"+group+"/") || len(d.Platter(f)) < 2100 && group != "0" || len(d.Platter(f)) == 0
 	})
@@ -35,7 +35,7 @@ func filled(t *testing.T, seed uint64) *cluster {
 	c.prepareTopic(three...)
 	c.elect(1, three...)
 	c.fill(60, three...)
-	c.run(env.Second)
+	c.Run(env.Second)
 	return c
 }
 
@@ -54,7 +54,7 @@ func TestScrubRestores(t *testing.T) {
 	for _, file := range []string{files[0], files[1], newest(files)} {
 		for _, position := range []int64{3, 60, 2000} {
 			for _, lose := range []bool{false, true} {
-				d := c.hosts["n2:1"].Disk
+				d := c.Hosts["n2:1"].Disk
 				done := d.Flip(file, position, 5)
 				if lose {
 					done = d.BreakSector(file, position)
@@ -76,7 +76,7 @@ func TestFetchMeetsDamage(t *testing.T) {
 	c.prepareTopic(three...)
 	c.elect(1, three...)
 	c.fill(1200, three...) // more than is kept in memory
-	d := c.hosts["n1:1"].Disk
+	d := c.Hosts["n1:1"].Disk
 	for _, file := range c.syncedSegments("n1:1", "1")[:3] {
 		d.Flip(file, 1000, 1)
 	}
@@ -105,9 +105,9 @@ func TestDamageFoundAtTheStart(t *testing.T) {
 				t.Run(fmt.Sprintf("group %s of %s, part %d", group, name, part), func(t *testing.T) {
 					c := filled(t, 33)
 					c.fill(1200, three...) // so much that the meta group has synced segments, too
-					c.run(20 * env.Second)
-					c.hosts[name].Kill()
-					file, d := newest(c.syncedSegments(name, group)), c.hosts[name].Disk
+					c.Run(20 * env.Second)
+					c.Hosts[name].Kill()
+					file, d := newest(c.syncedSegments(name, group)), c.Hosts[name].Disk
 					d.Flip(file, max(20, int64(len(d.Platter(file)))*part/5), 3)
 					c.startAgain(name)
 					c.waitFor("whole "+file, func() bool { return d.DamagedFile() == "" })
@@ -124,16 +124,16 @@ func TestDamageFoundAtTheStart(t *testing.T) {
 // node can repair the log, and the node gets a new replica.
 func TestLogThatIsGoneEverywhere(t *testing.T) {
 	c := filled(t, 34)
-	c.hosts["n2:1"].Kill()
+	c.Hosts["n2:1"].Kill()
 	c.fill(60, "n1:1", "n3:1")
 	c.ok(func() *api.Request { return trim("t", 120) }, "n1:1", "n3:1")
 	c.fill(60, "n1:1", "n3:1")
-	file, d := newest(c.syncedSegments("n2:1", "1")), c.hosts["n2:1"].Disk
+	file, d := newest(c.syncedSegments("n2:1", "1")), c.Hosts["n2:1"].Disk
 	if c.segments("n1:1", 1)[file[strings.LastIndexByte(file, '/')+1:]] != nil {
 		t.Fatal("the others have it still: the test shows nothing")
 	}
 	d.Flip(file, 20, 3)
-	c.start("n2:1", func(*broker.Config) {})
+	c.Start("n2:1", func(*broker.Config) {})
 	c.waitFor("new replica", func() bool {
 		return slices.ContainsFunc(c.partition("n1:1", "n3:1").GetReplicas(), func(r *api.ReplicaInfo) bool {
 			return !r.Adding && r.Replica > uint64(len(three))
@@ -154,18 +154,18 @@ func TestGivenUpWhileRestored(t *testing.T) {
 		for _, factor := range []int64{1, 20, 50, 100, 200} {
 			c := filled(t, 35)
 			c.fill(1200, three...) // so that there is much to look through
-			c.hosts["n2:1"].Kill()
-			d := c.hosts["n2:1"].Disk
+			c.Hosts["n2:1"].Kill()
+			d := c.Hosts["n2:1"].Disk
 			hurt(d, newest(c.syncedSegments("n2:1", "1")))
 			c.ok(func() *api.Request {
 				return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")})
 			}, "n1:1", "n3:1")
 			d.Slow(factor)
-			c.start("n2:1", func(*broker.Config) {})
+			c.Start("n2:1", func(*broker.Config) {})
 			c.waitFor("end of the replica", func() bool {
 				return !slices.ContainsFunc(d.Names(), func(f string) bool { return strings.HasPrefix(f, "groups/1/") })
 			})
-			c.run(5 * env.Second)
+			c.Run(5 * env.Second)
 			c.expectFine()
 		}
 	}
@@ -176,11 +176,11 @@ func TestGivenUpWhileRestored(t *testing.T) {
 func TestStaleReadAtTheStart(t *testing.T) {
 	for times := range 6 {
 		c := filled(t, 36)
-		c.hosts["n2:1"].Kill()
+		c.Hosts["n2:1"].Kill()
 		for range times {
-			c.hosts["n2:1"].Disk.ReadStale()
+			c.Hosts["n2:1"].Disk.ReadStale()
 		}
-		c.start("n2:1", func(*broker.Config) {})
+		c.Start("n2:1", func(*broker.Config) {})
 		c.elect(c.nodeAt("n2:1", three...), three...)
 		c.fill(1, "n2:1")
 		c.expectFine()

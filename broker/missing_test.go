@@ -16,7 +16,7 @@ import (
 )
 
 // startAgain starts a node again, with what is on its disk.
-func (c *cluster) startAgain(name env.Endpoint) { c.start(name, func(*broker.Config) {}) }
+func (c *cluster) startAgain(name env.Endpoint) { c.Start(name, func(*broker.Config) {}) }
 
 // longLog returns a cluster with a partition that the first node leads, and whose log is mostly on
 // disk. It also returns the names of that node's synced segments.
@@ -25,7 +25,7 @@ func longLog(t *testing.T, seed uint64) (*cluster, []string) {
 	c.prepareTopic(three...)
 	c.elect(1, three...)
 	c.fill(1200, three...)
-	c.run(2 * env.Second)
+	c.Run(2 * env.Second)
 	return c, c.syncedSegments("n1:1", "1")
 }
 
@@ -33,17 +33,17 @@ func longLog(t *testing.T, seed uint64) (*cluster, []string) {
 // these segments, and copies them from the other nodes.
 func TestOldestSegmentsAreMissing(t *testing.T) {
 	c, files := longLog(t, 41)
-	c.hosts["n1:1"].Kill()
+	c.Hosts["n1:1"].Kill()
 	for _, file := range files[:2] {
-		c.hosts["n1:1"].Disk.LoseFile(file)
+		c.Hosts["n1:1"].Disk.LoseFile(file)
 	}
 	for _, peer := range three[1:] {
-		c.hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
+		c.Hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
 	}
 	c.startAgain("n1:1")
-	c.waitFor("start", c.nodes["n1:1"].Serves)
+	c.waitFor("start", c.Nodes["n1:1"].Serves)
 	for _, peer := range three[1:] {
-		c.hosts[peer].Disk.Slow(1)
+		c.Hosts[peer].Disk.Slow(1)
 	}
 	c.elect(1, three...)
 	c.waitFor("whole log", func() bool { return c.sameFile(files[0], "n1:1", "n2:1") && c.sameFile(files[1], "n1:1", "n2:1") })
@@ -57,20 +57,20 @@ func TestOldestSegmentsAreMissing(t *testing.T) {
 func TestMissingSegmentDoesNotSpread(t *testing.T) {
 	c, files := longLog(t, 42)
 	for _, name := range three {
-		c.hosts[name].Kill()
+		c.Hosts[name].Kill()
 	}
 	for _, name := range three[:2] {
 		file := files[0]
 		if name != three[0] {
 			file = c.syncedSegments(name, "1")[0]
 		}
-		if !c.hosts[name].Disk.LoseFile(file) {
+		if !c.Hosts[name].Disk.LoseFile(file) {
 			t.Fatalf("%s has no %s", name, file)
 		}
 		c.startAgain(name)
 	}
 	c.elect(1, three[:2]...)
-	at := c.nodes["n1:1"]
+	at := c.Nodes["n1:1"]
 	if r := c.ask("n1:1", fetching(fetch("t", 0))); r.GetError().GetCode() != api.Code_LOG_DAMAGED {
 		t.Errorf("a fetch of what is missing is answered %v", r)
 	}
@@ -78,13 +78,13 @@ func TestMissingSegmentDoesNotSpread(t *testing.T) {
 	if r := c.ask("n1:1", lost); r.GetError().GetCode() != api.Code_LOG_DAMAGED {
 		t.Errorf("whoever mends its log is told %v", r)
 	}
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("fourth node", func() bool { return len(c.metadata("n1:1", "n2:1").GetNodes()) == 4 })
 	from, to := c.nodeAt("n3:1", "n1:1", "n2:1"), c.nodeAt("n4:1", "n1:1", "n2:1")
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.MoveReplicaRequest{Topic: topic("t"), From: from, To: to})
 	}, "n1:1", "n2:1")
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	if len(c.segments("n4:1", 1)) > 0 {
 		t.Error("a replica is made from a log that lacks its oldest segment")
 	}
@@ -93,7 +93,7 @@ func TestMissingSegmentDoesNotSpread(t *testing.T) {
 	c.waitFor("whole logs", func() bool {
 		return c.segments("n1:1", 1)[base] != nil && c.segments("n2:1", 1)[base] != nil && c.segments("n4:1", 1)[base] != nil
 	})
-	if c.nodes["n1:1"] != at {
+	if c.Nodes["n1:1"] != at {
 		t.Error("the node did not live on")
 	}
 	c.expectFine()
@@ -103,8 +103,8 @@ func TestMissingSegmentDoesNotSpread(t *testing.T) {
 func TestMissingSegmentThatIsGivenUp(t *testing.T) {
 	c, files := longLog(t, 43)
 	for _, name := range three {
-		c.hosts[name].Kill()
-		c.hosts[name].Disk.LoseFile(c.syncedSegments(name, "1")[0])
+		c.Hosts[name].Kill()
+		c.Hosts[name].Disk.LoseFile(c.syncedSegments(name, "1")[0])
 	}
 	for _, name := range three {
 		c.startAgain(name)
@@ -113,7 +113,7 @@ func TestMissingSegmentThatIsGivenUp(t *testing.T) {
 	c.ok(func() *api.Request { return trim("t", 100) }, three...)
 	c.fill(60, three...)
 	c.ok(func() *api.Request { return fetching(fetch("t", 100)) }, "n1:1")
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	c.move(c.nodeAt("n3:1", three...), c.nodeAt("n4:1", three...), three...)
 	if base := files[0][strings.LastIndexByte(files[0], '/')+1:]; c.segments("n1:1", 1)[base] != nil {
@@ -132,9 +132,9 @@ func TestOlderSegmentIsMissingOrOfAnotherLength(t *testing.T) {
 			}
 			t.Run(what, func(t *testing.T) {
 				c, files := longLog(t, 44)
-				d, file := c.hosts["n1:1"].Disk, files[2]
+				d, file := c.Hosts["n1:1"].Disk, files[2]
 				if down {
-					c.hosts["n1:1"].Kill()
+					c.Hosts["n1:1"].Kill()
 				}
 				size := int64(len(d.Contents(file)))
 				switch what {
@@ -151,12 +151,12 @@ func TestOlderSegmentIsMissingOrOfAnotherLength(t *testing.T) {
 					c.startAgain("n1:1")
 				}
 				c.waitFor("whole "+file, func() bool { return c.sameFile(file, "n1:1", "n2:1") })
-				c.run(2 * env.Second)
+				c.Run(2 * env.Second)
 				copied := 0
 				c.sent = func(_, _ env.Endpoint, m *api.Message) {
 					copied += len(m.GetResponse().GetCopySegment().GetData())
 				}
-				c.run(20 * env.Second)
+				c.Run(20 * env.Second)
 				if copied > 0 {
 					t.Errorf("%d bytes were copied after it was whole", copied)
 				}
@@ -184,7 +184,7 @@ func (c *cluster) loseLog(name env.Endpoint) { c.loseLogOf(name, 1) }
 
 // loseLogOf stops a node and deletes every file of a raft group's log.
 func (c *cluster) loseLogOf(name env.Endpoint, group api.GroupID) {
-	host := c.hosts[name]
+	host := c.Hosts[name]
 	host.Kill()
 	for _, file := range slices.Clone(host.Disk.Names()) {
 		if strings.HasPrefix(file, fmt.Sprintf("groups/%d/", group)) {
@@ -214,16 +214,16 @@ func TestLogThatIsGoneBesideASilentPeer(t *testing.T) {
 	c.fill(2000, rest...)
 	c.ok(func() *api.Request { return trim("t", 3000) }, rest...)
 	c.fill(100, rest...)
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	c.startAgain("n1:1")
-	c.world.StartFault(1, netsim.Fault{Sides: [][]string{{"n1:1"}, {"n3:1"}}, Cut: true})
+	c.World.StartFault(1, netsim.Fault{Sides: [][]string{{"n1:1"}, {"n3:1"}}, Cut: true})
 	for range 120 {
-		c.run(env.Second)
+		c.Run(env.Second)
 		if slices.ContainsFunc(c.partition(rest...).GetReplicas(), func(r *api.ReplicaInfo) bool {
 			return r.Node == 1 && r.Replica > uint64(len(three))
 		}) {
-			c.world.HealFault(1)
-			c.run(10 * env.Second)
+			c.World.HealFault(1)
+			c.Run(10 * env.Second)
 			c.elect(1, three...)
 			c.ok(func() *api.Request { return fetching(fetch("t", 3000)) }, "n1:1")
 			c.expectFine()
@@ -237,7 +237,7 @@ func TestLogThatIsGoneBesideASilentPeer(t *testing.T) {
 // replica.
 func TestLogThatIsNotTheOneThatWasWritten(t *testing.T) {
 	c, files := longLog(t, 46)
-	host := c.hosts["n1:1"]
+	host := c.Hosts["n1:1"]
 	host.Kill()
 	stray := host.Disk.Open(func(func(env.Process)) {})
 	stray.Create(files[1][:len(files[1])-len("0.seg")]+"9.seg", 0)
@@ -263,10 +263,10 @@ func TestSegmentsOfTwoPartitionsChangePlaces(t *testing.T) {
 		c.ok(func() *api.Request { return produce("t", 0, a) }, three...)
 		c.ok(func() *api.Request { return produce("u", 0, b) }, three...)
 	}
-	c.run(2 * env.Second)
-	d := c.hosts["n1:1"].Disk
+	c.Run(2 * env.Second)
+	d := c.Hosts["n1:1"].Disk
 	mine, other := c.syncedSegments("n1:1", "1")[0], c.syncedSegments("n1:1", "2")[0]
-	c.hosts["n1:1"].Kill()
+	c.Hosts["n1:1"].Kill()
 	d.Swap(mine, other)
 	c.startAgain("n1:1")
 	c.elect(1, three...)
@@ -287,15 +287,15 @@ func TestCrashWhileWhatIsRestoredIsGivenUp(t *testing.T) {
 	base := func(i int) string { return files[i][len(files[i])-24:] }
 	two := three[:2]
 	for _, n := range two {
-		c.hosts[n].Kill()
+		c.Hosts[n].Kill()
 		file := files[0]
 		if n != "n1:1" {
 			file = c.syncedSegments(n, "1")[0]
 		}
-		c.hosts[n].Disk.LoseFile(file)
+		c.Hosts[n].Disk.LoseFile(file)
 	}
 	for _, n := range two {
-		c.start(n, func(cfg *broker.Config) { cfg.CopyBytes, cfg.CopyRate = 2<<10, 500 })
+		c.Start(n, func(cfg *broker.Config) { cfg.CopyBytes, cfg.CopyRate = 2<<10, 500 })
 	}
 	c.waitFor("first piece", func() bool { return c.segments("n1:1", 1)[base(0)] != nil && c.segments("n2:1", 1)[base(0)] != nil })
 	c.ok(func() *api.Request { return trim("t", 300) }, three...)
@@ -306,14 +306,14 @@ func TestCrashWhileWhatIsRestoredIsGivenUp(t *testing.T) {
 			break
 		}
 	}
-	c.run(5 * env.Millisecond)
+	c.Run(5 * env.Millisecond)
 	for _, n := range three {
-		c.hosts[n].Kill()
+		c.Hosts[n].Kill()
 	}
 	for _, n := range two {
 		c.startAgain(n)
 	}
-	c.run(60 * env.Second)
+	c.Run(60 * env.Second)
 	for _, n := range two {
 		if r := c.ask(n, fetching(fetch("t", 400))); r.GetFetch() != nil {
 			return
@@ -326,25 +326,25 @@ func TestCrashWhileWhatIsRestoredIsGivenUp(t *testing.T) {
 func TestMissingSegmentHoldsNoOtherUp(t *testing.T) {
 	c, files := longLog(t, 42)
 	for _, name := range three {
-		c.hosts[name].Kill()
+		c.Hosts[name].Kill()
 	}
 	for _, name := range three[:2] {
 		file := files[0]
 		if name != three[0] {
 			file = c.syncedSegments(name, "1")[0]
 		}
-		c.hosts[name].Disk.LoseFile(file)
+		c.Hosts[name].Disk.LoseFile(file)
 		c.startAgain(name)
 	}
 	c.elect(1, three[:2]...)
-	d, file := c.hosts["n1:1"].Disk, files[3]
+	d, file := c.Hosts["n1:1"].Disk, files[3]
 	if !d.Flip(file, 1000, 5) {
 		t.Fatal("no such byte")
 	}
 	if c.sameFile(file, "n1:1", "n2:1") {
 		t.Fatal("not damaged")
 	}
-	c.run(300 * env.Second)
+	c.Run(300 * env.Second)
 	if !c.sameFile(file, "n1:1", "n2:1") {
 		t.Errorf("after 300 s %s is not restored from n2, which has it whole", file)
 	}
@@ -354,8 +354,8 @@ func TestMissingSegmentHoldsNoOtherUp(t *testing.T) {
 // segment, but the node still finds the damage and repairs it. A new replica can copy the log.
 func TestSegmentOfItsStateAlone(t *testing.T) {
 	c, files := longLog(t, 44)
-	d, file := c.hosts["n1:1"].Disk, files[1]
-	c.hosts["n1:1"].Kill()
+	d, file := c.Hosts["n1:1"].Disk, files[1]
+	c.Hosts["n1:1"].Kill()
 	fr, _, err := segment.DecodeFrame(1, d.Contents(file))
 	if err != nil {
 		t.Fatal(err)
@@ -363,13 +363,13 @@ func TestSegmentOfItsStateAlone(t *testing.T) {
 	d.Cut(file, int64(42+len(fr.Data)))
 	c.startAgain("n1:1")
 	c.elect(1, three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
 	from, to := c.nodeAt("n3:1", three...), c.nodeAt("n4:1", three...)
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.MoveReplicaRequest{Topic: topic("t"), From: from, To: to})
 	}, three...)
-	c.run(120 * env.Second)
+	c.Run(120 * env.Second)
 	if !c.sameFile(file, "n1:1", "n2:1") {
 		t.Errorf("after 120 s %s is not restored on n1", file)
 	}
@@ -385,9 +385,9 @@ func TestLogIsLostBeforeMetaIsOpen(t *testing.T) {
 		c.ok(func() *api.Request { return createTopic(fmt.Sprint("u", n), 1) }, three...)
 	}
 	c.fill(1200, three...) // so that the meta group's log has synced segments, too
-	c.run(20 * env.Second)
+	c.Run(20 * env.Second)
 	files := c.syncedSegments("n1:1", "1")
-	host := c.hosts["n1:1"]
+	host := c.Hosts["n1:1"]
 	host.Kill()
 	stray := host.Disk.Open(func(func(env.Process)) {})
 	stray.Create(files[1][:len(files[1])-len("0.seg")]+"9.seg", 0) // as in TestLogThatIsNotTheOneThatWasWritten
@@ -397,12 +397,12 @@ func TestLogIsLostBeforeMetaIsOpen(t *testing.T) {
 		t.Fatal("no such byte")
 	}
 	for _, peer := range three[1:] {
-		c.hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
+		c.Hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
 	}
 	c.startAgain("n1:1")
-	c.run(3 * env.Second)
+	c.Run(3 * env.Second)
 	for _, peer := range three[1:] {
-		c.hosts[peer].Disk.Slow(1)
+		c.Hosts[peer].Disk.Slow(1)
 	}
 	c.waitFor("new replica", func() bool {
 		return slices.ContainsFunc(c.partition(three...).GetReplicas(), func(r *api.ReplicaInfo) bool {

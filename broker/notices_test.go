@@ -14,7 +14,7 @@ import (
 // says returns the details of a node's events that have the given name, oldest first. It skips the
 // node's first events; the parameter since is the number of events to skip.
 func (c *cluster) says(node env.Endpoint, name string, since int) (details []string) {
-	for _, e := range c.told[node][since:] {
+	for _, e := range c.Told[node][since:] {
 		if e.Name == name {
 			details = append(details, e.Detail)
 		}
@@ -44,30 +44,30 @@ func TestNoticesOfAnOutage(t *testing.T) {
 		return voters == 3
 	})
 	c.ok(func() *api.Request { return createTopic("t", 12) }, three...)
-	c.run(30 * env.Second)
-	quiet := len(c.told[three[0]])
-	c.run(60 * env.Second)
-	if more := c.told[three[0]][quiet:]; len(more) > 0 {
+	c.Run(30 * env.Second)
+	quiet := len(c.Told[three[0]])
+	c.Run(60 * env.Second)
+	if more := c.Told[three[0]][quiet:]; len(more) > 0 {
 		t.Errorf("while all is well it says %+v", more)
 	}
 	first := three[0]
 	third := c.nodeAt(three[2], three...)
-	c.hosts[three[2]].Kill()
-	c.run(10 * env.Second)
+	c.Hosts[three[2]].Kill()
+	c.Run(10 * env.Second)
 	c.expectOneEvent(first, "node lost", quiet, fmt.Sprintf("node %d at %s", third, three[2]))
 	if got := c.says(first, "the meta group has no majority", quiet); len(got) > 0 {
 		t.Errorf("two of three nodes are no majority: %q", got)
 	}
-	second := len(c.told[first])
-	c.hosts[three[1]].Kill()
-	c.run(60 * env.Second)
+	second := len(c.Told[first])
+	c.Hosts[three[1]].Kill()
+	c.Run(60 * env.Second)
 	c.expectOneEvent(first, "node lost", second, string(three[1]))
 	c.expectOneEvent(first, "the meta group has no majority", second, "does not hear the nodes 2, 3")
 	c.expectOneEvent(first, "partitions have no majority", second, "12 of the 12 with a replica here: t/0 t/1 t/2 t/3 t/4 and 7 more")
-	back := len(c.told[first])
-	c.start(three[1], func(*broker.Config) {})
-	c.start(three[2], func(*broker.Config) {})
-	c.run(30 * env.Second)
+	back := len(c.Told[first])
+	c.Start(three[1], func(*broker.Config) {})
+	c.Start(three[2], func(*broker.Config) {})
+	c.Run(30 * env.Second)
 	if got := c.says(first, "node back", back); len(got) != 2 {
 		t.Errorf("two nodes are back, and it says %q", got)
 	}
@@ -84,13 +84,13 @@ func TestNoticesOfAnOutage(t *testing.T) {
 func TestNoticesAreFew(t *testing.T) {
 	c := newCluster(t, 82, three...)
 	c.ok(func() *api.Request { return createTopic("t", 3) }, three...)
-	c.run(10 * env.Second)
+	c.Run(10 * env.Second)
 	const times = 40
 	for range times {
-		c.hosts[three[2]].Kill()
-		c.run(5 * env.Second)
-		c.start(three[2], func(*broker.Config) {})
-		c.run(5 * env.Second)
+		c.Hosts[three[2]].Kill()
+		c.Run(5 * env.Second)
+		c.Start(three[2], func(*broker.Config) {})
+		c.Run(5 * env.Second)
 	}
 	told := 0
 	for _, node := range three[:2] {
@@ -102,7 +102,7 @@ func TestNoticesAreFew(t *testing.T) {
 	if told == 0 {
 		t.Error("nobody tells of a node that comes and goes")
 	}
-	c.run(120 * env.Second)
+	c.Run(120 * env.Second)
 	for _, node := range three[:2] {
 		lost, back := c.says(node, "node lost", 0), c.says(node, "node back", 0)
 		if len(lost) != len(back) {
@@ -112,7 +112,7 @@ func TestNoticesAreFew(t *testing.T) {
 	named := func(e trace.Event) bool { return e.Name == "became leader" && strings.HasPrefix(e.Partition, "t/") }
 	found := false
 	for _, node := range three {
-		for _, e := range c.told[node] {
+		for _, e := range c.Told[node] {
 			found = found || named(e)
 		}
 	}

@@ -40,14 +40,14 @@ func (r *reads) most() (most int) {
 
 // watchReads restarts a node, without a scrub, and records its reads.
 func (c *cluster) watchReads(name env.Endpoint) *reads {
-	c.hosts[name].Kill()
+	c.Hosts[name].Kill()
 	seen := &reads{}
-	c.hosts[name].Start(func(p world.Place) env.Process {
+	c.Hosts[name].Start(func(p world.Place) env.Process {
 		seen.Disk = p.Disk
 		cfg := broker.DefaultConfig()
 		cfg.Address, cfg.ScrubBytes = name, 0
-		c.nodes[name] = broker.New(cfg, broker.World{Clock: p.Clock, Disk: seen, Network: p.Network, Random: p.Random, Trace: trace.Discard})
-		return c.nodes[name]
+		c.Nodes[name] = broker.New(cfg, broker.World{Clock: p.Clock, Disk: seen, Network: p.Network, Random: p.Random, Trace: trace.Discard})
+		return c.Nodes[name]
 	})
 	return seen
 }
@@ -57,9 +57,9 @@ func TestFewGroupsAreOpenedAtATime(t *testing.T) {
 	c := newCluster(t, 61, "n1:1")
 	c.prepareTopic("n1:1")
 	c.ok(func() *api.Request { return createTopic("u", 40) }, "n1:1")
-	c.run(env.Second)
+	c.Run(env.Second)
 	seen := c.watchReads("n1:1")
-	c.waitFor("start", c.nodes["n1:1"].Serves)
+	c.waitFor("start", c.Nodes["n1:1"].Serves)
 	if most := seen.most(); most < 2 || most > 8 {
 		t.Errorf("%d of 42 groups are read at a time", most)
 	}
@@ -73,7 +73,7 @@ func TestIdleLogIsReadFromTheDisk(t *testing.T) {
 	seen := c.watchReads("n1:1")
 	c.fill(3, "n1:1")
 	for _, idle := range []env.Time{env.Second, 70 * env.Second} {
-		c.run(idle)
+		c.Run(idle)
 		seen.groups = nil
 		c.ok(func() *api.Request { return fetching(fetch("t", 0)) }, "n1:1")
 		if fromDisk := len(seen.groups) > 0; fromDisk != (idle > env.Second) {

@@ -47,7 +47,7 @@ func TestDescribeProducers(t *testing.T) {
 	send(8, 2, 0, "d")
 	c.askUntilFinal(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "e")) }, three...)
 	send(7, 0, 3, "f")
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	send(8, 2, 1, "g")
 	send(7, 0, 3, "f") // a duplicate, which does not count as use
 	const want = "8/2 at 1, offset 6; 7/0 at 3, offset 5; 2 known"
@@ -64,8 +64,8 @@ func TestDescribeProducers(t *testing.T) {
 		}
 	}
 	for _, name := range three {
-		c.hosts[name].Crash(disk.Crash{Lose: 100})
-		c.start(name, func(*broker.Config) {})
+		c.Hosts[name].Crash(disk.Crash{Lose: 100})
+		c.Start(name, func(*broker.Config) {})
 	}
 	if got := producersText(describe(0)); got != want {
 		t.Errorf("after a restart of all: %s, want %s", got, want)
@@ -80,22 +80,22 @@ func TestDescribeProducersIsLinearizable(t *testing.T) {
 	c.elect(1, three...)
 	first := records(t, batch.Producer{ID: 7}, "a")
 	c.ok(func() *api.Request { return produce("t", 0, first) }, three...)
-	c.world.StartFault(1, netsim.Fault{Sides: netsim.Isolate(string(three[0]), []string{string(three[1]), string(three[2])}), Cut: true})
+	c.World.StartFault(1, netsim.Fault{Sides: netsim.Isolate(string(three[0]), []string{string(three[1]), string(three[2])}), Cut: true})
 	c.client.last++
 	q := producersOf("t", 0, 0)
 	q.Id = c.client.last
 	c.client.network.Send(three[0], &api.Message{Body: &api.Message_Request{Request: q}})
-	c.run(20 * env.Millisecond)
+	c.Run(20 * env.Millisecond)
 	if r := c.client.answers[q.Id]; r != nil {
 		t.Errorf("the leader answers before anybody has confirmed it: %v", r)
 	}
 	second := records(t, batch.Producer{ID: 7, Sequence: 1}, "b")
 	c.ok(func() *api.Request { return produce("t", 0, second) }, three[1:]...)
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	if r := c.client.answers[q.Id]; r.GetError().GetCode() != api.Code_NOT_LEADER {
 		t.Errorf("a leader that was replaced answers %v", r)
 	}
-	c.world.HealFault(1)
+	c.World.HealFault(1)
 	if got := producersText(c.ok(func() *api.Request { return producersOf("t", 0, 0) }, three...).GetDescribeProducers()); got != "7/0 at 1, offset 1; 1 known" {
 		t.Errorf("told %s", got)
 	}

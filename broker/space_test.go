@@ -12,8 +12,8 @@ import (
 // fillDisk fills a node's disk until room bytes are free. If room is negative, the disk is never
 // full.
 func (c *cluster) fillDisk(name env.Endpoint, room int64) {
-	c.hosts[name].Disk.LimitFree(room)
-	c.run(500 * env.Millisecond)
+	c.Hosts[name].Disk.LimitFree(room)
+	c.Run(500 * env.Millisecond)
 }
 
 // refusedAsFull expects the error STORAGE_FULL with advice.
@@ -69,11 +69,11 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	c.waitFor("leader with room", func() bool { return c.partition(three...).GetLeader() != 1 })
 	c.fill(20, three...)
 	// The preferred leader does not get its leadership back while its disk is low.
-	c.run(10 * env.Second)
+	c.Run(10 * env.Second)
 	if leader := c.partition(three...).GetLeader(); leader == 1 {
 		t.Error("leadership went back to the node without room")
 	}
-	if err := c.nodes["n1:1"].Failed(); err != nil {
+	if err := c.Nodes["n1:1"].Failed(); err != nil {
 		t.Errorf("the node without room stopped: %v", err)
 	}
 	c.fillDisk("n1:1", -1)
@@ -98,7 +98,7 @@ func TestFullDisksOfAMajority(t *testing.T) {
 	c.fillDisk("n2:1", -1)
 	c.fill(20, "n3:1")
 	c.fillDisk("n1:1", -1)
-	c.waitFor("equal logs", func() bool { return c.nodes["n1:1"].Inspect()[1].Applied == c.nodes["n3:1"].Inspect()[1].Applied })
+	c.waitFor("equal logs", func() bool { return c.Nodes["n1:1"].Inspect()[1].Applied == c.Nodes["n3:1"].Inspect()[1].Applied })
 	c.expectFine()
 }
 
@@ -109,10 +109,10 @@ func TestFollowerKeepsTheLastOfItsDisk(t *testing.T) {
 	c.prepareTopic(three...)
 	c.elect(1, three...)
 	c.fillDisk("n3:1", 1<<20)
-	applied := func(name env.Endpoint) api.Index { return c.nodes[name].Inspect()[1].Applied }
+	applied := func(name env.Endpoint) api.Index { return c.Nodes[name].Inspect()[1].Applied }
 	before := applied("n3:1")
 	c.fill(20, three...)
-	c.run(env.Second)
+	c.Run(env.Second)
 	if now := applied("n3:1"); now > before+1 { // the leader may have told it that one more of its entries is committed
 		t.Errorf("the node without room went on from entry %d to %d", before, now)
 	}
@@ -127,11 +127,11 @@ func TestReplicaIsMadeWhenThereIsRoom(t *testing.T) {
 	c.prepareTopic(three...)
 	c.fillDisk("n2:1", 1<<20)
 	c.ok(func() *api.Request { return createTopic("u", 1) }, "n1:1", "n3:1")
-	c.run(2 * env.Second)
-	if n := len(c.nodes["n2:1"].Inspect()); n != 2 {
+	c.Run(2 * env.Second)
+	if n := len(c.Nodes["n2:1"].Inspect()); n != 2 {
 		t.Errorf("the node without room has %d replicas, want the 2 it had", n)
 	}
 	c.fillDisk("n2:1", -1)
-	c.waitFor("third replica", func() bool { return len(c.nodes["n2:1"].Inspect()) == 3 })
+	c.waitFor("third replica", func() bool { return len(c.Nodes["n2:1"].Inspect()) == 3 })
 	c.expectFine()
 }

@@ -41,8 +41,8 @@ func (c *cluster) gather(partitions int32) {
 func newSpreadingCluster(t *testing.T, seed uint64, ticks int) *cluster {
 	c := newCluster(t, seed, three...)
 	for i, name := range three {
-		c.hosts[name].Kill()
-		c.start(name, func(cfg *broker.Config) {
+		c.Hosts[name].Kill()
+		c.Start(name, func(cfg *broker.Config) {
 			cfg.SpreadTicks, cfg.Init = ticks, i == 0
 			cfg.Join = three[:min(i, 1)]
 		})
@@ -68,9 +68,9 @@ func TestLeadersAreSpread(t *testing.T) {
 		}
 		return sum
 	}
-	c.run(10 * env.Second)
+	c.Run(10 * env.Second)
 	before := terms()
-	c.run(60 * env.Second)
+	c.Run(60 * env.Second)
 	if after := terms(); after != before {
 		t.Errorf("leaders changed %d times in a cluster that is well", after-before)
 	}
@@ -81,7 +81,7 @@ func TestLeadersAreSpread(t *testing.T) {
 // ones.
 func TestAbsentNodeGetsNoMoreToLead(t *testing.T) {
 	c := newSpreadingCluster(t, 42, 20)
-	c.hosts["n3:1"].Kill()
+	c.Hosts["n3:1"].Kill()
 	c.gather(6)
 	up := three[:2]
 	preferred := func() map[uint64]int {
@@ -93,11 +93,11 @@ func TestAbsentNodeGetsNoMoreToLead(t *testing.T) {
 		}
 		return n
 	}
-	c.run(30 * env.Second)
+	c.Run(30 * env.Second)
 	if n := preferred(); n[1] != 3 || n[2] != 3 {
 		t.Errorf("with node 3 away, nodes are preferred for %v partitions; want three each of the others", n)
 	}
-	c.start("n3:1", func(cfg *broker.Config) { cfg.SpreadTicks = 20 })
+	c.Start("n3:1", func(cfg *broker.Config) { cfg.SpreadTicks = 20 })
 	c.waitFor("even leaders", func() bool { n := c.leads(); return n[1] == 2 && n[2] == 2 && n[3] == 2 })
 	c.expectFine()
 }
@@ -109,7 +109,7 @@ func TestElectedLeadersStay(t *testing.T) {
 	c.electAll(4, 1)
 	leadsAsElected := func() bool { n := c.leads(); return n[1] == 4 && n[2] == 1 && n[3] == 1 }
 	c.waitFor("the elected leader", leadsAsElected)
-	c.run(30 * env.Second)
+	c.Run(30 * env.Second)
 	if !leadsAsElected() {
 		t.Errorf("leaders went elsewhere: %v", c.leads())
 	}
@@ -123,7 +123,7 @@ func TestLeadersStayWhereNothingIsSpread(t *testing.T) {
 	c := newSpreadingCluster(t, 43, 0)
 	c.gather(6)
 	c.waitFor("node 1 leads all", func() bool { return c.leads()[1] == 6 })
-	c.run(30 * env.Second)
+	c.Run(30 * env.Second)
 	if n := c.leads(); n[1] != 6 {
 		t.Errorf("leaders went elsewhere: %v", n)
 	}
@@ -135,8 +135,8 @@ func TestNewPartitionsAvoidWhoIsDown(t *testing.T) {
 	c := newCluster(t, 3, three...)
 	c.prepareTopic(three...)
 	two := three[:2]
-	c.hosts["n3:1"].Kill()
-	c.run(5 * env.Second)
+	c.Hosts["n3:1"].Kill()
+	c.Run(5 * env.Second)
 	c.ok(func() *api.Request {
 		q := createTopic("few", 4)
 		q.GetCreateTopic().ReplicationFactor = 1
@@ -150,8 +150,8 @@ func TestNewPartitionsAvoidWhoIsDown(t *testing.T) {
 			}
 		}
 	}
-	c.start("n3:1", func(*broker.Config) {})
-	c.run(5 * env.Second)
+	c.Start("n3:1", func(*broker.Config) {})
+	c.Run(5 * env.Second)
 	q := createTopic("again", 1)
 	q.GetCreateTopic().ReplicationFactor = 1
 	c.ok(func() *api.Request { return q }, three...)

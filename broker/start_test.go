@@ -21,11 +21,11 @@ func TestIdentityIsDurableBeforeItIsUsed(t *testing.T) {
 	c := newCluster(t, 29, "n1:1")
 	c.prepareTopic("n1:1")
 	joins := func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} }
-	c.start("n2:1", joins)
-	host := c.hosts["n2:1"]
+	c.Start("n2:1", joins)
+	host := c.Hosts["n2:1"]
 	host.Disk.Slow(100)
 	for range 10_000 {
-		if c.run(env.Millisecond); host.Disk.Contents("identity") != nil {
+		if c.Run(env.Millisecond); host.Disk.Contents("identity") != nil {
 			break
 		}
 	}
@@ -35,8 +35,8 @@ func TestIdentityIsDurableBeforeItIsUsed(t *testing.T) {
 		t.Fatal("the process did not end between the writing and the sync")
 	}
 	host.Disk.Slow(1)
-	c.start("n2:1", joins)
-	c.waitFor("the second node", c.nodes["n2:1"].Serves)
+	c.Start("n2:1", joins)
+	c.waitFor("the second node", c.Nodes["n2:1"].Serves)
 	if !durable() {
 		t.Error("the node serves under an identity that a power failure takes")
 	}
@@ -59,9 +59,9 @@ func TestPartOfADiskIsNotEnough(t *testing.T) {
 		const node = "n1:1"
 		c := newCluster(t, 6, node)
 		c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, node)
-		c.run(env.Second)
-		c.hosts[node].Kill()
-		d := c.hosts[node].Disk
+		c.Run(env.Second)
+		c.Hosts[node].Kill()
+		d := c.Hosts[node].Disk
 		for _, folder := range lost.folders {
 			d.Empty(folder)
 		}
@@ -74,9 +74,9 @@ func TestPartOfADiskIsNotEnough(t *testing.T) {
 			return n
 		}
 		before := groups()
-		c.start(node, func(cfg *broker.Config) { cfg.Init = lost.init })
-		c.run(3 * env.Second)
-		if err := c.failed[node]; !errors.Is(err, lost.want) {
+		c.Start(node, func(cfg *broker.Config) { cfg.Init = lost.init })
+		c.Run(3 * env.Second)
+		if err := c.Failed[node]; !errors.Is(err, lost.want) {
 			t.Errorf("without %s: %v, want %v", lost.what, err, lost.want)
 		}
 		if before == 0 || groups() != before {
@@ -90,23 +90,23 @@ func TestPartOfADiskIsNotEnough(t *testing.T) {
 func TestMixedDisksAreRefused(t *testing.T) {
 	c := newCluster(t, 7, three...)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, three...)
-	c.run(5 * env.Second)
-	names := func(n env.Endpoint) int { return len(c.hosts[n].Disk.Names()) }
+	c.Run(5 * env.Second)
+	names := func(n env.Endpoint) int { return len(c.Hosts[n].Disk.Names()) }
 	before := map[env.Endpoint]int{}
 	for _, n := range three[1:] {
-		c.hosts[n].Kill()
+		c.Hosts[n].Kill()
 		before[n] = names(n)
-		if slices.Contains(c.hosts[n].Disk.Names(), "token") {
+		if slices.Contains(c.Hosts[n].Disk.Names(), "token") {
 			t.Errorf("%s keeps the token that it joined with", n)
 		}
 	}
-	c.hosts[three[1]].Disk.Exchange(c.hosts[three[2]].Disk, "journal/")
+	c.Hosts[three[1]].Disk.Exchange(c.Hosts[three[2]].Disk, "journal/")
 	for _, n := range three[1:] {
-		c.start(n, func(*broker.Config) {})
+		c.Start(n, func(*broker.Config) {})
 	}
-	c.run(5 * env.Second)
+	c.Run(5 * env.Second)
 	for _, n := range three[1:] {
-		if err := c.failed[n]; !errors.Is(err, broker.ErrMixed) || names(n) != before[n] {
+		if err := c.Failed[n]; !errors.Is(err, broker.ErrMixed) || names(n) != before[n] {
 			t.Errorf("%s: %v, want ErrMixed; of %d files there are %d", n, err, before[n], names(n))
 		}
 	}
@@ -114,25 +114,25 @@ func TestMixedDisksAreRefused(t *testing.T) {
 
 func TestEmptyDiskNeedsACluster(t *testing.T) {
 	c := newCluster(t, 4)
-	c.start("n1:1", func(*broker.Config) {})
-	c.run(env.Second)
-	if !errors.Is(c.failed["n1:1"], broker.ErrNoCluster) {
-		t.Errorf("failed with %v, want ErrNoCluster", c.failed["n1:1"])
+	c.Start("n1:1", func(*broker.Config) {})
+	c.Run(env.Second)
+	if !errors.Is(c.Failed["n1:1"], broker.ErrNoCluster) {
+		t.Errorf("failed with %v, want ErrNoCluster", c.Failed["n1:1"])
 	}
 }
 
 func TestDiskOfAnotherCluster(t *testing.T) {
 	c := newCluster(t, 5, "n1:1")
-	c.start("m1:1", func(cfg *broker.Config) { cfg.Init = true })
-	c.run(3 * env.Second)
-	c.hosts["m1:1"].Kill()
-	c.start("m1:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
-	c.run(3 * env.Second)
-	if !errors.Is(c.failed["m1:1"], broker.ErrWrongCluster) {
-		t.Errorf("failed with %v, want ErrWrongCluster", c.failed["m1:1"])
+	c.Start("m1:1", func(cfg *broker.Config) { cfg.Init = true })
+	c.Run(3 * env.Second)
+	c.Hosts["m1:1"].Kill()
+	c.Start("m1:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
+	c.Run(3 * env.Second)
+	if !errors.Is(c.Failed["m1:1"], broker.ErrWrongCluster) {
+		t.Errorf("failed with %v, want ErrWrongCluster", c.Failed["m1:1"])
 	}
-	c.start("m1:1", func(*broker.Config) {})
-	c.run(3 * env.Second)
+	c.Start("m1:1", func(*broker.Config) {})
+	c.Run(3 * env.Second)
 	if r := c.ask("m1:1", createTopic("t", 1)); r.GetError() != nil {
 		t.Errorf("without --join the node answers %v, want a topic", r)
 	}
@@ -141,12 +141,12 @@ func TestDiskOfAnotherCluster(t *testing.T) {
 // A new node asks to join, but no cluster answers. It keeps asking, and serves nothing.
 func TestJoinerWithoutCluster(t *testing.T) {
 	c := newCluster(t, 3)
-	c.start("n2:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
-	c.run(10 * env.Second)
+	c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n1:1"} })
+	c.Run(10 * env.Second)
 	if r := c.ask("n2:1", createTopic("t", 1)); r.GetError().GetCode() != api.Code_NOT_READY {
 		t.Errorf("a node without a cluster answers %v, want NOT_READY", r)
 	}
-	c.start("n1:1", func(cfg *broker.Config) { cfg.Init = true })
+	c.Start("n1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, "n1:1", "n2:1")
 }
 
@@ -185,11 +185,11 @@ func TestJournalBehindWhatIsApplied(t *testing.T) {
 	c := newCluster(t, 8, node)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, node)
 	c.fill(20, node)
-	c.hosts[node].Kill()
-	loseBatches(c.hosts[node].Disk, 12)
+	c.Hosts[node].Kill()
+	loseBatches(c.Hosts[node].Disk, 12)
 	c.startAgain(node)
-	c.run(3 * env.Second)
-	if err := c.failed[node]; !errors.Is(err, journal.ErrDamaged) {
+	c.Run(3 * env.Second)
+	if err := c.Failed[node]; !errors.Is(err, journal.ErrDamaged) {
 		t.Errorf("the node ends with %v", err)
 	}
 }
@@ -202,13 +202,13 @@ func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, three...)
 	c.elect(1, three...)
 	c.fill(5, three...)
-	c.run(env.Second)
+	c.Run(env.Second)
 	const node = "n3:1"
-	c.hosts[node].Crash(disk.Crash{Lose: 100})
-	loseBatches(c.hosts[node].Disk, 3)
+	c.Hosts[node].Crash(disk.Crash{Lose: 100})
+	loseBatches(c.Hosts[node].Disk, 3)
 	c.startAgain(node)
-	c.run(5 * env.Second)
-	if err := c.failed[node]; !errors.Is(err, journal.ErrDamaged) || !strings.Contains(err.Error(), "older copy") {
+	c.Run(5 * env.Second)
+	if err := c.Failed[node]; !errors.Is(err, journal.ErrDamaged) || !strings.Contains(err.Error(), "older copy") {
 		t.Errorf("the node ends with %v", err)
 	}
 }
@@ -219,19 +219,19 @@ func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 func TestTokenGoesForGood(t *testing.T) {
 	c := newCluster(t, 29, three...)
 	c.prepareTopic(three...)
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
-	host := c.hosts["n4:1"]
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
+	host := c.Hosts["n4:1"]
 	for range 10_000 {
-		c.run(100 * env.Microsecond)
+		c.Run(100 * env.Microsecond)
 		if !slices.Contains(host.Disk.Names(), "token") && slices.Contains(host.Disk.Names(), "identity") {
 			break
 		}
 	}
 	host.Crash(disk.Crash{Lose: 100})
 	c.startAgain("n4:1")
-	c.waitFor("start", c.nodes["n4:1"].Serves)
-	c.run(5 * env.Second)
-	_, before := c.nodes["n4:1"].Identity()
+	c.waitFor("start", c.Nodes["n4:1"].Serves)
+	c.Run(5 * env.Second)
+	_, before := c.Nodes["n4:1"].Identity()
 	host.Kill()
 	if slices.Contains(host.Disk.Names(), "token") {
 		t.Error("the token is there still")
@@ -243,9 +243,9 @@ func TestTokenGoesForGood(t *testing.T) {
 			host.Disk.LoseFile(name)
 		}
 	}
-	c.start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
-	c.run(5 * env.Second)
-	_, after := c.nodes["n4:1"].Identity()
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = three })
+	c.Run(5 * env.Second)
+	_, after := c.Nodes["n4:1"].Identity()
 	if before == after {
 		t.Errorf("another life, which knows nothing, has the identity %d again", after)
 	}
@@ -258,16 +258,16 @@ func TestIdentityIsLost(t *testing.T) {
 		const node = "n1:1"
 		c := newCluster(t, 6, node)
 		c.prepareTopic(node)
-		c.run(env.Second)
-		c.hosts[node].Kill()
+		c.Run(env.Second)
+		c.Hosts[node].Kill()
 		if torn {
-			c.hosts[node].Disk.Cut("identity", 20)
+			c.Hosts[node].Disk.Cut("identity", 20)
 		} else {
-			c.hosts[node].Disk.LoseFile("identity")
+			c.Hosts[node].Disk.LoseFile("identity")
 		}
 		c.startAgain(node)
-		c.run(3 * env.Second)
-		if err := c.failed[node]; !errors.Is(err, broker.ErrIdentity) {
+		c.Run(3 * env.Second)
+		if err := c.Failed[node]; !errors.Is(err, broker.ErrIdentity) {
 			t.Errorf("torn %t: %v", torn, err)
 		}
 	}
@@ -277,15 +277,15 @@ func TestIdentityIsLost(t *testing.T) {
 // valid ones.
 func TestFounderMayTryAgain(t *testing.T) {
 	c := newCluster(t, 9)
-	c.start(lone, func(cfg *broker.Config) { cfg.Init, cfg.SegmentBytes = true, 2<<30 })
-	c.run(3 * env.Second)
-	if c.failed[lone] == nil {
+	c.Start(lone, func(cfg *broker.Config) { cfg.Init, cfg.SegmentBytes = true, 2<<30 })
+	c.Run(3 * env.Second)
+	if c.Failed[lone] == nil {
 		t.Error("segments of 2 GiB are taken")
 	}
-	delete(c.failed, lone)
-	c.start(lone, func(cfg *broker.Config) { cfg.Init = true })
-	c.run(3 * env.Second)
-	if !c.nodes[lone].Serves() {
-		t.Errorf("with segments of 16 KiB it fails, too: %v", c.failed[lone])
+	delete(c.Failed, lone)
+	c.Start(lone, func(cfg *broker.Config) { cfg.Init = true })
+	c.Run(3 * env.Second)
+	if !c.Nodes[lone].Serves() {
+		t.Errorf("with segments of 16 KiB it fails, too: %v", c.Failed[lone])
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // restartWiped restarts a node on an empty disk, with its usual command line.
 func (c *cluster) restartWiped(name env.Endpoint, change func(*broker.Config)) {
-	c.hosts[name].Crash(disk.Crash{Lose: 100})
-	c.hosts[name].Disk.Wipe()
-	c.start(name, change)
+	c.Hosts[name].Crash(disk.Crash{Lose: 100})
+	c.Hosts[name].Disk.Wipe()
+	c.Start(name, change)
 }
 
 // The first node of a cluster loses its disk. Started again with its old command line, it founds a
@@ -25,21 +25,21 @@ func TestSecondClusterStandsAside(t *testing.T) {
 	c.prepareTopic(three...)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, three...)
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
-	c.run(env.Second)
+	c.Run(env.Second)
 	for _, q := range []*api.Request{createTopic("u", 1), {Body: &api.Request_DescribeNode{DescribeNode: &api.DescribeNodeRequest{}}}} {
 		if r := c.ask("n1:1", q); r.GetError().GetCode() != api.Code_NOT_READY {
 			t.Errorf("the second cluster answers %v", r)
 		}
 	}
 	var asked error
-	c.nodes["n1:1"].AskMeta(func(err error) { asked = err })
+	c.Nodes["n1:1"].AskMeta(func(err error) { asked = err })
 	if asked == nil {
 		t.Error("it says that it is ready")
 	}
-	c.hosts["n2:1"].Kill()
-	c.start("n2:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
+	c.Hosts["n2:1"].Kill()
+	c.Start("n2:1", func(cfg *broker.Config) { cfg.Join = three[:1] })
 	c.ok(func() *api.Request { return createTopic("v", 1) }, three[1:]...)
-	c.run(40 * env.Second)
+	c.Run(40 * env.Second)
 	c.expectFine()
 }
 
@@ -56,7 +56,7 @@ func TestRequestForAnotherCluster(t *testing.T) {
 		t.Errorf("it has made %v", topics)
 	}
 	q = createTopic("u", 1)
-	q.ClusterId, _ = c.nodes[lone].Identity()
+	q.ClusterId, _ = c.Nodes[lone].Identity()
 	if r := c.ask(lone, q); r.GetError() != nil {
 		t.Errorf("its own cluster: %v", r)
 	}
@@ -72,23 +72,23 @@ func TestFoundUnlessThereIsACluster(t *testing.T) {
 	c := newCluster(t, 47)
 	all := func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three }
 	for _, name := range []env.Endpoint{"n2:1", "n3:1", "n1:1"} {
-		c.start(name, all)
-		c.run(env.Second)
+		c.Start(name, all)
+		c.Run(env.Second)
 	}
 	one := func() bool {
 		clusters := make(map[string]bool)
 		for _, name := range three {
-			cluster, _ := c.nodes[name].Identity()
-			clusters[cluster] = c.nodes[name].Serves()
+			cluster, _ := c.Nodes[name].Identity()
+			clusters[cluster] = c.Nodes[name].Serves()
 		}
 		return len(clusters) == 1 && !clusters[""]
 	}
 	c.waitFor("one cluster", one)
 	c.prepareTopic(three...)
-	first, _ := c.nodes["n2:1"].Identity()
+	first, _ := c.Nodes["n2:1"].Identity()
 	c.restartWiped("n1:1", all)
 	c.waitFor("the cluster again", one)
-	if again, id := c.nodes["n1:1"].Identity(); again != first || id != 4 {
+	if again, id := c.Nodes["n1:1"].Identity(); again != first || id != 4 {
 		t.Errorf("it is node %d of cluster %s, and the cluster was %s", id, again, first)
 	}
 	c.expectFine()
@@ -99,18 +99,18 @@ func TestFoundUnlessThereIsACluster(t *testing.T) {
 func TestJoinNamesAnotherCluster(t *testing.T) {
 	c := newCluster(t, 48, three...)
 	c.prepareTopic(three...)
-	c.start("x:1", func(cfg *broker.Config) { cfg.Init = true })
+	c.Start("x:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.prepareTopic("x:1")
-	c.hosts["n3:1"].Kill()
-	c.start("n3:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"x:1"} })
-	c.run(40 * env.Second)
+	c.Hosts["n3:1"].Kill()
+	c.Start("n3:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"x:1"} })
+	c.Run(40 * env.Second)
 	c.expectFine()
 	for _, name := range three {
-		c.hosts[name].Kill()
+		c.Hosts[name].Kill()
 	}
-	c.start("n3:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"x:1"} })
-	c.run(60 * env.Second)
-	if err := c.failed["n3:1"]; !errors.Is(err, broker.ErrWrongCluster) {
+	c.Start("n3:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"x:1"} })
+	c.Run(60 * env.Second)
+	if err := c.Failed["n3:1"]; !errors.Is(err, broker.ErrWrongCluster) {
 		t.Errorf("alone it ends with %v", err)
 	}
 }

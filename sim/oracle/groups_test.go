@@ -18,14 +18,14 @@ import (
 func (l *lab) tell(q *api.Request) {
 	for _, name := range names {
 		one := proto.Clone(q).(*api.Request)
-		l.hosts[name].Do(func(p env.Process) { p.Receive("client", &api.Message{Body: &api.Message_Request{Request: one}}) })
+		l.Hosts[name].Do(func(p env.Process) { p.Receive("client", &api.Message{Body: &api.Message_Request{Request: one}}) })
 	}
 	l.run(5 * env.Millisecond)
 }
 
 // shard returns a node's replica of the consumer group shard. There is only one shard.
 func (l *lab) shard(name env.Endpoint) (state []byte, place oracle.Place, id api.GroupID) {
-	for _, v := range l.nodes[name].Inspect() {
+	for _, v := range l.Nodes[name].Inspect() {
 		if consumergroup.IsState(v.State) {
 			return v.State, oracle.Place{Host: name, Folder: v.Folder}, v.Group
 		}

@@ -15,21 +15,17 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
-	"github.com/reprise-mq/reprise/broker/trace"
-	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/tracehash"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // lab is a cluster of three nodes with an oracle. Tests can change the events that the oracle sees.
 type lab struct {
+	*testcluster.Cluster
 	t      *testing.T
-	world  *world.World
 	oracle *oracle.Oracle
-	hosts  map[env.Endpoint]*world.Host
-	nodes  map[env.Endpoint]*broker.Node
 	client *world.Host
 	// Functions that can change an event before the oracle sees it; nil passes the real event.
 	durable func(host env.Endpoint, op disk.Operation, show func(disk.Operation))
@@ -41,19 +37,17 @@ type lab struct {
 var names = []env.Endpoint{"n1:1", "n2:1", "n3:1"}
 
 // Now and Disk implement oracle.World.
-func (l *lab) Now() env.Time                     { return l.world.Agenda.Now() }
-func (l *lab) Disk(host env.Endpoint) *disk.Disk { return l.hosts[host].Disk }
+func (l *lab) Now() env.Time                     { return l.World.Agenda.Now() }
+func (l *lab) Disk(host env.Endpoint) *disk.Disk { return l.Host(host).Disk }
 
 // watcher passes events to the oracle, as changed by the lab.
-type watcher struct{ *lab }
+type watcher struct {
+	world.Unwatched
+	*lab
+}
 
-func (w watcher) Called(host env.Endpoint, op disk.Operation)     { w.oracle.Called(host, op) }
-func (w watcher) Delivered(_, _ env.Endpoint, _ []byte, _ uint64) {}
-func (w watcher) DroppedByCut(_, _ env.Endpoint)                  {}
-func (w watcher) Returned(env.Endpoint)                           { w.oracle.Returned() }
-func (watcher) Started(env.Endpoint)                              {}
-func (watcher) SyncFailed(env.Endpoint, string, error)            {}
-func (watcher) Stopped(env.Endpoint)                              {}
+func (w watcher) Called(host env.Endpoint, op disk.Operation) { w.oracle.Called(host, op) }
+func (w watcher) Returned(env.Endpoint)                       { w.oracle.Returned() }
 
 func (w watcher) Durable(host env.Endpoint, op disk.Operation) {
 	if strings.HasPrefix(op.Name, "journal/") {
@@ -79,23 +73,15 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, _ uint64) {
 }
 
 func newLab(t *testing.T, seed uint64) *lab {
-	l := &lab{
-		t: t, hosts: make(map[env.Endpoint]*world.Host), nodes: make(map[env.Endpoint]*broker.Node),
-		journal: make(map[env.Endpoint][]disk.Operation),
-	}
-	calm := netsim.Profile{Latency: netsim.Time(200 * env.Microsecond), Jitter: netsim.Time(100 * env.Microsecond)}
-	l.world = world.New(seed, calm, tracehash.New(nil), watcher{l})
-	t.Cleanup(l.world.Close)
-	l.world.Failed = func(h *world.Host, what string) { t.Fatalf("%s panicked: %s", h.Name, what) }
+	l := &lab{t: t, journal: make(map[env.Endpoint][]disk.Operation)}
+	l.Cluster = testcluster.New(t, seed, watcher{lab: l})
 	l.oracle = oracle.New(l)
 	for _, name := range names {
-		l.hosts[name] = l.world.Host(name, world.Config{Disk: disk.Normal})
 		l.oracle.AddHost(name)
 		l.boot(name)
 	}
 	l.run(3 * env.Second)
-	l.client = l.world.Host("client", world.Config{Disk: disk.Normal, Client: true})
-	l.client.Start(func(p world.Place) env.Process {
+	l.client = l.StartClient(func(p world.Place) env.Process {
 		return core.New(core.Config{Bootstrap: names}, p.Clock, p.Network, p.Random)
 	})
 	made := false
@@ -110,30 +96,24 @@ func newLab(t *testing.T, seed uint64) *lab {
 }
 
 func (l *lab) boot(name env.Endpoint) {
-	l.hosts[name].Start(func(p world.Place) env.Process {
-		c := broker.DefaultConfig()
-		c.Address, c.Init, c.Join = name, name == names[0], names[:1]
-		c.JournalFileBytes, c.JournalFiles, c.SegmentBytes, c.CheckpointBytes = 64<<10, 4, 8<<10, 8<<10
-		if c.Init {
-			c.Join = nil
+	l.Start(name, func(c *broker.Config) {
+		c.SegmentBytes, c.CheckpointBytes = 8<<10, 8<<10
+		if c.Init = name == names[0]; !c.Init {
+			c.Join = names[:1]
 		}
-		l.nodes[name] = broker.New(c, broker.World{
-			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: trace.Discard,
-		})
-		return l.nodes[name]
 	})
 }
 
 // restart cuts a node's power and starts it again.
 func (l *lab) restart(name env.Endpoint, down env.Time) {
-	l.hosts[name].Crash(disk.Crash{Lose: 100})
+	l.Hosts[name].Crash(disk.Crash{Lose: 100})
 	l.run(down)
 	l.oracle.Restarting(name)
 	l.boot(name)
 }
 
 func (l *lab) run(d env.Time) {
-	l.world.Run(l.world.Agenda.Now()+d, func() bool { return l.oracle.Violation() != nil })
+	l.World.Run(l.World.Agenda.Now()+d, func() bool { return l.oracle.Violation() != nil })
 }
 
 // produce appends a number of batches, and then lets the cluster run for a second.
@@ -163,7 +143,7 @@ func (l *lab) work() {
 
 func (l *lab) compareNode(name env.Endpoint) {
 	if l.oracle.Violation() == nil {
-		l.oracle.CompareState(name, l.nodes[name].Inspect())
+		l.oracle.CompareState(name, l.Nodes[name].Inspect())
 	}
 }
 
@@ -172,7 +152,7 @@ func (l *lab) group() api.GroupID { return l.oracle.Topics()[0].Groups[0] }
 
 // view is a node's replica of the partition.
 func (l *lab) view(name env.Endpoint) broker.GroupView {
-	for _, v := range l.nodes[name].Inspect() {
+	for _, v := range l.Nodes[name].Inspect() {
 		if v.Group == l.group() {
 			return v
 		}

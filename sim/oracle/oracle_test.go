@@ -114,7 +114,7 @@ func startedAgain(l *lab) {
 		if m.GetType() == raftpb.MsgHeartbeat && !led {
 			led = true
 			for _, name := range names {
-				l.world.Agenda.After(0, func() { l.oracle.Restarting(name) })
+				l.World.Agenda.After(0, func() { l.oracle.Restarting(name) })
 			}
 		}
 	})
@@ -217,7 +217,7 @@ func TestInFiles(t *testing.T) {
 
 // rewrite kills a node, and then changes the first frame of the given kind in the node's log.
 func (l *lab) rewrite(name env.Endpoint, v broker.GroupView, kind segment.Kind, edit func(*segment.Frame)) {
-	h := l.hosts[name]
+	h := l.Hosts[name]
 	h.Kill()
 	handle := h.Disk.Open(func(func(env.Process)) {})
 	for _, file := range h.Disk.Names() {
@@ -262,7 +262,7 @@ func TestMissingFiles(t *testing.T) {
 	l := newLab(t, 1)
 	l.work()
 	v := l.view(names[1])
-	h := l.hosts[names[1]]
+	h := l.Hosts[names[1]]
 	h.Kill()
 	handle := h.Disk.Open(func(func(env.Process)) {})
 	var files []string
@@ -282,7 +282,7 @@ func TestMissingFiles(t *testing.T) {
 
 	l = newLab(t, 1)
 	l.work()
-	v, h = l.view(names[1]), l.hosts[names[1]]
+	v, h = l.view(names[1]), l.Hosts[names[1]]
 	h.Kill()
 	h.Disk.Open(func(func(env.Process)) {}).Remove(files[0])
 	l.oracle.CompareState(names[1], []broker.GroupView{v})
@@ -290,7 +290,7 @@ func TestMissingFiles(t *testing.T) {
 
 	l = newLab(t, 1)
 	l.work()
-	h = l.hosts[names[1]]
+	h = l.Hosts[names[1]]
 	h.Kill()
 	handle = h.Disk.Open(func(func(env.Process)) {})
 	for _, name := range files {

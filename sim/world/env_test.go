@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/env/envtest"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -12,18 +11,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 )
-
-type unwatched struct{}
-
-func (unwatched) Called(env.Endpoint, disk.Operation)                   {}
-func (unwatched) Durable(env.Endpoint, disk.Operation)                  {}
-func (unwatched) SyncFailed(env.Endpoint, string, error)                {}
-func (unwatched) Sent(env.Endpoint, env.Endpoint, *api.Message, uint64) {}
-func (unwatched) Delivered(env.Endpoint, env.Endpoint, []byte, uint64)  {}
-func (unwatched) DroppedByCut(env.Endpoint, env.Endpoint)               {}
-func (unwatched) Returned(env.Endpoint)                                 {}
-func (unwatched) Started(env.Endpoint)                                  {}
-func (unwatched) Stopped(env.Endpoint)                                  {}
 
 // testWorld adapts a simulated world to the conformance suite.
 type testWorld struct {
@@ -38,7 +25,7 @@ type testHost struct {
 }
 
 func newTestWorld(t *testing.T, seed uint64, profile netsim.Profile) *testWorld {
-	w := &testWorld{World: New(seed, profile, tracehash.New(nil), unwatched{}), t: t}
+	w := &testWorld{World: New(seed, profile, tracehash.New(nil), Unwatched{}), t: t}
 	w.Failed = func(h *Host, what string) { t.Fatalf("%s panicked: %s", h.Name, what) }
 	t.Cleanup(w.Close)
 	return w

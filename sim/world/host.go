@@ -97,7 +97,7 @@ func (h *Host) Start(boot func(Place) env.Process) {
 		Random:  prng.New(prng.Hash(h.seed, life)),
 	}
 	w.Digest.Note(w.Agenda.Now(), "start", string(h.Name), life, nil)
-	w.watcher.Started(h.Name)
+	w.processes.Started(h.Name)
 	defer w.guard(h)
 	rand.Reader = h.entropy
 	h.process = boot(place)
@@ -149,7 +149,7 @@ func (h *Host) stop() {
 	}
 	w := h.world
 	w.Digest.Note(w.Agenda.Now(), "stop", string(h.Name), h.life, nil)
-	w.watcher.Stopped(h.Name)
+	w.processes.Stopped(h.Name)
 	h.process, h.paused, h.held, h.flushing = nil, false, nil, false
 	w.network.breakConnections(h)
 }
@@ -174,7 +174,7 @@ func (h *Host) enter(f func(env.Process)) {
 	defer h.world.guard(h)
 	rand.Reader = h.entropy
 	f(h.process)
-	h.world.watcher.Returned(h.Name)
+	h.world.processes.Returned(h.Name)
 }
 
 // flushLater schedules a Flush of the process, unless one is scheduled already.

@@ -15,8 +15,9 @@ import (
 // has a connection to each node that it uses; the node knows the connection by a name that is never
 // used again.
 type network struct {
-	world *World
-	links *netsim.Network
+	world   *World
+	watcher NetworkWatcher
+	links   *netsim.Network
 	// live are the working connections, by the client's name and the node's address. named are the
 	// connections that the node's end still considers open, by their name at the node.
 	live  map[pair]*connection
@@ -39,9 +40,9 @@ type connection struct {
 	broken               bool
 }
 
-func newNetwork(w *World, profile netsim.Profile) *network {
+func newNetwork(w *World, profile netsim.Profile, watcher NetworkWatcher) *network {
 	return &network{
-		world: w, links: netsim.New(prng.Hash(w.seed, drawNetwork), profile),
+		world: w, watcher: watcher, links: netsim.New(prng.Hash(w.seed, drawNetwork), profile),
 		live: make(map[pair]*connection), named: make(map[env.Endpoint]*connection),
 	}
 }
@@ -70,15 +71,15 @@ func (n *network) send(h *Host, to env.Endpoint, m *api.Message) {
 	switch {
 	case h.config.Client:
 		if c := n.connect(h, to); c != nil {
-			w.watcher.Sent(c.name, c.node.Name, m, n.sent)
+			n.watcher.Sent(c.name, c.node.Name, m, n.sent)
 			n.onConnection(c, h, c.node, frame)
 		}
 	case target != nil && !target.config.Client:
-		w.watcher.Sent(h.Name, target.Name, m, n.sent)
+		n.watcher.Sent(h.Name, target.Name, m, n.sent)
 		n.toPeer(h, target, frame)
 	case n.named[to] != nil && n.named[to].node == h:
 		c := n.named[to]
-		w.watcher.Sent(h.Name, to, m, n.sent)
+		n.watcher.Sent(h.Name, to, m, n.sent)
 		n.onConnection(c, h, c.client, frame)
 	case target == nil && n.named[to] == nil:
 		n.reportUnreachable(h, to)
@@ -90,7 +91,7 @@ func (n *network) toPeer(h, target *Host, frame []byte) {
 	number := n.sent
 	copies := n.links.Send(n.now(), string(h.Name), string(target.Name), len(frame), netsim.Peer)
 	if len(copies) == 0 && n.links.Cut(n.now(), string(h.Name), string(target.Name)) {
-		n.world.watcher.DroppedByCut(h.Name, target.Name)
+		n.watcher.DroppedByCut(h.Name, target.Name)
 	}
 	for _, d := range copies {
 		copied := frame
@@ -118,7 +119,7 @@ func (n *network) arrive(from env.Endpoint, target *Host, frame []byte, number u
 	}
 	w := n.world
 	w.Digest.Note(w.Agenda.Now(), "deliver", string(from)+">"+string(target.Name), 0, frame)
-	w.watcher.Delivered(from, target.Name, frame, number)
+	n.watcher.Delivered(from, target.Name, frame, number)
 	target.call(target.life, func(p env.Process) { p.Receive(from, m) })
 }
 
@@ -181,7 +182,7 @@ func (n *network) deliver(from env.Endpoint, to *Host, life uint64, frame []byte
 		panic(fmt.Sprintf("world: a frame of %d bytes on a connection does not decode", len(frame)))
 	}
 	w.Digest.Note(w.Agenda.Now(), "deliver", string(from)+">"+string(to.Name), 0, frame)
-	w.watcher.Delivered(from, to.Name, frame, number)
+	n.watcher.Delivered(from, to.Name, frame, number)
 	to.call(life, func(p env.Process) { p.Receive(from, m) })
 }
 
@@ -192,7 +193,7 @@ func (n *network) sever(c *connection) {
 	}
 	c.broken = true
 	if n.isCut(c.client.Name, c.node.Name) {
-		n.world.watcher.DroppedByCut(c.client.Name, c.node.Name)
+		n.watcher.DroppedByCut(c.client.Name, c.node.Name)
 	}
 	atClient, atNode := n.links.Break(n.now(), string(c.client.Name), string(c.node.Name))
 	n.world.Agenda.At(env.Time(atClient), func() {

@@ -12,7 +12,6 @@ import (
 	"io"
 	"runtime/debug" //detvet:allow world the stack of a panic is told to people and is no part of the trace
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/netsim"
@@ -20,29 +19,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/eventqueue"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 )
-
-// Watcher is called at the moment of each event. It must not call the world.
-type Watcher interface {
-	// Called, Durable and SyncFailed are the calls of disk.Watcher for a host's disk.
-	Called(host env.Endpoint, op disk.Operation)
-	Durable(host env.Endpoint, op disk.Operation)
-	SyncFailed(host env.Endpoint, name string, err error)
-	// Sent: a process passes a message to the network. A client is named by its connection, a node
-	// by its host's name, whatever its address. Every message has its own number.
-	Sent(from, to env.Endpoint, message *api.Message, number uint64)
-	// Delivered: a frame reaches a running host. If the sender is a client, from is the name of its
-	// connection. number is that of the message.
-	Delivered(from, to env.Endpoint, frame []byte, number uint64)
-	// DroppedByCut: a cut drops a message, or breaks a connection, between two hosts.
-	DroppedByCut(from, to env.Endpoint)
-	// Returned: a call of a process has ended. Checks of sent messages have to wait for this,
-	// because within one call a process may send before it writes.
-	Returned(host env.Endpoint)
-	// Started: a host's process begins.
-	Started(host env.Endpoint)
-	// Stopped: a host's process has ended, no matter how.
-	Stopped(host env.Endpoint)
-}
 
 // World is a set of machines under one virtual time. An operating system process can run only one
 // world at a time, because a world sets crypto/rand.Reader.
@@ -52,21 +28,22 @@ type World struct {
 	// Failed is called after a process has panicked. The process is down by then.
 	Failed func(h *Host, what string)
 
-	seed    uint64
-	watcher Watcher
-	hosts   map[env.Endpoint]*Host // by their names
-	at      map[env.Endpoint]*Host // by current address
-	network *network
-	reader  io.Reader // the value of crypto/rand.Reader before
+	seed      uint64
+	disks     DiskWatcher
+	processes ProcessWatcher
+	hosts     map[env.Endpoint]*Host // by their names
+	at        map[env.Endpoint]*Host // by current address
+	network   *network
+	reader    io.Reader // the value of crypto/rand.Reader before
 }
 
 // New makes an empty world. Close must be called, because it restores crypto/rand.Reader.
 func New(seed uint64, profile netsim.Profile, d *tracehash.Digest, watcher Watcher) *World {
 	w := &World{
-		Agenda: eventqueue.New(), Digest: d, seed: seed, watcher: watcher,
+		Agenda: eventqueue.New(), Digest: d, seed: seed, disks: watcher, processes: watcher,
 		hosts: make(map[env.Endpoint]*Host), at: make(map[env.Endpoint]*Host), reader: rand.Reader,
 	}
-	w.network = newNetwork(w, profile)
+	w.network = newNetwork(w, profile, watcher)
 	return w
 }
 
@@ -100,13 +77,13 @@ type watched struct{ h *Host }
 func (x watched) Called(op disk.Operation) {
 	w := x.h.world
 	w.Digest.Note(w.Agenda.Now(), op.Kind.String(), string(x.h.Name)+" "+op.Name, uint64(op.Position), op.Data)
-	w.watcher.Called(x.h.Name, op)
+	w.disks.Called(x.h.Name, op)
 }
 
-func (x watched) Durable(op disk.Operation) { x.h.world.watcher.Durable(x.h.Name, op) }
+func (x watched) Durable(op disk.Operation) { x.h.world.disks.Durable(x.h.Name, op) }
 
 func (x watched) SyncFailed(name string, err error) {
-	x.h.world.watcher.SyncFailed(x.h.Name, name, err)
+	x.h.world.disks.SyncFailed(x.h.Name, name, err)
 }
 
 // Stack returns the functions that are at work, for people. It is no part of the trace.

@@ -72,6 +72,7 @@ var plan = map[string]int{
 	"broker/server/eventlog": 7,
 	"sim/oracle":             7,
 	"sim/recording":          7,
+	"sim/testcluster":        7,
 
 	"broker/client":      8,
 	"broker/rpc/tlstest": 8,

@@ -1,0 +1,99 @@
+// Package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
+// plan, injects no fault and judges nothing, except that no node may panic.
+package testcluster
+
+import (
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/tracehash"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// Test is the part of testing.TB that a cluster needs.
+type Test interface {
+	Errorf(format string, args ...any)
+	Cleanup(func())
+}
+
+// Cluster is a simulated world with nodes. The keys of its maps are the names of the nodes.
+type Cluster struct {
+	World *world.World
+	Hosts map[env.Endpoint]*world.Host
+	// Nodes has the newest process of each host.
+	Nodes map[env.Endpoint]*broker.Node
+	// Failed has the error with which a node has ended itself.
+	Failed map[env.Endpoint]error
+	// Told has the events that a node has reported to its operator.
+	Told map[env.Endpoint][]trace.Event
+}
+
+// calm is a network without faults.
+var calm = netsim.Profile{Latency: netsim.Time(100 * env.Microsecond), Jitter: netsim.Time(100 * env.Microsecond)}
+
+// New returns a cluster without nodes, which ends with the test.
+func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
+	c := &Cluster{
+		World: world.New(seed, calm, tracehash.New(nil), watcher),
+		Hosts: make(map[env.Endpoint]*world.Host), Nodes: make(map[env.Endpoint]*broker.Node),
+		Failed: make(map[env.Endpoint]error), Told: make(map[env.Endpoint][]trace.Event),
+	}
+	c.World.Failed = func(h *world.Host, what string) { t.Errorf("%s panicked: %s", h.Name, what) }
+	t.Cleanup(c.World.Close)
+	return c
+}
+
+// Host returns the machine of a node. The first call for a name makes it, with an empty disk.
+func (c *Cluster) Host(name env.Endpoint) *world.Host {
+	if c.Hosts[name] == nil {
+		c.Hosts[name] = c.World.Host(name, world.Config{Disk: disk.Normal})
+	}
+	return c.Hosts[name]
+}
+
+// Start starts a node on its disk. Its files are small, so that a test fills many of them. The
+// function change may alter the settings.
+func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
+	h := c.Host(name)
+	cfg := broker.DefaultConfig()
+	cfg.Address = name
+	cfg.JournalFileBytes, cfg.JournalFiles = 64<<10, 4
+	cfg.SegmentBytes, cfg.CheckpointBytes = 16<<10, 24<<10
+	cfg.SpreadTicks = 0 // tests choose the leaders themselves
+	change(&cfg)
+	h.Start(func(p world.Place) env.Process {
+		n := broker.New(cfg, broker.World{
+			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: c.sinkOf(name),
+		})
+		c.Nodes[name] = n
+		h.After = func() {
+			if n.Failed() != nil && h.Up() {
+				c.Failed[name] = n.Failed()
+				h.Kill()
+			}
+		}
+		return n
+	})
+}
+
+// StartClient starts a process on a machine of its own, and returns the machine.
+func (c *Cluster) StartClient(start func(world.Place) env.Process) *world.Host {
+	h := c.World.Host("client", world.Config{Disk: disk.Normal, Client: true})
+	h.Start(start)
+	return h
+}
+
+// Run lets time pass.
+func (c *Cluster) Run(d env.Time) {
+	c.World.Run(c.World.Agenda.Now()+d, func() bool { return false })
+}
+
+func (c *Cluster) sinkOf(node env.Endpoint) trace.Sink {
+	return func(e trace.Event) {
+		if e.Level >= trace.Info {
+			c.Told[node] = append(c.Told[node], e)
+		}
+	}
+}
