@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -63,6 +64,10 @@ func connectNATS(addresses []string, goal Goal) (jetstream.JetStream, error) {
 	return jetstream.New(conn, jetstream.WithPublishAsyncMaxPending(2*maxWindowRecords))
 }
 
+// awaitLeader makes a publish wait a minute for its stream to have a leader, not half a second.
+// The other clients outlast an election by default.
+var awaitLeader = jetstream.WithRetryAttempts(int(time.Minute / jetstream.DefaultPubRetryWait))
+
 // natsTopic has a stream for each partition, because a stream is one log with one leader.
 type natsTopic struct {
 	client  jetstream.JetStream
@@ -72,7 +77,7 @@ type natsTopic struct {
 
 func (t *natsTopic) Produce(ctx context.Context, partition int32, value []byte) error {
 	publish := func(ctx context.Context) error {
-		_, err := t.client.Publish(ctx, t.streams[partition], value)
+		_, err := t.client.Publish(ctx, t.streams[partition], value, awaitLeader)
 		return err
 	}
 	if t.options.Goal == Failover {
@@ -83,7 +88,7 @@ func (t *natsTopic) Produce(ctx context.Context, partition int32, value []byte) 
 
 func (t *natsTopic) Stream(ctx context.Context, records Records) error {
 	send := func(partition int32, value []byte) (jetstream.PubAckFuture, error) {
-		return t.client.PublishAsync(t.streams[partition], value)
+		return t.client.PublishAsync(t.streams[partition], value, awaitLeader)
 	}
 	return pipeline(records, t.options.window(), send, func(f jetstream.PubAckFuture) error {
 		select {
