@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
 )
 
 type natsSystem struct{}
@@ -115,7 +116,7 @@ func (t *natsTopic) Consume(ctx context.Context, visit func([]byte) bool) error 
 			stop()
 		}
 	}
-	err := EachPartition(t.options.Partitions, func(p int32) error { return t.subscribe(ctx, p, handle) })
+	err := eachPartition(t.options.Partitions, func(p int32) error { return t.subscribe(ctx, p, handle) })
 	if err != nil {
 		stop()
 	}
@@ -162,7 +163,7 @@ func (t *natsTopic) createStreams(ctx context.Context, topic string) error {
 
 // eachStream repeats a request for each stream until it succeeds.
 func (t *natsTopic) eachStream(ctx context.Context, request func(ctx context.Context, stream string) error) error {
-	return EachPartition(t.options.Partitions, func(p int32) error {
+	return eachPartition(t.options.Partitions, func(p int32) error {
 		return retry(ctx, func(ctx context.Context) error { return request(ctx, t.streams[p]) })
 	})
 }
@@ -181,4 +182,15 @@ func (t *natsTopic) subscribe(ctx context.Context, partition int32, handle jetst
 	}
 	context.AfterFunc(ctx, subscription.Stop)
 	return nil
+}
+
+// eachPartition calls do for all partitions, several at a time, and returns the first error.
+func eachPartition(partitions int32, do func(partition int32) error) error {
+	const maxCalls = 64
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for p := range partitions {
+		calls.Go(func() error { return do(p) })
+	}
+	return calls.Wait()
 }

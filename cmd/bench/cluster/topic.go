@@ -5,8 +5,6 @@ import (
 	"errors"
 	"iter"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // Topic is a topic with three copies, and a client of its own.
@@ -60,17 +58,6 @@ var errNoLeader = errors.New("the partition has no leader")
 // window returns how many records a stream has in flight. It is the same for all systems.
 func (o TopicOptions) window() int {
 	return min(maxWindowBytes/o.RecordBytes, maxWindowRecords)
-}
-
-// EachPartition calls do for all partitions, several at a time, and returns the first error.
-func EachPartition(partitions int32, do func(partition int32) error) error {
-	const maxCalls = 64
-	var calls errgroup.Group
-	calls.SetLimit(maxCalls)
-	for p := range partitions {
-		calls.Go(func() error { return do(p) })
-	}
-	return calls.Wait()
 }
 
 // pipeline streams records with a client that returns a future for each.

@@ -25,7 +25,7 @@ const (
 	// maxTopicBytes ends a load early, which bounds the use of the disk.
 	maxTopicBytes = 2 << 30
 	// patience is how much longer than planned a measurement may take before it fails.
-	patience = 2 * time.Minute
+	patience = 3 * time.Minute
 )
 
 // Target is a cluster, and how it is measured.

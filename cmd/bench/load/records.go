@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 
-	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+	"golang.org/x/sync/errgroup"
 )
 
 // Marks are records before and after a load in each partition. A consumer reads up to the end marks
@@ -28,12 +28,14 @@ func (t *trial) record(i int) (int32, []byte) {
 
 // mark appends a mark to each partition.
 func (t *trial) mark(ctx context.Context, mark string) error {
-	return cluster.EachPartition(t.options.Partitions, func(p int32) error {
-		if err := t.topic.Produce(ctx, p, []byte(mark)); err != nil {
-			return fmt.Errorf("produce the %s mark of partition %d: %w", mark, p, err)
-		}
-		return nil
-	})
+	var all errgroup.Group
+	for p := range t.options.Partitions {
+		all.Go(func() error { return t.topic.Produce(ctx, p, []byte(mark)) })
+	}
+	if err := all.Wait(); err != nil {
+		return fmt.Errorf("produce the %s marks: %w", mark, err)
+	}
+	return nil
 }
 
 // consume reads all partitions up to their end marks. It passes each record to visit, marks
