@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -17,7 +18,8 @@ import (
 type outcome struct {
 	Seed    uint64          `json:"seed"`
 	Verdict checker.Verdict `json:"verdict"`
-	// Anomalies are the names of the problems found by oracles and checker.
+	// Anomalies are the names of the problems found by oracles and checker, in the order of
+	// sim.Result.Findings.
 	Anomalies []string `json:"anomalies"`
 	// Violation is the first finding of an oracle; Witness describes the first problem.
 	Violation *oracle.Violation `json:"violation,omitempty"`
@@ -46,38 +48,28 @@ func newOutcome(r *sim.Result, wall time.Duration) *outcome {
 		Seed: r.Seed, Verdict: r.Verdict, Violation: r.Violation, Reasons: r.Reasons, Trace: r.Trace, Received: r.Received,
 		Ops: r.Report.Counts.Operations, Acked: r.Report.Counts.Acknowledged, Unknown: r.Report.Counts.Unknown,
 		Events: r.Counts.Events, Faults: r.Counts.Faults, Marks: r.Counts.Marks,
-		VirtualMs: r.VirtualMillis, WallMs: wall.Milliseconds(), FailedMs: failedMs(r), Counts: &r.Counts, Anomalies: []string{},
+		VirtualMs: r.VirtualMillis, WallMs: wall.Milliseconds(), Counts: &r.Counts, Anomalies: []string{},
 	}
-	if v := r.Violation; v != nil {
-		o.Anomalies = append(o.Anomalies, string(v.Name))
-		o.Witness = v.Message
-	}
-	for _, a := range r.Report.Anomalies {
-		if !slices.Contains(o.Anomalies, string(a.Name)) {
-			o.Anomalies = append(o.Anomalies, string(a.Name))
+	for i, f := range r.Findings() {
+		if i == 0 {
+			o.setFirst(f)
 		}
-		if o.Witness == "" {
-			o.Witness = fmt.Sprintf("%s/%d: %s", a.Topic, a.Partition, a.Message)
+		if !slices.Contains(o.Anomalies, f.Name) {
+			o.Anomalies = append(o.Anomalies, f.Name)
 		}
 	}
 	return o
 }
 
-// failedMs returns the time in the plan when a run's problem became visible. If an oracle found the
-// problem, this is when the oracle found it. If the checker found it, this is when the last of the
-// operations that prove the first anomaly began.
-func failedMs(r *sim.Result) int64 {
-	const perMilli = 1_000_000
-	if v := r.Violation; v != nil {
-		return max(int64(v.At)/perMilli+1-r.Counts.ReadyMillis, 0)
+// setFirst notes the witness and the time of the finding that names the failure.
+func (o *outcome) setFirst(f sim.Finding) {
+	o.Witness = f.Message
+	if a := f.Anomaly; a != nil {
+		o.Witness = fmt.Sprintf("%s/%d: %s", a.Topic, a.Partition, a.Message)
 	}
-	last := int64(0)
-	if len(r.Report.Anomalies) > 0 {
-		for _, i := range r.Report.Anomalies[0].Witness {
-			last = max(last, int64(r.History.Events[i].Time)/perMilli+1)
-		}
+	if f.At > 0 {
+		o.FailedMs = int64(f.At/env.Millisecond) + 1
 	}
-	return last
 }
 
 // Names of the failures of runs that gave no result.

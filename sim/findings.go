@@ -1,0 +1,79 @@
+package sim
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// Finding is one thing that was wrong in a run.
+type Finding struct {
+	Name, Message string
+	// At is when the finding showed, counted from when the cluster was ready. It is 0 if unknown.
+	At env.Time
+	// Anomaly is the checker's anomaly, or nil if an oracle made the finding.
+	Anomaly *checker.Anomaly
+	// Proof has the events of the history that show the anomaly.
+	Proof []histories.Index
+}
+
+// Findings returns the earliest finding of each name. The first one names the run's failure. That
+// is the oracle's finding, unless clients saw something wrong before it, because what an oracle
+// finds after that is often only a consequence.
+func (r *Result) Findings() []Finding {
+	all := r.anomalies()
+	v := r.Violation
+	if v == nil {
+		return all
+	}
+	inside := Finding{Name: string(v.Name), Message: v.Message, At: v.At - env.Time(r.Counts.ReadyMillis)*env.Millisecond}
+	place := 0
+	// ReadyMillis is rounded down, so findings within a millisecond may be of the same moment.
+	if len(all) > 0 && all[0].At > 0 && all[0].At+env.Millisecond < inside.At {
+		place = len(all)
+	}
+	return slices.Insert(all, place, inside)
+}
+
+// anomalies returns the earliest anomaly of each name. The names keep the order of the report.
+func (r *Result) anomalies() (all []Finding) {
+	for i := range r.Report.Anomalies {
+		a := &r.Report.Anomalies[i]
+		f := Finding{Name: string(a.Name), Message: a.Message, Anomaly: a, Proof: proof(r.History, a)}
+		if len(f.Proof) > 0 {
+			f.At = env.Time(r.History.Events[slices.Max(f.Proof)].Time)
+		}
+		known := slices.IndexFunc(all, func(other Finding) bool { return other.Name == f.Name })
+		if known < 0 {
+			all = append(all, f)
+		} else if f.At > 0 && f.At < all[known].At {
+			all[known] = f
+		}
+	}
+	return all
+}
+
+// namedEvent matches an event of the history in the message of an anomaly. A witness has only
+// operations, so the checker names the notes about members of consumer groups in this way.
+var namedEvent = regexp.MustCompile(`\bevent (\d+)`)
+
+// proof returns the events that end the operations of an anomaly's witness, and the events that its
+// message names.
+func proof(h *histories.History, a *checker.Anomaly) (events []histories.Index) {
+	for _, first := range a.Witness {
+		later := h.Events[first+1:]
+		if i := slices.IndexFunc(later, func(e histories.Event) bool { return e.Note == nil && e.Process == h.Events[first].Process }); i >= 0 {
+			events = append(events, later[i].Index)
+		}
+	}
+	for _, found := range namedEvent.FindAllStringSubmatch(a.Message, -1) {
+		if i, err := strconv.Atoi(found[1]); err == nil && i < len(h.Events) {
+			events = append(events, histories.Index(i))
+		}
+	}
+	return events
+}

@@ -1,0 +1,38 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+)
+
+// An oracle's finding names the failure unless clients saw something wrong before it.
+func TestOrderOfFindings(t *testing.T) {
+	h := &histories.History{}
+	for i := range 4 {
+		h.Events = append(h.Events, histories.Event{Index: histories.Index(i), Time: histories.Time(env.Time(i) * env.Second)})
+	}
+	late := checker.Anomaly{Name: "seen", Message: "late", Witness: []histories.Index{2}}
+	for name, c := range map[string]struct {
+		seen []checker.Anomaly
+		want []string
+	}{
+		"the same moment":    {[]checker.Anomaly{late}, []string{"inside", "late"}},
+		"the earlier of two": {[]checker.Anomaly{late, {Name: "seen", Message: "early", Witness: []histories.Index{0}}}, []string{"early", "inside"}},
+		"a note":             {[]checker.Anomaly{{Name: "seen", Message: "at event 1"}}, []string{"at event 1", "inside"}},
+		"no time":            {[]checker.Anomaly{{Name: "seen", Message: "at event 9"}}, []string{"inside", "at event 9"}},
+	} {
+		r := Result{History: h, Violation: &oracle.Violation{Message: "inside", At: 3 * env.Second}, Report: checker.Report{Anomalies: c.seen}}
+		var got []string
+		for _, f := range r.Findings() {
+			got = append(got, f.Message)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
