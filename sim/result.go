@@ -83,6 +83,16 @@ func (r *run) groupNames() map[api.GroupID]string {
 	return names
 }
 
+// topicName implements recording.TopicNames.
+func (r *run) topicName(id api.TopicID) string {
+	for _, t := range r.Oracle.Topics() {
+		if t.ID == id {
+			return r.RecordedTopic(t.Name, t.Nth)
+		}
+	}
+	return ""
+}
+
 // missedFaults names the faults of the plan's scenario that never fired.
 func (r *run) missedFaults() (missed []string) {
 	s := r.Plan.Scenario

@@ -75,8 +75,8 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 	j.latest[p] = member
 	for _, m := range j.memberships {
 		if m.ID != member && m.Owns(p) {
-			j.run.Fail(LeaseBroken, "member %d begins to read partition %d, which is member %d's for %d ms more at least",
-				member, p, m.ID, (m.ownsUntil-j.run.World.Agenda.Now())/env.Millisecond)
+			j.run.Fail(LeaseBroken, "member %d begins to read partition %d of %s, which is member %d's for %d ms more at least",
+				member, p, j.run.Plan.Workload.Topic, m.ID, (m.ownsUntil-j.run.World.Agenda.Now())/env.Millisecond)
 		}
 	}
 }
@@ -87,7 +87,8 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 	latest, known := j.latest[p]
 	if known && latest != member && !j.isStatic(member) {
-		j.run.Fail(LeaseBroken, "member %d is handed records of partition %d, which member %d has begun to read", member, p, latest)
+		j.run.Fail(LeaseBroken, "member %d is handed records of partition %d of %s, which member %d has begun to read",
+			member, p, j.run.Plan.Workload.Topic, latest)
 	}
 }
 

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -22,11 +23,18 @@ import (
 // reader says in words what messages and log entries contain.
 type reader struct {
 	codecs batch.Codecs
+	topics TopicNames
 	// batches[sum] are the values in the batch with this checksum. They are kept because the same
 	// batch is sent many times.
 	batches map[uint32][]histories.Value
 	// The map asked has the requests that were not answered yet.
-	asked map[call]*api.Request
+	asked map[call]request
+}
+
+// request is a request with the number of its message.
+type request struct {
+	*api.Request
+	number uint64
 }
 
 // call identifies a request.
@@ -35,29 +43,31 @@ type call struct {
 	id     uint64
 }
 
-func newReader(codecs batch.Codecs) reader {
-	return reader{codecs: codecs, batches: make(map[uint32][]histories.Value), asked: make(map[call]*api.Request)}
+func newReader(codecs batch.Codecs, topics TopicNames) reader {
+	return reader{codecs: codecs, topics: topics, batches: make(map[uint32][]histories.Value), asked: make(map[call]request)}
 }
 
-// message says in words what a message contains.
-func (r *reader) message(from, to env.Endpoint, m *api.Message) (string, []Part) {
+// message returns the event in which a message is sent. It says in words what the message contains.
+func (r *reader) message(from, to env.Endpoint, m *api.Message, number uint64) Event {
+	e := Event{Kind: Sent, Host: Name(from), Peer: Name(to), Message: number}
 	switch body := m.GetBody().(type) {
 	case *api.Message_Peer:
-		var parts []Part
 		for group, m := range peerbatch.Messages(body.Peer) {
-			parts = append(parts, r.raft(group, m))
+			e.Parts = append(e.Parts, r.raft(group, m))
 		}
-		return "", parts
 	case *api.Message_Request:
-		r.asked[call{from, to, body.Request.GetId()}] = body.Request
-		return r.request(body.Request)
+		r.asked[call{from, to, body.Request.GetId()}] = request{body.Request, number}
+		e.Text, e.Parts = r.request(body.Request)
 	case *api.Message_Response:
 		key := call{to, from, body.Response.GetId()}
 		q := r.asked[key]
 		delete(r.asked, key)
-		return r.response(q, body.Response)
+		e.Text, e.Parts = r.response(q.Request, body.Response)
+		e.Answers = q.number
+	default:
+		e.Text = "an empty message"
 	}
-	return "an empty message", nil
+	return e
 }
 
 // kind returns the kind of a request in words, such as "list offsets".
@@ -115,18 +125,29 @@ func (r *reader) request(q *api.Request) (string, []Part) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
 		p := r.records(body.Produce.GetBatch())
-		p.Partition, p.Offset = place(body.Produce.GetTopic(), body.Produce.GetPartition()), histories.NoOffset
+		p.Partition, p.Offset = r.place(body.Produce.GetTopic(), body.Produce.GetPartition()), histories.NoOffset
 		p.Text += sequenceOf(body.Produce.GetBatch())
 		return "produce", []Part{p}
 	case *api.Request_Fetch:
 		return "fetch", []Part{{
-			Partition: place(body.Fetch.GetTopic(), body.Fetch.GetPartition()),
+			Partition: r.place(body.Fetch.GetTopic(), body.Fetch.GetPartition()),
 			Offset:    api.Offset(body.Fetch.GetOffset()), Text: fmt.Sprintf("from offset %d", body.Fetch.GetOffset()),
 		}}
 	case *api.Request_CopySegment:
 		return "copy segment", []Part{groupPart(api.GroupID(body.CopySegment.GetGroup()), "segment %d from byte %d", body.CopySegment.GetSegment(), body.CopySegment.GetPosition())}
 	}
-	return kind(q) + details(q.ProtoReflect()), nil
+	return kind(q) + details(q.ProtoReflect()), append(r.target(q), r.memberParts(q.GetBeat().GetGiven(), Given)...)
+}
+
+// target returns the partition whose offsets a request lists, or whose records it deletes.
+func (r *reader) target(q *api.Request) []Part {
+	if l := q.GetListOffsets(); l != nil {
+		return []Part{{Partition: r.place(l.GetTopic(), l.GetPartition()), Offset: histories.NoOffset}}
+	}
+	if d := q.GetDeleteRecords(); d != nil {
+		return []Part{{Partition: r.place(d.GetTopic(), d.GetPartition()), Offset: histories.NoOffset}}
+	}
+	return nil
 }
 
 // sequenceOf says by what the leader recognizes a batch that is sent again.
@@ -146,18 +167,18 @@ func (r *reader) response(q *api.Request, a *api.Response) (string, []Part) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
 		part = r.records(body.Produce.GetBatch())
-		part.Partition = place(body.Produce.GetTopic(), body.Produce.GetPartition())
+		part.Partition = r.place(body.Produce.GetTopic(), body.Produce.GetPartition())
 		part.Offset = api.Offset(a.GetProduce().GetBaseOffset())
 		part.Text += fmt.Sprintf(" acknowledged at offset %d", part.Offset)
 	case *api.Request_Fetch:
 		part = r.records(a.GetFetch().GetBatches())
-		part.Partition = place(body.Fetch.GetTopic(), body.Fetch.GetPartition())
+		part.Partition = r.place(body.Fetch.GetTopic(), body.Fetch.GetPartition())
 		part.Text += fmt.Sprintf(" from offset %d, and the end is %d", body.Fetch.GetOffset(), a.GetFetch().GetHighWatermark())
 	default:
 		if e := a.GetError(); e != nil {
-			return fmt.Sprintf("%s: %v %s", kind(q), e.GetCode(), e.GetMessage()), nil
+			return fmt.Sprintf("%s: %v %s", kind(q), e.GetCode(), e.GetMessage()), r.target(q)
 		}
-		return kind(q) + ": done" + details(a.ProtoReflect()), nil
+		return kind(q) + ": done" + details(a.ProtoReflect()), append(r.target(q), r.membership(a.GetMembership())...)
 	}
 	if e := a.GetError(); e != nil {
 		part.Offset, part.Text = histories.NoOffset, fmt.Sprintf("%v %s", e.GetCode(), e.GetMessage())
@@ -165,8 +186,9 @@ func (r *reader) response(q *api.Request, a *api.Response) (string, []Part) {
 	return kind(q) + " answered", []Part{part}
 }
 
-func place(t *api.TopicRef, partition int32) string {
-	return fmt.Sprintf("%s/%d", t.GetName(), partition)
+// place returns the name of a partition.
+func (r *reader) place(t *api.TopicRef, partition int32) string {
+	return fmt.Sprintf("%s/%d", cmp.Or(r.topics(api.TopicID(t.GetId())), t.GetName()), partition)
 }
 
 // raft says what a raft message contains.
@@ -185,12 +207,22 @@ func (r *reader) raft(group api.GroupID, m *raftpb.Message) Part {
 		p.Last = api.Index(m.GetIndex())
 		return p
 	case raftpb.MsgHeartbeat:
+		if len(m.GetContext()) > 0 {
+			return groupPart(group, "heartbeat in term %d, to confirm reads", m.GetTerm())
+		}
 		return groupPart(group, "heartbeat in term %d", m.GetTerm())
 	case raftpb.MsgHeartbeatResp:
 		return groupPart(group, "heartbeat answered")
-	case raftpb.MsgVote, raftpb.MsgPreVote:
+	case raftpb.MsgPreVote:
+		return groupPart(group, "asks whether it could win term %d, its log ends at %d", m.GetTerm(), m.GetIndex())
+	case raftpb.MsgPreVoteResp:
+		if m.GetReject() {
+			return groupPart(group, "would not elect it")
+		}
+		return groupPart(group, "would elect it in term %d", m.GetTerm())
+	case raftpb.MsgVote:
 		return groupPart(group, "asks for a vote in term %d, its log ends at %d", m.GetTerm(), m.GetIndex())
-	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
+	case raftpb.MsgVoteResp:
 		if m.GetReject() {
 			return groupPart(group, "refuses its vote in term %d", m.GetTerm())
 		}

@@ -1,7 +1,9 @@
 package recording
 
 import (
+	"cmp"
 	"fmt"
+	"path"
 	"strconv"
 	"strings"
 
@@ -24,14 +26,22 @@ type Recorder struct {
 	senders map[uint64]string
 	// states[host][group] is the latest state of a replica.
 	states map[string]map[api.GroupID]State
+	// The map stacks has the number of each stack in the recording.
+	stacks map[callers]int
 	// The list homeless has the positions of the events whose host is not known yet. See Operation.
 	homeless []int
 }
 
+// TopicNames returns the name that a topic has in the clients' history, or "" if it is unknown.
+type TopicNames func(api.TopicID) string
+
 // New makes a recorder. It gets the virtual time from the function now, and decodes batches with
 // the codecs of the run's clients.
-func New(now func() env.Time, codecs batch.Codecs) *Recorder {
-	return &Recorder{now: now, reader: newReader(codecs), senders: make(map[uint64]string), states: make(map[string]map[api.GroupID]State)}
+func New(now func() env.Time, codecs batch.Codecs, topics TopicNames) *Recorder {
+	return &Recorder{
+		now: now, reader: newReader(codecs, topics), stacks: make(map[callers]int),
+		senders: make(map[uint64]string), states: make(map[string]map[api.GroupID]State),
+	}
 }
 
 // End returns the finished recording. The caller says when the cluster was ready, and which names
@@ -65,9 +75,12 @@ func (r *Recorder) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	if r == nil {
 		return
 	}
-	text, parts := r.reader.message(from, to, m)
+	e := r.reader.message(from, to, m, number)
+	if m.GetResponse() != nil {
+		e.Stack = r.stack()
+	}
 	r.senders[number] = Name(from)
-	r.add(Event{Kind: Sent, Host: Name(from), Peer: Name(to), Message: number, Text: text, Parts: parts})
+	r.add(e)
 }
 
 // Delivered adds an event: a message reaches its receiver.
@@ -97,12 +110,13 @@ func (r *Recorder) Durable(host env.Endpoint, op disk.Operation) {
 }
 
 // journalParts returns the log entries and votes that a write to the journal contains. For a file
-// of a log that is removed, it returns the raft group.
+// of a log that is created or removed, it returns the raft group.
 func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
-	if name, ofLog := strings.CutPrefix(op.Name, "groups/"); ofLog && op.Kind == disk.Remove {
+	if name, ofLog := strings.CutPrefix(op.Name, "groups/"); ofLog && (op.Kind == disk.Remove || op.Kind == disk.Create) {
 		number, _, _ := strings.Cut(name, "/")
 		if group, err := strconv.ParseUint(number, 10, 64); err == nil {
-			return []Part{groupPart(api.GroupID(group), "")}
+			index := strings.TrimLeft(strings.TrimSuffix(path.Base(name), ".seg"), "0")
+			return []Part{groupPart(api.GroupID(group), "segment %s", cmp.Or(index, "0"))}
 		}
 	}
 	if op.Kind != disk.Write || !strings.HasPrefix(op.Name, "journal/") {

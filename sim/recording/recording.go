@@ -60,6 +60,10 @@ type Event struct {
 	// Peer is the other end of a message, and Message the number of the message.
 	Peer    string `json:"peer,omitempty"`
 	Message uint64 `json:"message,omitempty"`
+	// Answers is the number of the request's message, if this message is a response. Stack says which
+	// code sent the response; see Recording.CodeOf.
+	Answers uint64 `json:"answers,omitempty"`
+	Stack   int    `json:"stack,omitempty"`
 	// Text says what happened, in plain words. If the event has Parts, they say the rest.
 	Text  string `json:"text,omitempty"`
 	Parts []Part `json:"parts,omitempty"`
@@ -118,6 +122,8 @@ type Recording struct {
 	Found int `json:"found,omitempty"`
 	// Code has the functions of the product that were at work in that event, the innermost first.
 	Code []string `json:"code,omitempty"`
+	// Stacks are the different lists of functions that have sent responses.
+	Stacks [][]string `json:"stacks,omitempty"`
 	// Ready is when the cluster was ready. Times that people read are counted from then.
 	Ready env.Time `json:"ready"`
 	// Names are the names of the raft groups: the partition, such as orders/2, or meta.

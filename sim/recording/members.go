@@ -1,0 +1,29 @@
+package recording
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// Texts of the parts of messages between a member of a consumer group and its coordinator.
+const (
+	// Keeps: the coordinator says that the member may read the partition.
+	Keeps = "may read it"
+	// Gives: the coordinator says that the member still owns the partition, and has to give it up.
+	Gives = "has to give it up"
+	// Given: the member says that it has stopped reading the partition.
+	Given = "has given it up"
+)
+
+// membership returns a part for each partition that a member owns. m may be nil.
+func (r *reader) membership(m *api.MembershipResponse) []Part {
+	return append(r.memberParts(m.GetKeeps(), Keeps), r.memberParts(m.GetGives(), Gives)...)
+}
+
+func (r *reader) memberParts(list []*api.GroupPartition, text string) (parts []Part) {
+	for _, p := range list {
+		topic := &api.TopicRef{Name: p.GetTopic(), Id: p.GetTopicId()}
+		parts = append(parts, Part{Partition: r.place(topic, p.GetPartition()), Offset: histories.NoOffset, Text: text})
+	}
+	return parts
+}
