@@ -38,6 +38,9 @@ type Plan struct {
 	// Small: the run may pass with few operations, faults and leader changes. A standard plan needs
 	// more.
 	Small bool `json:"small,omitempty"`
+	// Minimal: shrinking made this plan, and ran to its end. The failure went away without any one of
+	// the faults. The field does not change the run.
+	Minimal bool `json:"minimal,omitempty"`
 	// Scenario is the scenario that the plan plays, nil for a standard plan.
 	Scenario *Staged `json:"scenario,omitempty"`
 	// Kept says why the plan is kept in the repository, nil if it is not.

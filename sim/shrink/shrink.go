@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/tracehash"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Outcome is the result of running a candidate.
@@ -66,10 +67,11 @@ type shrinker struct {
 // fewer operations and faults than a standard plan.
 func Shrink(p *plan.Plan, at plan.Milliseconds, o Options) *plan.Plan {
 	s := &shrinker{Options: o, best: clone(p), at: at, tried: make(map[string]bool)}
-	s.best.Small, s.best.Scenario = true, nil
+	s.best.Small, s.best.Minimal, s.best.Scenario = true, false, nil
 	s.tried[fingerprint(s.best)] = true
 	for range maxRounds {
 		if before := s.best; s.round() == before || s.Over() {
+			s.best.Minimal = !s.Over()
 			break
 		}
 	}
@@ -124,10 +126,22 @@ func (s *shrinker) cutAfterFailure() {
 	}
 	s.stage = "what comes after"
 	end := s.at
-	s.try(func(p *plan.Plan) {
-		p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return f.At > end })
-		p.Operations = slices.DeleteFunc(p.Operations, beginsAfter(end))
-	})
+	late := beginsAfter(end)
+	cut := func(safety plan.Milliseconds, remove func(workloads.Op) bool) bool {
+		return s.try(func(p *plan.Plan) {
+			p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return f.At > end })
+			p.Operations, p.Safety = slices.DeleteFunc(p.Operations, remove), safety
+		})
+	}
+	// A failure that only the checker finds does not end the run. An early heal does, and so makes
+	// all later tries faster.
+	early := min(s.best.Safety, end+rest)
+	if cut(early, late) || cut(s.best.Safety, late) {
+		return
+	}
+	// Even a late operation on a client's own topic changes the run, because the onlooker reads all
+	// these topics from the beginning.
+	cut(s.best.Safety, func(o workloads.Op) bool { return late(o) && !o.Own })
 }
 
 // kind is a kind of parts that can be removed from a plan, such as its faults.

@@ -64,8 +64,11 @@ func TestExactly(t *testing.T) {
 	if len(small.Faults) != 2 || len(small.Operations) != 2 || !l.fails(small) {
 		t.Errorf("%d faults and %d operations are left: %s", len(small.Faults), len(small.Operations), plan.Encode(small))
 	}
-	if small.Nodes != 1 || small.Safety > 5_000 || small.Blackout || !small.Small || small.Seed != p.Seed {
+	if small.Nodes != 1 || small.Safety > 5_000 || small.Blackout || !small.Small || !small.Minimal || small.Seed != p.Seed {
 		t.Errorf("not plain: %s", plan.Encode(small))
+	}
+	if hurried := (&laboratory{fails: l.fails, most: 3}).shrink(p); hurried.Minimal {
+		t.Error("a plan is called minimal, though shrinking ran out of time")
 	}
 	if string(plan.Encode(p)) != string(before) {
 		t.Error("the plan given was changed")
