@@ -86,7 +86,7 @@ is written, which 'inspect' and 'trace' can show again after the code has change
 				return err
 			}
 			if out != "" {
-				if err := a.page(out, args); err != nil {
+				if err := a.page(out); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "written: %s\n", out)
@@ -97,7 +97,7 @@ is written, which 'inspect' and 'trace' can show again after the code has change
 			case a.result == nil || all:
 				return a.write(cmd.OutOrStdout())
 			}
-			return a.story(args).Write(cmd.OutOrStdout())
+			return a.story().Write(cmd.OutOrStdout())
 		},
 	}
 	of.addPlanFlags(cmd, "run this seed and show it")
@@ -115,6 +115,8 @@ type account struct {
 	result  *sim.Result // likewise
 	history *histories.History
 	report  checker.Report
+	// commands help to look into the run if it has failed.
+	commands []story.Command
 }
 
 func newAccount(p *plan.Plan, r *sim.Result) *account {
@@ -125,7 +127,9 @@ func newAccount(p *plan.Plan, r *sim.Result) *account {
 func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*account, error) {
 	p, r, err := of.recordedRun(args, notes)
 	if err == nil {
-		return newAccount(p, r), nil
+		a := newAccount(p, r)
+		a.commands = of.commands(args)
+		return a, nil
 	}
 	if len(args) == 0 {
 		return nil, err
@@ -142,11 +146,11 @@ func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*accou
 	return nil, fmt.Errorf("%s is neither a plan nor a history: %w; and %w", args[0], err, other)
 }
 
-// story tells what led to the verdict. args are the arguments of the command line.
-func (a *account) story(args []string) *story.Story {
+// story tells what led to the verdict.
+func (a *account) story() *story.Story {
 	s := story.Tell(a.plan, a.result)
-	if a.result.Verdict == checker.Fail && len(args) > 0 {
-		s.Commands = commandsFor(planOf(args[0]))
+	if a.result.Verdict == checker.Fail {
+		s.Commands = a.commands
 	}
 	return s
 }
@@ -186,10 +190,9 @@ func (a *account) biography(b *strings.Builder) {
 	}
 }
 
-// page writes the page of the run, or the run itself if the file has the suffix of saved runs. args
-// are the arguments of the command line. A recorded history has no story: its report explains what
-// happened.
-func (a *account) page(name string, args []string) error {
+// page writes the page of the run, or the run itself if the file has the suffix of saved runs.
+// A recorded history has no story: its report explains what happened.
+func (a *account) page(name string) error {
 	if strings.HasSuffix(name, saved.Suffix) {
 		if a.result == nil {
 			return cli.Usagef("--out %s: a history has no run to save; a page has another name, such as report.html", name)
@@ -198,7 +201,7 @@ func (a *account) page(name string, args []string) error {
 	}
 	p := page.Page{Plan: a.plan, History: a.history, Report: &a.report}
 	if a.result != nil {
-		p.Story, p.Recording = a.story(args), a.result.Recording
+		p.Story, p.Recording = a.story(), a.result.Recording
 	}
 	return writeFile(name, func(w io.Writer) error { return page.Write(w, p) })
 }

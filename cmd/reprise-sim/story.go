@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,10 +70,29 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 
 // commandsFor returns the commands with which the user can look into a failing plan.
 func commandsFor(file string) []story.Command {
+	again := "again, bit for bit"
+	if strings.HasSuffix(file, saved.Suffix) {
+		again = "its plan on this build" // another build may have made the run
+	}
 	return []story.Command{
-		{For: "again, bit for bit", Line: "reprise-sim replay " + file},
+		{For: again, Line: "reprise-sim replay " + file},
 		{For: "all that happened", Line: "reprise-sim inspect --all " + file},
 		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + file},
+	}
+}
+
+// commands returns the commands with which the user can look into the chosen run. args are the
+// arguments of the command line.
+func (c *chosen) commands(args []string) []story.Command {
+	if len(args) > 0 {
+		return commandsFor(planOf(args[0]))
+	}
+	again := commandToRepeat(c.task)
+	seed := strings.TrimPrefix(again, "reprise-sim run ")
+	return []story.Command{
+		{For: "again, bit for bit", Line: again},
+		{For: "only what is needed", Line: "reprise-sim shrink " + seed},
+		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + seed},
 	}
 }
 

@@ -77,18 +77,21 @@ type states struct {
 
 // account is a story.Story in the form in which the scripts read it.
 type account struct {
-	Verdict   string    `json:"verdict"`
-	Name      string    `json:"name"`
-	Headline  string    `json:"headline"`
-	Detail    string    `json:"detail"`
-	LookAt    string    `json:"lookAt"`
-	Facts     []string  `json:"facts"`
-	Code      []string  `json:"code,omitempty"`
-	Lines     []line    `json:"lines"`
-	Commands  []command `json:"commands"`
-	Partition string    `json:"partition"`
-	Offset    int64     `json:"offset"`
-	Record    string    `json:"record"`
+	Verdict     string    `json:"verdict"`
+	Name        string    `json:"name"`
+	Headline    string    `json:"headline"`
+	Detail      string    `json:"detail"`
+	LookAt      string    `json:"lookAt"`
+	Facts       []string  `json:"facts"`
+	Code        []string  `json:"code,omitempty"`
+	Lines       []line    `json:"lines"`
+	FaultsTitle string    `json:"faultsTitle"`
+	Faults      []line    `json:"faults"`
+	Also        string    `json:"also"`
+	Commands    []command `json:"commands"`
+	Partition   string    `json:"partition"`
+	Offset      int64     `json:"offset"`
+	Record      string    `json:"record"`
 }
 
 type line struct {
@@ -158,13 +161,7 @@ func newAccount(s *story.Story, moved []int) account {
 	a := account{
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record),
-	}
-	for _, l := range s.Lines {
-		event := -1
-		if l.Event >= 0 && l.Event < len(moved) {
-			event = moved[l.Event]
-		}
-		a.Lines = append(a.Lines, line{Text: l.Text, Event: event, Wrong: l.Wrong})
+		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
 	}
 	for _, c := range s.Commands {
 		if strings.Contains(c.Line, "--out") {
@@ -173,6 +170,17 @@ func newAccount(s *story.Story, moved []int) account {
 		a.Commands = append(a.Commands, command(c))
 	}
 	return a
+}
+
+func newLines(lines []story.Line, moved []int) (all []line) {
+	for _, l := range lines {
+		event := -1
+		if l.Event >= 0 && l.Event < len(moved) {
+			event = moved[l.Event]
+		}
+		all = append(all, line{Text: l.Text, Event: event, Wrong: l.Wrong})
+	}
+	return all
 }
 
 func newFindings(r *checker.Report) (all []finding) {

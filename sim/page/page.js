@@ -60,18 +60,12 @@ class Page {
     $("facts").textContent = [
       ...(story.facts ?? []),
       ...(story.lookAt ? [`look at: ${story.lookAt}`] : []),
-      ...(story.code ? [`at work then: ${story.code.join(" < ")}`] : []),
       ...(run.omitted ? [`${run.omitted} later events are left out`] : []),
     ].join(" · ");
-    for (const line of story.lines ?? []) {
-      const item = make("li", { className: line.wrong ? "wrong" : "" });
-      item.append(
-        make("time", {}, line.event < 0 ? "" : (run.at[line.event] / 1000).toFixed(1)),
-        make("span", {}, line.text),
-      );
-      item.dataset.event = line.event;
-      $("lines").append(item);
-    }
+    this.tellLines("faults", story.faultsTitle, story.faults);
+    this.tellLines("lines", story.lines ? "What led there:" : "", story.lines);
+    $("also").textContent = story.also;
+    if (story.code) $("next").append("at work then, the innermost first", make("pre", {}, story.code.join("\n")));
     this.tellFindings();
     for (const command of story.commands ?? []) $("next").append(command.for, copyable(command.line));
     const link = (text, type) => URL.createObjectURL(new Blob([text], { type }));
@@ -85,6 +79,20 @@ class Page {
     }
     for (const partition of this.partitions()) {
       $("partition").append(make("option", { value: partition }, run.texts[partition]));
+    }
+  }
+
+  // tellLines fills one list of the story, and its title.
+  tellLines(list, title, lines) {
+    $(`${list}-title`).textContent = title;
+    for (const line of lines ?? []) {
+      const item = make("li", { className: line.wrong ? "wrong" : "" });
+      item.append(
+        make("time", {}, line.event < 0 ? "" : (this.run.at[line.event] / 1000).toFixed(1)),
+        make("span", {}, line.text),
+      );
+      item.dataset.event = line.event;
+      $(list).append(item);
     }
   }
 
@@ -112,7 +120,7 @@ class Page {
 
   listen() {
     const { view } = this;
-    $("lines").onclick = (e) => {
+    $("told").onclick = (e) => {
       const item = e.target.closest("li");
       if (item && item.dataset.event >= 0) this.select(+item.dataset.event);
     };

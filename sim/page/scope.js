@@ -38,7 +38,7 @@ function selectEvents(run, view) {
 // storyTest passes the events that the story tells, and the messages of the operations in it.
 function storyTest(run, view) {
   const told = new Set();
-  for (const { event } of run.story.lines ?? []) {
+  for (const { event } of [...(run.story.faults ?? []), ...(run.story.lines ?? [])]) {
     told.add(event);
     if (run.kind[event] !== Kind.told || run.other[event] < 0) continue;
     const client = run.host[event];

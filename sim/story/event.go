@@ -40,10 +40,15 @@ func detail(e *recording.Event) string {
 	if e.Kind == recording.Sent {
 		text = strings.TrimSpace(fmt.Sprintf("message %d: %s", e.Message, text))
 	}
+	return strings.TrimSpace(text + parts(e))
+}
+
+// parts returns the parts of an event, each in brackets after a space.
+func parts(e *recording.Event) (text string) {
 	for i := range e.Parts {
 		text += fmt.Sprintf(" [%s]", strings.TrimSpace(e.Parts[i].Partition+" "+e.Parts[i].Text))
 	}
-	return strings.TrimSpace(text)
+	return text
 }
 
 // Replica describes the state of a replica.

@@ -6,19 +6,31 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // namer replaces numbers by names that people know, in the messages of the checker and the oracles.
 // For example, "group 7" becomes "orders/2".
-type namer struct{ names map[api.GroupID]string }
+type namer struct {
+	recording *recording.Recording
+	history   *histories.History
+}
 
 var (
 	groupNumber = regexp.MustCompile(`\bgroup (\d+)\b`)
 	valueNumber = regexp.MustCompile(`\b[vV]alue (\d+)\b`)
 	// aloneNumber matches a value without the word "value" before it, as in "produce 5497558146560".
-	aloneNumber = regexp.MustCompile(`\b\d{13,15}\b`)
+	// Time stamps have as many digits, so the words before those are matched, too.
+	aloneNumber = regexp.MustCompile(`(?:time |stamp |there has )?\b\d{13,15}\b`)
+	// operationNumber matches the beginning of an operation in a message of the checker.
+	operationNumber = regexp.MustCompile(`\boperation (\d+) \(process \d+: `)
+	eventNumber     = regexp.MustCompile(`\bevent \d+(?: to \d+)?`)
+	memberNumber    = regexp.MustCompile(`\bmember \d+\b`)
+	nodeNumber      = regexp.MustCompile(`\bnode \d+\b`)
+	digitsOnly      = regexp.MustCompile(`\d+`)
 	// longID matches the id of a cluster. Its first digits suffice to tell two clusters apart.
 	longID = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{24}\b`)
 )
@@ -26,7 +38,7 @@ var (
 func (n namer) text(message string) string {
 	message = groupNumber.ReplaceAllStringFunc(message, func(found string) string {
 		number, err := strconv.ParseUint(strings.TrimPrefix(found, "group "), 10, 64)
-		if name := n.names[api.GroupID(number)]; err == nil && name != "" {
+		if name := n.recording.Names[api.GroupID(number)]; err == nil && name != "" {
 			return name
 		}
 		return found
@@ -44,23 +56,82 @@ func (n namer) text(message string) string {
 		return record + recording.RecordName(histories.Value(number))
 	})
 	message = aloneNumber.ReplaceAllStringFunc(message, func(digits string) string {
-		number, _ := strconv.ParseInt(digits, 10, 64) // 15 digits always fit
+		number, err := strconv.ParseInt(digits, 10, 64)
+		if err != nil {
+			return digits
+		}
 		return recording.RecordName(histories.Value(number))
+	})
+	message = operationNumber.ReplaceAllStringFunc(message, n.operation)
+	message = nodeNumber.ReplaceAllStringFunc(message, n.node)
+	message = memberNumber.ReplaceAllStringFunc(message, n.member)
+	message = eventNumber.ReplaceAllStringFunc(message, func(found string) string {
+		return digitsOnly.ReplaceAllStringFunc(strings.TrimPrefix(found, "event "), n.time)
 	})
 	message = longID.ReplaceAllString(message, "$1")
 	return hostName.ReplaceAllString(message, "$1")
 }
 
-// subject is what a message of an oracle is about.
+// operation replaces the numbers of an operation and its process by the name of the client.
+func (n namer) operation(found string) string {
+	index, _ := strconv.Atoi(digitsOnly.FindString(found)) // too large a number matches no event
+	for i := range n.recording.Events {
+		if e := &n.recording.Events[i]; e.Kind == recording.Asked && int(e.Index) == index {
+			return e.Host + " ("
+		}
+	}
+	return found
+}
+
+// node replaces the id of a node by the name of its host. Nodes get their ids in the order in which
+// they join, so node 3 need not be n3.
+func (n namer) node(found string) string {
+	serves := testbed.NodeServes + ": " + found + " "
+	for i := range n.recording.Events {
+		if e := &n.recording.Events[i]; strings.HasPrefix(e.Text, serves) {
+			return e.Host
+		}
+	}
+	return found
+}
+
+// member adds the name of its client to the number of a member.
+func (n namer) member(found string) string {
+	id, _ := strconv.ParseUint(digitsOnly.FindString(found), 10, 64) // too large a number matches no member
+	for i := range n.recording.Events {
+		if e := &n.recording.Events[i]; e.Kind == recording.Owned && n.history.Events[e.Index].Note.Member == id {
+			return found + " (" + e.Host + ")"
+		}
+	}
+	return found
+}
+
+// time replaces the index of an event of the history by its time.
+func (n namer) time(digits string) string {
+	if i, err := strconv.Atoi(digits); err == nil && i < len(n.history.Events) {
+		return millis(int64(env.Time(n.history.Events[i].Time) / env.Microsecond))
+	}
+	return "event " + digits
+}
+
+// subject is what the message of a finding is about.
 type subject struct {
 	partition string
 	entry     api.Index
 	// hosts are the nodes and clients that the message names.
 	hosts []string
+	// members: the message is about a consumer group or its members.
+	members bool
+	// votes: the message is about an election.
+	votes bool
 }
 
 var (
 	entryNumber = regexp.MustCompile(`\b(?:entry|index) (\d+)\b`)
+	partitionOf = regexp.MustCompile(`\bpartition (\d+) of ([\w-]+)`)
+	ofMembers   = regexp.MustCompile(`\bmember \d|\bgroup "`)
+	ofVotes     = regexp.MustCompile(`\b(vote[sd]?|leads?)\b`)
+	nodeName    = regexp.MustCompile(`^n\d+$`)
 	hostName    = regexp.MustCompile(`\b([a-z]+\d+):9092\b`)
 	host        = regexp.MustCompile(`\b(?:raw|(?:[a-z]|second|newcomer-to-second)\d+)\b`)
 )
@@ -69,8 +140,14 @@ var (
 func (n namer) subject(message string) (about subject) {
 	if found := groupNumber.FindStringSubmatch(message); found != nil {
 		number, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no group
-		about.partition = n.names[api.GroupID(number)]
+		about.partition = n.recording.Names[api.GroupID(number)]
+	} else {
+		about.members = ofMembers.MatchString(message)
+		if found := partitionOf.FindStringSubmatch(message); found != nil {
+			about.partition = found[2] + "/" + found[1]
+		}
 	}
+	about.votes = ofVotes.MatchString(message)
 	about.hosts = host.FindAllString(message, -1)
 	if found := entryNumber.FindStringSubmatch(message); found != nil {
 		number, _ := strconv.ParseUint(found[1], 10, 64)

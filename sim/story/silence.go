@@ -9,6 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
+// link is the way from one host to another.
+type link struct{ from, to string }
+
 // silence is a row of messages from one host to another of which none arrived.
 type silence struct {
 	first, count int // the event of the first message, and the number of messages
@@ -24,7 +27,6 @@ const (
 // say why a cluster does not recover.
 func (v *valuer) silences() (found []candidate) {
 	r := v.recording
-	type link struct{ from, to string }
 	lasting := make(map[link]*silence)
 	for i := range r.Events {
 		e := &r.Events[i]

@@ -19,10 +19,15 @@ type Story struct {
 	Headline, Detail, LookAt string
 	// Facts are the seed, the workload and the like.
 	Facts []string
+	// Also names the run's other findings in a sentence. It is "" if there are none.
+	Also string
+	// Faults are the faults before the failure. FaultsTitle says whether the failure needs them.
+	FaultsTitle string
+	Faults      []Line
 	// Lines are the events that led to the failure, in order.
 	Lines []Line
-	// Code has the functions of the product that were at work when the failure showed, the innermost
-	// first. It is empty if the failure shows in no single event.
+	// Code has the functions of the product that were at work when the failure showed, or that sent
+	// the wrong answer, the innermost first. It is empty if the failure shows in no single event.
 	Code []string
 	// Commands are the commands with which the user can look into the run.
 	Commands []Command

@@ -60,7 +60,7 @@ func TestWayOfARecord(t *testing.T) {
 			t.Errorf("the story does not say %q:\n%s", want, text.String())
 		}
 	}
-	if lines := strings.Count(text.String(), "\n"); len(s.Lines) > story.MaxLines || lines > 30 {
+	if lines := strings.Count(text.String(), "\n"); len(s.Lines) > story.MaxLines || lines > 36 {
 		t.Errorf("%d lines", lines)
 	}
 }

@@ -3,16 +3,13 @@ package story
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
-	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // MaxLines is the maximum number of events in a story. So the story fits on a screen, together with
@@ -23,40 +20,62 @@ const MaxLines = 15
 func Tell(p *plan.Plan, r *sim.Result) *Story {
 	s := &Story{Verdict: r.Verdict, Offset: histories.NoOffset, Record: histories.Unreadable}
 	s.Facts = []string{fmt.Sprintf("seed %d", p.Seed), "workload " + cmp.Or(p.Workload.Kind, "log")}
-	n := namer{names: r.Recording.Names}
-	until := r.Recording.Ready
-	var about subject
-	var meaning Meaning
-	var witness []histories.Index
-	switch {
-	case r.Violation != nil:
-		v := r.Violation
-		message, stack, _ := strings.Cut(v.Message, "\n") // a panic has a stack
-		s.Name, s.Detail, until, about = string(v.Name), n.text(message), v.At, n.subject(message)
-		if s.Code = r.Recording.Code; stack != "" {
-			s.Code = recording.Functions(stack)
-		}
-		meaning, s.Partition = Inside[s.Name], about.partition
-		if c := r.Concerned; c != nil {
-			s.Partition, s.Offset, s.Record = c.Key.String(), c.Offset, c.Value
-		}
-	case len(r.Report.Anomalies) > 0:
-		a := &r.Report.Anomalies[0]
-		s.Name, s.Detail, s.Offset, s.Record = string(a.Name), n.text(a.Message), a.Offset, a.Value
-		meaning = Seen[s.Name]
-		s.Partition = Place(a.Topic, a.Partition)
-		witness = completions(r.History, a)
-		if len(witness) > 0 {
-			until += env.Time(r.History.Events[slices.Max(witness)].Time)
-		}
-	default:
+	findings := r.Findings()
+	if len(findings) == 0 {
 		s.Headline = passedHeadline(r)
 		return s
 	}
+	n, first := namer{r.Recording, r.History}, findings[0]
+	message, _, _ := strings.Cut(first.Message, "\n") // a panic has a stack
+	about := n.subject(message)
+	s.Name, s.Detail, s.Also = first.Name, n.text(message), others(findings[1:], n)
+	meaning, until := Seen[s.Name], r.Recording.Ready+first.At
+	if a := first.Anomaly; a != nil {
+		s.Partition, s.Offset, s.Record = Place(a.Topic, a.Partition), a.Offset, a.Value
+		if len(first.Proof) == 0 { // only the logs at the end of the run show the anomaly
+			until = env.Time(r.VirtualMillis) * env.Millisecond
+		}
+	} else {
+		meaning, until, s.Partition = Inside[s.Name], r.Violation.At, about.partition
+		s.addViolation(r)
+	}
 	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name)), meaning.LookAt
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
-	s.Lines = newValuer(r.Recording, r.History, s, about, witness).choose(until)
+	s.FaultsTitle, s.Faults = faults(p, r.Recording, until)
+	v := newValuer(r.Recording, r.History, s, about, first.Proof)
+	s.Lines = v.choose(until)
+	if v.doubtful >= 0 {
+		s.Code = r.Recording.CodeOf(&r.Recording.Events[v.doubtful])
+	}
 	return s
+}
+
+// addViolation adds the record and the code that an oracle's finding is about.
+func (s *Story) addViolation(r *sim.Result) {
+	s.Code = r.Recording.Code
+	if _, stack, panicked := strings.Cut(r.Violation.Message, "\n"); panicked {
+		s.Code = recording.Functions(stack)
+	}
+	if c := r.Concerned; c != nil {
+		s.Partition, s.Offset, s.Record = c.Key.String(), c.Offset, c.Value
+	}
+}
+
+// others names the findings after the first. An oracle's finding comes with its message, because it
+// knows more than the clients saw.
+func others(findings []sim.Finding, n namer) string {
+	var all []string
+	for _, f := range findings {
+		if message, _, _ := strings.Cut(f.Message, "\n"); f.Anomaly == nil {
+			all = append(all, fmt.Sprintf("at %d ms %s (%s)", f.At/env.Millisecond, f.Name, shorten(n.text(message))))
+		} else {
+			all = append(all, f.Name)
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return "Also found, perhaps as a consequence: " + strings.Join(all, "; ") + "."
 }
 
 // sentence returns the text with a capital letter at its start and a full stop at its end.
@@ -73,93 +92,4 @@ func passedHeadline(r *sim.Result) string {
 		text += ". The run proves little: " + strings.Join(r.Reasons, "; ")
 	}
 	return text
-}
-
-// completions returns the events that end the operations in an anomaly's proof.
-func completions(h *histories.History, a *checker.Anomaly) (ends []histories.Index) {
-	for _, first := range a.Witness {
-		for i := int(first) + 1; i < len(h.Events); i++ {
-			if e := &h.Events[i]; e.Process == h.Events[first].Process {
-				ends = append(ends, e.Index)
-				break
-			}
-		}
-	}
-	return ends
-}
-
-// choose returns the events that say most about a failure, in the order in which they happened. The
-// step at which the failure showed is marked: the event in which an oracle found it, or the last
-// operation in its proof.
-func (v *valuer) choose(until env.Time) []Line {
-	var found []candidate
-	r := v.recording
-	for i := range r.Events {
-		e := &r.Events[i]
-		if e.At > until {
-			break
-		}
-		text, worth := v.value(i)
-		if until-e.At > recent && worth >= little && worth < most {
-			if worth = least; isFault(e) {
-				worth++
-			}
-		}
-		if worth >= least {
-			found = append(found, candidate{i, longID.ReplaceAllString(text, "$1"), worth})
-		}
-		if i == r.Found-1 {
-			found = v.markFailure(found, i)
-			break // the same event may have caused others after the failure
-		}
-	}
-	if v.story.Name == string(testbed.Stuck) {
-		found = append(found, v.silences()...)
-	}
-	// Of two events with the same worth, prefer the later one. It is closer to the failure.
-	slices.SortStableFunc(found, func(a, b candidate) int {
-		return cmp.Or(-cmp.Compare(a.worth, b.worth), -cmp.Compare(a.event, b.event))
-	})
-	found = found[:min(len(found), MaxLines)]
-	slices.SortFunc(found, func(a, b candidate) int { return cmp.Compare(a.event, b.event) })
-	var lines []Line
-	for i, c := range found {
-		wrong := i == len(found)-1 && c.worth >= 2*most
-		lines = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event, Wrong: wrong})
-	}
-	return lines
-}
-
-// markFailure gives the event in which the failure showed the highest worth. i is the event after
-// which an oracle found the failure. Some failures are found only when a process has done all that
-// it does at one moment. Then the latest event that was worth telling at that moment counts.
-func (v *valuer) markFailure(found []candidate, i int) []candidate {
-	r := v.recording
-	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {
-		found[n-1].worth = 3 * most
-		return found
-	}
-	return append(found, candidate{i, longID.ReplaceAllString(shorten(Event(r, v.history, &r.Events[i])), "$1"), 3 * most})
-}
-
-// recent is how long before the failure an event may lie without losing worth. The power losses and
-// elections of a long run before that are seldom a part of the story.
-const recent = 10 * env.Second
-
-// maxText limits the text of an event in a story. A message may have parts about hundreds of
-// partitions.
-const maxText = 240
-
-func shorten(text string) string {
-	if r := []rune(text); len(r) > maxText {
-		return string(r[:maxText]) + "..."
-	}
-	return text
-}
-
-// candidate is an event that the story may tell.
-type candidate struct {
-	event int
-	text  string
-	worth int
 }

@@ -1,17 +1,19 @@
 package story
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // valuer describes an event in words, and decides how much it is worth in the story of a failure.
+// It has to get the events in order, because it keeps track of replicas and members.
 type valuer struct {
 	story     *Story
 	about     subject
@@ -21,8 +23,23 @@ type valuer struct {
 	witness []histories.Index
 	// arrived[m] is true if message m does not count as lost.
 	arrived map[uint64]bool
+	// refused[m] is true if message m is a produce request that got an error.
+	refused map[uint64]bool
 	// told counts, for each text, the events so far that had this text.
 	told map[string]int
+	// doubtful is the event that sent the response which is probably wrong, or -1.
+	doubtful int
+
+	// The other fields are about the story's partition. replicas has its state on each node, and
+	// applied is the highest index that any of them has applied.
+	replicas map[string]*recording.State
+	applied  api.Index
+	// written has each node's writes of entries with the story's record.
+	written map[string][]*recording.Part
+	// reading has the members that read the partition.
+	reading map[string]bool
+	// assigned has what a member and its coordinator last told each other.
+	assigned map[link]string
 }
 
 // unfinished is the time before the end of the recording in which no message counts as lost,
@@ -30,9 +47,20 @@ type valuer struct {
 const unfinished = env.Second
 
 func newValuer(r *recording.Recording, h *histories.History, s *Story, about subject, witness []histories.Index) *valuer {
-	v := &valuer{story: s, about: about, recording: r, history: h, witness: witness, arrived: make(map[uint64]bool), told: make(map[string]int)}
+	v := &valuer{
+		story: s, about: about, recording: r, history: h, witness: witness, arrived: make(map[uint64]bool), told: make(map[string]int),
+		replicas: make(map[string]*recording.State), written: make(map[string][]*recording.Part),
+		refused: make(map[uint64]bool), reading: make(map[string]bool), assigned: make(map[link]string),
+	}
+	if v.doubtful = v.doubtfulResponse(); v.doubtful >= 0 && s.Record < 0 {
+		v.about.hosts = []string{r.Events[v.doubtful].Host, r.Events[v.doubtful].Peer}
+	}
 	for i := range r.Events {
-		if e := &r.Events[i]; e.Kind == recording.Arrived || e.At > r.Events[len(r.Events)-1].At-unfinished {
+		e := &r.Events[i]
+		if e.Text == "produce answered" && len(e.Parts) > 0 && e.Parts[0].Offset < 0 {
+			v.refused[e.Answers] = true
+		}
+		if e.Kind == recording.Arrived || e.At > r.Events[len(r.Events)-1].At-unfinished {
 			v.arrived[e.Message] = true
 		}
 	}
@@ -69,12 +97,18 @@ func (v *valuer) value(i int) (string, int) {
 	case recording.Asked, recording.Told:
 		return v.operation(i)
 	case recording.Owned:
-		if Concerns(v.history, e.Index, v.story.Partition) {
-			return v.lowerIfRepeated(v.ofGroups(), member(e.Host, v.history.Events[e.Index].Note))
-		}
+		return v.ownership(e)
+	case recording.Changed:
+		return v.replica(e)
+	case recording.Stopped:
+		delete(v.replicas, e.Host)
+		delete(v.reading, e.Host)
 		return "", 0
-	case recording.Arrived, recording.Stopped, recording.Changed:
+	case recording.Arrived:
 		return "", 0
+	}
+	if i == v.doubtful {
+		return v.circumstances(i), 2 * most
 	}
 	for i := range e.Parts {
 		if p := &e.Parts[i]; p.Partition == v.story.Partition {
@@ -84,70 +118,38 @@ func (v *valuer) value(i int) (string, int) {
 		}
 	}
 	if e.Kind == recording.Sent && slices.Contains(v.about.hosts, e.Host) && slices.Contains(v.about.hosts, e.Peer) && e.Text != "" {
-		return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s: %s", e.Host, e.Peer, e.Text))
+		return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s: %s", e.Host, e.Peer, shorten(e.Text+parts(e))))
 	}
 	return "", 0
 }
 
-// operation describes the end of an operation, and returns its worth. Only two kinds of operations
-// are worth anything: those in the failure's proof, and successful commits in the story's
-// partition.
+// operation describes the end of an operation, and returns its worth. Only operations in the
+// failure's proof and those of members are worth anything.
 func (v *valuer) operation(i int) (string, int) {
 	e := &v.recording.Events[i]
-	h := &v.history.Events[e.Index]
-	switch {
-	case slices.Contains(v.witness, e.Index):
-		text := operation(v.history, e.Host, e.Index, v.story.Record)
-		if node := v.answeredBy(i); node != "" && h.Kind == histories.Ok {
-			text = fmt.Sprintf("%s (%s answered)", text, node)
-		}
-		return text, 2 * most
-	case h.Op == histories.Commit && h.Kind == histories.Ok && Concerns(v.history, e.Index, v.story.Partition):
-		return v.lowerIfRepeated(v.ofGroups(), operation(v.history, e.Host, e.Index, v.story.Record))
+	if !slices.Contains(v.witness, e.Index) {
+		return v.memberOperation(e)
 	}
-	return "", 0
+	text := operation(v.history, e.Host, e.Index, v.story.Record)
+	if sent := v.response(i); sent >= 0 {
+		text = fmt.Sprintf("%s (%s answered)", text, v.recording.Events[sent].Host)
+	}
+	return text, 2 * most
 }
 
-// answeredBy returns the node with whose answer an operation ended at event i, "" if it is not
-// found.
-func (v *valuer) answeredBy(i int) string {
-	e := &v.recording.Events[i]
-	kind := strings.ReplaceAll(v.history.Events[e.Index].Op.String(), "_", " ")
-	arrived := make(map[uint64]bool)
-	for ; i >= 0; i-- {
-		switch m := &v.recording.Events[i]; {
-		case m.Kind == recording.Arrived && m.Host == e.Host:
-			arrived[m.Message] = true
-		case m.Kind == recording.Sent && arrived[m.Message] && (m.Text == kind+" answered" || strings.HasPrefix(m.Text, kind+": done")):
-			return m.Host
-		}
-	}
-	return ""
-}
+// firstTerm is the text of a note about the first leader of a raft group.
+const firstTerm = "in term 2"
 
-// ofGroups returns the worth of an event of a consumer group. It is low if the story is about a
-// record, because a record may be lost without any consumer group.
-func (v *valuer) ofGroups() int {
-	if v.story.Record >= 0 {
-		return little
-	}
-	return some
-}
-
-const faultPrefix = "fault: "
-
-func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPrefix) }
-
-// note describes a note in the recording, such as a fault or a node's report about a partition.
+// note describes a note in the recording, such as a node's report about a partition.
 func (v *valuer) note(e *recording.Event) (string, int) {
-	if kind := strings.TrimPrefix(e.Text, faultPrefix); isFault(e) {
-		target := cmp.Or(e.Host, "the cluster")
-		if target == "1 nodes" {
-			target = "1 node" // the history has its text, which is part of the trace
-		}
-		return fmt.Sprintf("fault on %s: %s", target, kind), some
+	if isFault(e) {
+		return "", 0 // the story lists faults apart
 	}
 	text := strings.TrimSpace(e.Host + " " + e.Text)
+	worth := little
+	if slices.Contains(v.about.hosts, e.Host) {
+		worth = some
+	}
 	if len(e.Parts) > 0 {
 		p := &e.Parts[0]
 		text = strings.TrimSpace(fmt.Sprintf("%s of %s %s", text, p.Partition, p.Text))
@@ -155,79 +157,49 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 		case p.Partition:
 			return v.lowerIfRepeated(aLot, text)
 		case "":
-			return v.lowerIfRepeated(little, text)
+			if p.Text != firstTerm || e.Text != testbed.BecameLeader {
+				return v.lowerIfRepeated(little, text)
+			}
 		}
 		return "", 0 // it is about another partition
 	}
 	switch {
+	case strings.Contains(e.Text, "loses power") && v.story.Partition == "":
+		return text, worth
 	case strings.Contains(e.Text, "loses power"), strings.HasPrefix(e.Text, recording.SyncFailed):
 		return text, aLot
 	case strings.HasPrefix(e.Text, "leadership of partitions changed"):
 		return "", 0 // the partitions' own notes say more
-	}
-	return v.lowerIfRepeated(little, text)
-}
-
-// part describes what happens to the story's record, or to the log entry that the failure names.
-func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
-	if strings.HasPrefix(e.Text, "remove ") {
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition))
-	}
-	name := ""
-	switch {
-	case slices.Contains(p.Values, v.story.Record):
-		name = "record " + recording.RecordName(v.story.Record)
-		if p.First > 0 && p.First == p.Last {
-			name = fmt.Sprintf("%s (entry %d)", name, p.First)
-		}
-	case v.about.entry > 0 && p.First <= v.about.entry && v.about.entry <= p.Last:
-		name = fmt.Sprintf("entry %d of %s", v.about.entry, p.Partition)
-		if len(p.Values) > 0 && p.First == p.Last {
-			name = fmt.Sprintf("record %s (entry %d of %s)", recording.RecordName(p.Values[0]), p.Last, p.Partition)
-		}
-	default:
-		return v.otherRecord(e, p)
-	}
-	switch e.Kind {
-	case recording.Wrote:
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s writes %s to its disk", e.Host, name))
-	case recording.Synced:
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s has synced %s", e.Host, name))
-	}
-	lost := ""
-	if !v.arrived[e.Message] {
-		lost = ", and the message is lost"
-	}
-	switch e.Text {
-	case "produce":
-		sequence := p.Text[max(strings.LastIndex(p.Text, ", "), 0):]
-		return v.lowerIfRepeated(most, fmt.Sprintf("%s sends %s to %s%s%s", e.Host, name, e.Peer, sequence, lost))
-	case "produce answered":
-		if p.Offset == histories.NoOffset {
-			return v.lowerIfRepeated(aLot, fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, p.Text))
-		}
-		return v.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d%s", e.Host, name, p.Offset, lost))
-	case "fetch answered":
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s from %s%s", e.Peer, name, e.Host, lost))
-	}
-	if p.First == 0 { // an answer to an append
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s tells %s that it has %s%s", e.Host, e.Peer, name, lost))
-	}
-	return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s to %s%s", e.Host, name, e.Peer, lost))
-}
-
-// otherRecord describes an answer that shows another record at the story's offset.
-func (v *valuer) otherRecord(e *recording.Event, p *recording.Part) (string, int) {
-	offset := v.story.Offset
-	if offset < 0 || e.Kind != recording.Sent || p.Offset < 0 || offset < p.Offset || int64(offset-p.Offset) >= int64(len(p.Values)) {
+	case strings.HasPrefix(e.Text, testbed.NodeStopped):
+		return "", 0 // the note that the node ends has the same words
+	case e.At < v.recording.Ready && strings.HasPrefix(e.Text, testbed.NodeServes):
 		return "", 0
 	}
-	name := "record " + recording.RecordName(p.Values[offset-p.Offset])
-	switch e.Text {
-	case "produce answered":
-		return v.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, name, offset))
-	case "fetch answered":
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s at offset %d from %s", e.Peer, name, offset, e.Host))
+	return v.lowerIfRepeated(worth, text)
+}
+
+// part describes what an event says about the story's partition.
+func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
+	switch {
+	case p.Text == recording.Keeps, p.Text == recording.Gives, p.Text == recording.Given:
+		return v.assignment(e, p)
+	case v.about.members:
+		return v.memberFetch(e, p)
+	case strings.HasPrefix(e.Text, "remove "):
+		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition))
+	case e.Kind == recording.Wrote && strings.HasPrefix(e.Text, "create "):
+		return v.segment(e, p)
+	case e.Kind == recording.Wrote:
+		v.noteWrite(e.Host, p)
 	}
-	return "", 0
+	return v.record(e, p)
+}
+
+// ofDisks returns the worth of a write or sync of the story's record. Oracles watch the disks. So
+// if only clients saw the failure, the disks are seldom its cause.
+func (v *valuer) ofDisks() int {
+	if len(v.witness) > 0 {
+		return little
+	}
+	return aLot
 }

@@ -19,25 +19,20 @@ func (s *Story) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "%s\n", s.Detail)
 	}
 	fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
-	if len(s.Lines) > 0 {
-		b.WriteString("\n")
+	if s.FaultsTitle != "" {
+		writeLines(&b, s.FaultsTitle, s.Faults)
 	}
-	for _, l := range s.Lines {
-		mark := " "
-		if l.Wrong {
-			mark = ">"
-		}
-		sign, tenths := "", l.Micros/100
-		if tenths < 0 {
-			sign, tenths = "-", -tenths
-		}
-		fmt.Fprintf(&b, "%s %9s ms  %s\n", mark, fmt.Sprintf("%s%d.%d", sign, tenths/10, tenths%10), l.Text)
+	if len(s.Lines) > 0 {
+		writeLines(&b, "What led there:", s.Lines)
 	}
 	if len(s.Code) > 0 {
 		b.WriteString("\nAt work then, the innermost function first:\n")
 	}
 	for _, function := range s.Code {
 		fmt.Fprintf(&b, "    %s\n", function)
+	}
+	if s.Also != "" {
+		fmt.Fprintf(&b, "\n%s\n", s.Also)
 	}
 	if s.LookAt != "" {
 		fmt.Fprintf(&b, "\nThe cause is often here: %s.\n", s.LookAt)
@@ -51,4 +46,24 @@ func (s *Story) Write(w io.Writer) error {
 	fmt.Fprintf(&b, "\n%s\n", verdict)
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func writeLines(b *strings.Builder, title string, lines []Line) {
+	fmt.Fprintf(b, "\n%s\n", title)
+	for _, l := range lines {
+		mark := " "
+		if l.Wrong {
+			mark = ">"
+		}
+		fmt.Fprintf(b, "%s %12s  %s\n", mark, millis(l.Micros), l.Text)
+	}
+}
+
+// millis writes microseconds as milliseconds with one decimal.
+func millis(micros int64) string {
+	sign, tenths := "", micros/100
+	if tenths < 0 {
+		sign, tenths = "-", -tenths
+	}
+	return fmt.Sprintf("%s%d.%d ms", sign, tenths/10, tenths%10)
 }

@@ -1,0 +1,105 @@
+package story
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// responses[op] is the kind of request that carries an operation, if their names differ.
+var responses = map[histories.Op]string{histories.Commit: "commit offsets", histories.FetchOffset: "fetch offsets"}
+
+// response returns the event in which a node sent the response that ended an operation at event i.
+// It returns -1 if there is none.
+func (v *valuer) response(i int) int {
+	e := &v.recording.Events[i]
+	call, end := findCall(v.history, e.Index), &v.history.Events[e.Index]
+	kind, differs := responses[call.Op]
+	if !differs {
+		kind = strings.ReplaceAll(call.Op.String(), "_", " ")
+	}
+	arrived := make(map[uint64]bool)
+	for ; i >= 0; i-- {
+		switch m := &v.recording.Events[i]; {
+		case m.Kind == recording.Arrived && m.Host == e.Host:
+			arrived[m.Message] = true
+		case m.Kind == recording.Asked && v.history.Events[m.Index].Process == end.Process:
+			return -1
+		case m.Kind != recording.Sent || !arrived[m.Message]:
+		case len(m.Parts) > 0 && m.Parts[0].Partition != Place(call.Topic, call.Partition):
+		case end.Kind != histories.Ok:
+			// The error may come from a request on the way, such as one for metadata.
+			if strings.Contains(detail(m), end.Code.String()) {
+				return i
+			}
+		case m.Text == kind+" answered" || strings.HasPrefix(m.Text, kind+": "):
+			return i
+		}
+	}
+	return -1
+}
+
+// doubtfulResponse returns the event that sent the last response in the failure's proof, or -1.
+// Responses with records and acknowledgements do not count. Such a response usually only shows
+// what went wrong before.
+func (v *valuer) doubtfulResponse() int {
+	if len(v.witness) == 0 {
+		return -1
+	}
+	last := &v.history.Events[slices.Max(v.witness)]
+	i := slices.IndexFunc(v.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Told && e.Index == last.Index })
+	wrote := last.Kind == histories.Ok && (last.Op == histories.Commit || last.Op == histories.Produce)
+	if i < 0 || wrote || last.Answer != nil && len(last.Answer.Records) > 0 {
+		return -1
+	}
+	return v.response(i)
+}
+
+// circumstances says what a node knew when it sent the response in event i, and whether it was
+// behind other nodes.
+func (v *valuer) circumstances(i int) string {
+	e := &v.recording.Events[i]
+	text := fmt.Sprintf("%s answers %s%s", e.Host, e.Peer, v.wait(i))
+	own := v.replicas[e.Host]
+	if own == nil || len(e.Parts) == 0 { // without a part, the response may come from another raft group
+		return text
+	}
+	text += fmt.Sprintf("; it is %s in term %d, and has applied %d of its %d entries", own.Role, own.Term, own.Applied, own.Written)
+	for _, host := range slices.Sorted(maps.Keys(v.replicas)) {
+		if s := v.replicas[host]; s.Role == leader && s.Term > own.Term {
+			text += fmt.Sprintf("; but %s leads in term %d by now", host, s.Term)
+		}
+	}
+	return text
+}
+
+// wait says how long a node took for the response in event i, and which nodes it heard meanwhile.
+// It returns "" if the request is not in the recording.
+func (v *valuer) wait(i int) string {
+	r := v.recording
+	e := &r.Events[i]
+	fromNode := func(m recording.Event) bool {
+		return m.Kind == recording.Arrived && m.Host == e.Host && nodeName.MatchString(m.Peer)
+	}
+	heard := make(map[string]bool)
+	for ; i >= 0; i-- {
+		switch m := &r.Events[i]; {
+		case m.Kind != recording.Arrived || m.Host != e.Host:
+		case m.Message == e.Answers && !slices.ContainsFunc(r.Events[:i], fromNode):
+			return "" // the node is alone in its cluster
+		case m.Message == e.Answers:
+			from := "no other node"
+			if len(heard) > 0 {
+				from = strings.Join(slices.Sorted(maps.Keys(heard)), " and ")
+			}
+			return fmt.Sprintf(" %s after the request came, having heard from %s in between", millis(r.Micros(e)-r.Micros(m)), from)
+		case fromNode(*m):
+			heard[m.Peer] = true
+		}
+	}
+	return ""
+}

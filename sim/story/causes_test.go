@@ -1,0 +1,71 @@
+package story_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/saved"
+	"github.com/reprise-mq/reprise/sim/story"
+)
+
+// causes has, for runs that package page keeps, what their stories must say in this order.
+var causes = map[string][]string{
+	"duplicate": {
+		"Faults that are needed:", "n1: crash", "What led there:", "moves from offset 0 to 1",
+		"again to n2, sequence 0 of producer 1", "moves from offset 1 to 2",
+	},
+	"two-owners": {
+		"member 4 (m4)", "No fault is needed.", "grants log/3 to m2; m4 has not given it up",
+		"as a consequence: at 5003 ms panic",
+	},
+	"stale-read": {
+		"shrinking may remove some", "but not from clients", "having heard from no other node",
+		"leader in term 2", "but n3 leads in term 3", "fetch.(*Partition).Fetch",
+	},
+	"lost-topic":        {"WRONG_CLUSTER", "c1 sends second1: metadata", "(second1 answered)"},
+	"commit-phantom":    {">", "begins to read log/0 at offset 1"},
+	"wrong-time-offset": {"looked for time stamp 17"},
+}
+
+func TestCauses(t *testing.T) {
+	for name, parts := range causes {
+		data, err := os.ReadFile(filepath.Join("..", "page", "testdata", name+saved.Suffix))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, r, err := saved.Read(bytes.NewReader(data))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := story.Tell(p, r).Write(&text); err != nil {
+			t.Fatal(err)
+		}
+		rest, found := text.String(), false
+		for _, part := range parts {
+			if _, rest, found = strings.Cut(rest, part); !found {
+				t.Errorf("%q is missing, or comes too early:\n%s", part, text.String())
+				break
+			}
+		}
+	}
+}
+
+// A recording knows the request of a response, and the code that has sent the response.
+func TestOriginOfResponse(t *testing.T) {
+	_, result := recordRun(t)
+	r := result.Recording
+	response := &r.Events[slices.IndexFunc(r.Events, func(e recording.Event) bool { return e.Text == "produce answered" })]
+	request := &r.Events[slices.IndexFunc(r.Events, func(e recording.Event) bool { return e.Message == response.Answers })]
+	if request.Text != "produce" || request.Host != response.Peer {
+		t.Errorf("%+v answers %+v", response, request)
+	}
+	if code := r.CodeOf(response); len(code) == 0 || !strings.Contains(code[0], "(broker/") {
+		t.Errorf("the response comes from %q", code)
+	}
+}

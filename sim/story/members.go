@@ -1,0 +1,89 @@
+package story
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// ofGroups returns the worth of an event of a consumer group. It is low unless the failure is about
+// a group, because a record may be lost without any consumer group.
+func (v *valuer) ofGroups() int {
+	if v.about.members {
+		return aLot
+	}
+	return least
+}
+
+// ownership describes what a member does with a partition.
+func (v *valuer) ownership(e *recording.Event) (string, int) {
+	if !Concerns(v.history, e.Index, v.story.Partition) {
+		return "", 0
+	}
+	n := v.history.Events[e.Index].Note
+	text, worth := member(e.Host, n), v.ofGroups()
+	switch n.Op {
+	case histories.Assigned:
+		text += v.otherReaders(e.Host)
+		v.reading[e.Host] = true
+	case histories.Processed:
+		worth = min(worth, some)
+	default:
+		delete(v.reading, e.Host)
+	}
+	if slices.Contains(v.witness, e.Index) {
+		return text, 2 * most
+	}
+	return text, worth
+}
+
+// assignment describes what a member and its coordinator tell each other about the story's
+// partition. Every heartbeat repeats it, so only a change is worth telling.
+func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int) {
+	if v.assigned[link{e.Host, e.Peer}] == p.Text || !v.arrived[e.Message] {
+		return "", 0
+	}
+	v.assigned[link{e.Host, e.Peer}] = p.Text
+	switch p.Text {
+	case recording.Keeps:
+		delete(v.assigned, link{e.Peer, e.Host}) // the member may give the partition up once more
+		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, v.otherReaders(e.Peer)), v.ofGroups()
+	case recording.Gives:
+		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
+	}
+	return fmt.Sprintf("%s tells the coordinator %s that it has given %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
+}
+
+// otherReaders names the members that still read the story's partition, except the given one.
+func (v *valuer) otherReaders(host string) (text string) {
+	for _, other := range slices.Sorted(maps.Keys(v.reading)) {
+		if other != host {
+			text += fmt.Sprintf("; %s has not given it up", other)
+		}
+	}
+	return text
+}
+
+// memberOperation describes a successful commit or poll of a member in the story's partition.
+func (v *valuer) memberOperation(e *recording.Event) (string, int) {
+	h := &v.history.Events[e.Index]
+	switch {
+	case !v.about.members || h.Kind != histories.Ok || !Concerns(v.history, e.Index, v.story.Partition):
+	case h.Op == histories.Commit:
+		return v.lowerIfRepeated(some, operation(v.history, e.Host, e.Index, v.story.Record))
+	case h.Op == histories.Fetch && len(h.Answer.Records) > 0 && findCall(v.history, e.Index).Member != 0:
+		return fmt.Sprintf("a poll hands %s of %s to the application of %s", offsets(h.Answer.Records), v.story.Partition, e.Host), some
+	}
+	return "", 0
+}
+
+// memberFetch describes a response that brings records of the story's partition to a member.
+func (v *valuer) memberFetch(e *recording.Event, p *recording.Part) (string, int) {
+	if e.Text != "fetch answered" || !v.reading[e.Peer] || len(p.Values) == 0 || !v.arrived[e.Message] {
+		return "", 0
+	}
+	return fmt.Sprintf("%s fetches %s up to offset %d from %s", e.Peer, p.Partition, int(p.Offset)+len(p.Values), e.Host), some
+}

@@ -1,0 +1,44 @@
+package story
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// background describes an event of the story's partition if the failure is about no single record:
+// how the log got its records, who copied it, and who voted.
+func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
+	switch {
+	case e.Text == "produce answered" && p.Offset >= 0:
+		return fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, recording.Records(p.Values), p.Offset), little
+	case e.Text == "copy segment" && strings.HasSuffix(p.Text, " from byte 0"):
+		return v.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
+	case strings.HasPrefix(e.Text, "delete records: done"):
+		return fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, e.Text), some
+	case v.about.votes && strings.Contains(p.Text, "vote"):
+		return v.vote(e, p)
+	}
+	return "", 0
+}
+
+// vote describes a step of an election.
+func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
+	text := fmt.Sprintf("%s writes its %s to its disk", e.Host, p.Text)
+	switch e.Kind {
+	case recording.Sent:
+		return fmt.Sprintf("%s to %s: %s", e.Host, e.Peer, p.Text), aLot
+	case recording.Synced:
+		text = fmt.Sprintf("%s has synced its %s", e.Host, p.Text)
+	}
+	return v.lowerIfRepeated(aLot, text)
+}
+
+// segment describes an event in which a node creates a segment of the story's partition.
+func (v *valuer) segment(e *recording.Event, p *recording.Part) (string, int) {
+	if v.story.Record >= 0 {
+		return "", 0
+	}
+	return v.lowerIfRepeated(little, fmt.Sprintf("%s creates %s of %s", e.Host, p.Text, p.Partition))
+}

@@ -1,0 +1,91 @@
+package story
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// record describes what happens to the story's record, or to the log entry that the failure names.
+func (v *valuer) record(e *recording.Event, p *recording.Part) (string, int) {
+	name := ""
+	switch {
+	case slices.Contains(p.Values, v.story.Record):
+		name = "record " + recording.RecordName(v.story.Record)
+		if p.First > 0 && p.First == p.Last {
+			name = fmt.Sprintf("%s (entry %d)", name, p.First)
+		}
+	case v.about.entry > 0 && p.First <= v.about.entry && v.about.entry <= p.Last:
+		name = fmt.Sprintf("entry %d of %s", v.about.entry, p.Partition)
+		if len(p.Values) > 0 && p.First == p.Last {
+			name = fmt.Sprintf("record %s (entry %d of %s)", recording.RecordName(p.Values[0]), p.Last, p.Partition)
+		}
+	case v.story.Record < 0 && (v.story.Offset < 0 || len(p.Values) == 0):
+		return v.background(e, p)
+	default:
+		return v.otherRecord(e, p)
+	}
+	switch e.Kind {
+	case recording.Wrote:
+		return v.lowerIfRepeated(v.ofDisks(), fmt.Sprintf("%s writes %s to its disk", e.Host, name))
+	case recording.Synced:
+		return v.lowerIfRepeated(v.ofDisks(), fmt.Sprintf("%s has synced %s", e.Host, name))
+	}
+	lost := ""
+	if !v.arrived[e.Message] {
+		lost = ", and the message is lost"
+	}
+	switch e.Text {
+	case "produce":
+		return v.produce(e, p, name, lost)
+	case "produce answered":
+		if p.Offset == histories.NoOffset {
+			return v.lowerIfRepeated(some, fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, p.Text))
+		}
+		return v.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d%s", e.Host, name, p.Offset, lost))
+	case "fetch answered":
+		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s from %s%s", e.Peer, name, e.Host, lost))
+	}
+	if p.First == 0 { // an answer to an append
+		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s tells %s that it has %s%s", e.Host, e.Peer, name, lost))
+	}
+	if len(v.witness) > 0 {
+		return "", 0 // the writes say enough about replication
+	}
+	return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s to %s%s", e.Host, name, e.Peer, lost))
+}
+
+// produce describes a request with the story's record.
+func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost string) (string, int) {
+	sequence := ""
+	if i := strings.LastIndex(p.Text, ", "); i >= 0 {
+		sequence = p.Text[i:]
+	}
+	if v.told[name]++; v.told[name] > 1 {
+		name += " again"
+	}
+	text := fmt.Sprintf("%s sends %s to %s%s%s", e.Host, name, e.Peer, sequence, lost)
+	if v.refused[e.Message] {
+		return v.lowerIfRepeated(some, text+", and gets an error")
+	}
+	return v.lowerIfRepeated(most, text)
+}
+
+// otherRecord describes an answer that shows another record at the story's offset.
+func (v *valuer) otherRecord(e *recording.Event, p *recording.Part) (string, int) {
+	offset := v.story.Offset
+	if offset < 0 || e.Kind != recording.Sent || p.Offset < 0 || offset < p.Offset || int64(offset-p.Offset) >= int64(len(p.Values)) {
+		return "", 0
+	}
+	name := "record " + recording.RecordName(p.Values[offset-p.Offset])
+	switch e.Text {
+	case "produce answered":
+		return v.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, name, offset))
+	case "fetch answered":
+		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s at offset %d from %s", e.Peer, name, offset, e.Host))
+	}
+	return "", 0
+}

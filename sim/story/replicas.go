@@ -1,0 +1,51 @@
+package story
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// leader is the role of a replica that leads.
+const leader = "leader"
+
+// noteWrite keeps track of the entries with the story's record in a node's log. A write replaces
+// all entries from its first one on.
+func (v *valuer) noteWrite(host string, p *recording.Part) {
+	if p.First == 0 {
+		return
+	}
+	v.written[host] = slices.DeleteFunc(v.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
+	// A follower that catches up writes many entries at once, and the record may be in any of them.
+	leads := v.replicas[host] != nil && v.replicas[host].Role == leader
+	if slices.Contains(p.Values, v.story.Record) && (leads || p.First == p.Last) {
+		v.written[host] = append(v.written[host], p)
+	}
+}
+
+// replica notes the new state of a replica. The change is worth telling if the replica is the first
+// to apply an entry with the story's record, because then the record gets its offset, or is
+// recognized as a retry.
+func (v *valuer) replica(e *recording.Event) (string, int) {
+	before, now := v.replicas[e.Host], e.State
+	if v.recording.Partition(now.Group) != v.story.Partition {
+		return "", 0
+	}
+	v.replicas[e.Host] = now
+	applied := v.applied
+	v.applied = max(applied, now.Applied)
+	isNew := func(p *recording.Part) bool { return applied < p.Last && p.Last <= now.Applied }
+	if before == nil || !slices.ContainsFunc(v.written[e.Host], isNew) {
+		return "", 0
+	}
+	entries := fmt.Sprintf("entry %d", now.Applied)
+	if now.Applied > before.Applied+1 {
+		entries = fmt.Sprintf("entries %d to %d", before.Applied+1, now.Applied)
+	}
+	effect := "appends nothing"
+	if now.Offset > before.Offset {
+		effect = fmt.Sprintf("the end of %s moves from offset %d to %d", v.story.Partition, before.Offset, now.Offset)
+	}
+	return fmt.Sprintf("%s applies %s with record %s, and %s", e.Host, entries, recording.RecordName(v.story.Record), effect), most
+}
