@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -24,13 +25,26 @@ type memberEvent struct {
 func (t *told) findMembers(r *recording.Recording) {
 	for i := range r.Events {
 		e := &r.Events[i]
-		if e.Kind != recording.Asked || int(e.Index) >= len(t.calls) {
-			continue
-		}
-		if c := t.calls[e.Index]; c != nil && c.Member != 0 {
-			t.members[c.Member] = e.Host
+		switch {
+		case int(e.Index) >= len(t.calls):
+		case e.Kind == recording.Owned:
+			t.members[t.events[e.Index].Note.Member] = e.Host
+		case e.Kind == recording.Asked && t.calls[e.Index] != nil && t.calls[e.Index].Member != 0:
+			t.members[t.calls[e.Index].Member] = e.Host
 		}
 	}
+}
+
+// memberNote turns an event of the kind Owned into a note, because the scripts have no such kind.
+func (t *told) memberNote(r *recording.Recording, e *recording.Event) *recording.Event {
+	note := &recording.Event{Kind: recording.Noted, Host: e.Host}
+	if int(e.Index) < len(t.events) {
+		text := story.Event(r, &histories.History{Events: t.events}, e)
+		note.Text = strings.TrimLeft(strings.TrimPrefix(text, e.Host), ", ")
+		n := t.events[e.Index].Note
+		note.Parts = []recording.Part{{Partition: story.Place(n.Topic, n.Partition), Offset: histories.NoOffset}}
+	}
+	return note
 }
 
 func (t *told) memberName(member uint64) string {

@@ -81,6 +81,8 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 			told := history.operation(e)
 			p.addEvent(&told, at, "")
 			p.noteOperation(history, e, moved[i])
+		case e.Kind == recording.Owned:
+			p.addEvent(history.memberNote(r, e), at, "")
 		case e.State != nil:
 			p.addEvent(e, at, r.Partition(e.State.Group))
 		default:

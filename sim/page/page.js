@@ -88,7 +88,7 @@ class Page {
     for (const line of lines ?? []) {
       const item = make("li", { className: line.wrong ? "wrong" : "" });
       item.append(
-        make("time", {}, line.event < 0 ? "" : (this.run.at[line.event] / 1000).toFixed(1)),
+        make("time", {}, line.event < 0 ? "" : (Math.trunc(this.run.at[line.event] / 100) / 10).toFixed(1)),
         make("span", {}, line.text),
       );
       item.dataset.event = line.event;

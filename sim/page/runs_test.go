@@ -78,6 +78,8 @@ func checkPage(t *testing.T, p *plan.Plan, r *sim.Result, name string) {
 	for _, l := range slices.Concat(d.Story.Faults, d.Story.Lines) {
 		if l.Event < 0 || l.Event >= len(d.Events.After) || l.Text == "" {
 			t.Errorf("a line leads to event %d of %d: %q", l.Event, len(d.Events.After), l.Text)
+		} else if d.Events.Kind[l.Event] == kinds[recording.Sent] && d.Events.Peer[l.Event] == 0 {
+			t.Errorf("a line leads to a message to nobody: %q", l.Text)
 		}
 	}
 }
