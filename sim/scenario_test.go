@@ -26,3 +26,16 @@ func TestScenarioThatNeverCame(t *testing.T) {
 		t.Errorf("the reasons are %q, want %q in them", result.Reasons, want)
 	}
 }
+
+// Each of these scenarios is there for one rare path of the broker, and has to reach it.
+func TestScenariosOfRarePaths(t *testing.T) {
+	for name, mark := range map[string]string{"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on"} {
+		p, err := plan.GenerateScenario(name, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := Run(p, Options{}); r.Verdict != checker.Pass || r.Counts.Marks[mark] == 0 {
+			t.Errorf("%s: %s, %+v, %d times %q", name, r.Verdict, r.Violation, r.Counts.Marks[mark], mark)
+		}
+	}
+}

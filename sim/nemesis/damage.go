@@ -2,9 +2,12 @@ package nemesis
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -101,8 +104,12 @@ func (d damage) loseSegments(i *injection) bool {
 		}
 		draw := d.randomSource("lost segment", uint64(f.Number), uint64(i))
 		name := segments[draw(drawTarget, int64(len(segments)))]
-		size := int64(len(n.Host.Disk.Platter(name)))
-		if left := draw(drawReplica, 2*size+1); left < size {
+		left := draw(drawReplica, 2*int64(len(n.Host.Disk.Platter(name)))+1)
+		if cuts := cutsBetweenEntries(f, n.Host.Disk); len(cuts) > 0 {
+			c := cuts[draw(drawPeer, int64(len(cuts)))]
+			name, left = c.segment, c.size
+		}
+		if left < int64(len(n.Host.Disk.Platter(name))) {
 			hit = n.Host.Disk.Cut(name, left) || hit
 			d.run.LogEvent(string(n.Host.Name), "%s is cut short to %d bytes", name, left)
 		} else {
@@ -111,4 +118,29 @@ func (d damage) loseSegments(i *injection) bool {
 		}
 	}
 	return hit
+}
+
+// truncation is a size to which a segment can be cut.
+type truncation struct {
+	segment string
+	size    int64
+}
+
+// cutsBetweenEntries returns all places between two frames of a segment, if the fault asks for such
+// a place.
+func cutsBetweenEntries(f *plan.Fault, d *disk.Disk) (cuts []truncation) {
+	if !f.BetweenEntries {
+		return nil
+	}
+	for _, name := range segmentsOn(d) {
+		number, _, _ := strings.Cut(strings.TrimPrefix(name, "groups/"), "/")
+		group, err := strconv.ParseUint(number, 10, 64)
+		data := d.Platter(name)
+		for rest := data; err == nil; {
+			if _, rest, err = segment.DecodeFrame(api.GroupID(group), rest); err == nil && len(rest) > 0 {
+				cuts = append(cuts, truncation{name, int64(len(data) - len(rest))})
+			}
+		}
+	}
+	return cuts
 }

@@ -339,8 +339,10 @@ func (g *generator) addSegmentDamage() {
 		})
 	}
 	g.maybeAddFaults(Misdirect, 1, 3, func(_ *prng.Stream, f *Fault) { f.Target = victim })
+	cuts := g.seed.Split("cuts between entries")
 	g.maybeAddFaults(LostSegment, 1, 2, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length, f.Strength = victim, between(s, 10, 5_000), s.Between(1, 3)
+		f.BetweenEntries = cuts.Chance(1, 2)
 	})
 	g.maybeAddFaults(StaleRead, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Strength = g.target(s), s.Between(1, 5)

@@ -45,6 +45,8 @@ func Scenarios() []Scenario {
 			Says: "One node alone sees both halves of the others, which do not see each other."},
 		{Name: "crash-loop", families: process, play: script.crashLoop,
 			Says: "A leader loses power again soon after each start."},
+		{Name: "cut-segment", families: Families{Disk: true}, play: script.cutSegment,
+			Says: "A segment of a node is cut short exactly between two entries, as the repair of a file system may leave it."},
 		{Name: "deaf-sleeper", families: both, play: script.deafSleeper,
 			Says: "A leader sleeps in the middle of a read and wakes up cut off from the leader that there is by then."},
 		{Name: "dirty-pages", families: process, play: script.dirtyPages,
@@ -65,6 +67,8 @@ func Scenarios() []Scenario {
 			Says: "A node is down while the others go on, perhaps beyond the log's start."},
 		{Name: "lost-disk", families: Families{Disk: true, Membership: true}, play: script.losesDisk,
 			Says: "A node is lost with all that it has, and a new one takes its place."},
+		{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
+			Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 		{Name: "minority-behind", families: both, play: script.minorityBehind,
 			Says: "A follower is kept behind; then the leader goes, and the power of the other follower."},
 		{Name: "move-during-cut", families: Families{Network: true, Membership: true}, play: script.moveDuringCut,
@@ -154,6 +158,31 @@ func (g script) moveDuringCut(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 2_000, 6_000), Target: leader})
 	leader.Role = ""
 	g.schedule(Fault{Kind: Move, At: at + between(s, 0, 800), Target: leader})
+}
+
+// cutSegment cuts one segment between two entries. Segments are small and synced often, so that the
+// cut mostly hits an old one, which the node does not read when it starts.
+func (g script) cutSegment(s *prng.Stream, at Milliseconds) {
+	c := &g.plan.Config
+	c.SegmentBytes, c.CheckpointBytes = min(c.SegmentBytes, 16*kibi), min(c.CheckpointBytes, 24*kibi)
+	node := Target{Node: int(g.damagedNode()) + 1}
+	g.schedule(Fault{Kind: LostSegment, At: at + 12_000, Length: between(s, 10, 2_000), Target: node, Strength: 1, BetweenEntries: true})
+}
+
+// lostSource isolates a new replica during its copy, and kills the leader meanwhile. A copy gives
+// its source up after eight time-outs of 2 s, so the isolation lasts longer than that. It happens
+// only once in a plan, because a second isolation would overlap the first.
+func (g script) lostSource(s *prng.Stream, at Milliseconds) {
+	if g.hasFault(Move) {
+		return
+	}
+	g.joinNode()
+	at = max(at, 12_000)
+	target := g.partition(s)
+	g.schedule(Fault{Kind: Move, At: at + 50, Target: target})
+	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 17_000, 19_000), Target: target, Moment: Copying, Delay: s.Below(1_500)})
+	target.Role = Leader
+	g.schedule(Fault{Kind: Kill, At: at + 10_000, Length: between(s, 2_000, 5_000), Target: target})
 }
 
 // nodeLeaves makes a node leave, but only once in a plan, because a cluster has one node to spare.

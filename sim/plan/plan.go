@@ -343,6 +343,9 @@ type Fault struct {
 	Inward   bool  `json:"inward,omitempty"`
 	// OneWay makes a bridge or a ring cut messages in only one direction; see Bridge and Ring.
 	OneWay bool `json:"one_way,omitempty"`
+	// BetweenEntries makes a LostSegment fault cut segments exactly between two entries, so that no
+	// checksum shows the loss.
+	BetweenEntries bool `json:"between_entries,omitempty"`
 	// Lose, Mix and Tear say how much unsynced data a crash destroys; see disk.Crash.
 	Lose int64 `json:"lose,omitempty"`
 	Mix  int64 `json:"mix,omitempty"`
