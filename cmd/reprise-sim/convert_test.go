@@ -8,21 +8,14 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
-	"github.com/reprise-mq/reprise/sim"
-	"github.com/reprise-mq/reprise/sim/plan"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
-// A history that is converted to EDN and back has not changed.
+// A run's saved history does not change when it is converted to EDN and back.
 func TestConvertBack(t *testing.T) {
-	p, err := plan.GenerateWorkload(workloads.Mixed, 3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	folder, r := t.TempDir(), sim.Run(p, sim.Options{})
+	folder := t.TempDir()
 	first, middle, last := filepath.Join(folder, "a.jsonl"), filepath.Join(folder, "b.edn"), filepath.Join(folder, "c.jsonl")
-	if err := writeFile(first, r.History.Write); err != nil {
-		t.Fatal(err)
+	if code, _, stderr := call("inspect", "--workload", "mixed", "--seed", "3", "--out", first); code != 0 {
+		t.Fatalf("exit %d, %s", code, stderr)
 	}
 	for _, files := range [][]string{{first, middle}, {middle, last}} {
 		if code, _, stderr := call("convert", files[0], files[1]); code != 0 || stderr != "" {

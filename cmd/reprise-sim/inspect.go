@@ -76,7 +76,8 @@ FILE is a plan, or any file of a run that 'run --save' has kept, or a recorded
 history (JSON Lines). With --out, a page for browsers is written: the story, every message
 as an arrow between clients and nodes, the logs of the replicas, and their state at each
 moment. It is one file that needs no network. If its name ends in .run.gz, the run itself
-is written, which 'inspect' and 'trace' can show again after the code has changed.`,
+is written, which 'inspect' and 'trace' can show again after the code has changed. If it
+ends in .jsonl, the history of the clients is written, also of a run that passes.`,
 		Example: `  reprise-sim inspect --seed 7
   reprise-sim inspect --workload group --seed 7
   reprise-sim inspect failures/seed-7.plan.json --out report.html`,
@@ -103,7 +104,7 @@ is written, which 'inspect' and 'trace' can show again after the code has change
 	of.addPlanFlags(cmd, "run this seed and show it")
 	how.addJudgingFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&out, "out", "", "write the page of the run to this HTML `file`, or the run to a file named *.run.gz")
+	flags.StringVar(&out, "out", "", "write the page of the run to this HTML `file`, or the run to *.run.gz, or its history to *.jsonl")
 	flags.BoolVar(&text, "text", false, "print the account (the default without --out)")
 	flags.BoolVar(&all, "all", false, "print all that happened: every fault and change of leader, and what the clients saw")
 	return cmd
@@ -190,9 +191,12 @@ func (a *account) biography(b *strings.Builder) {
 	}
 }
 
-// page writes the page of the run, or the run itself if the file has the suffix of saved runs.
+// page writes the page of the run, or the run itself or its history if the file's suffix says so.
 // A recorded history has no story: its report explains what happened.
 func (a *account) page(name string) error {
+	if strings.HasSuffix(name, ".jsonl") {
+		return writeFile(name, a.history.Write)
+	}
 	if strings.HasSuffix(name, saved.Suffix) {
 		if a.result == nil {
 			return cli.Usagef("--out %s: a history has no run to save; a page has another name, such as report.html", name)
