@@ -42,7 +42,7 @@ const (
 	chunk = sector - 1
 
 	tagHead     = 'J' // of a batch's first sector
-	tagRest     = 'j' // of its others; never-written sectors are zero
+	tagRest     = 'j' // of a batch's other sectors; a sector that was never written has tag 0
 	tagSyncMark = 'W' // of a sync mark, which records that a batch in another file was synced
 
 	magic = "rpj2"
@@ -80,8 +80,8 @@ func seal(out, plain []byte, h Header) []byte {
 var zeros [chunk]byte
 
 // readHeader returns the header of the batch at the start of data, and the size of the batch on the
-// disk. The size is 0 if the batch is torn. The header is then unchecked. If no batch begins there,
-// the header is zero, too.
+// disk. For a torn batch, the size is 0 and the header is unverified. If no batch begins there,
+// both results are zero.
 func readHeader(data []byte) (h Header, size int64) {
 	if !beginsBatch(data) {
 		return Header{}, 0

@@ -44,7 +44,7 @@ type place struct {
 	at   int64
 }
 
-// chain returns the places of all bytes of each valid batch.
+// chain returns, for each valid batch, the file and position of each of its bytes, except padding.
 func (fx *fixture) chain() (batches [][]place) {
 	var found []location
 	names := []string{}
@@ -85,9 +85,9 @@ func (fx *fixture) chain() (batches [][]place) {
 	return batches
 }
 
-// TestDamage flips one bit. Open reports damage if a later batch says that the batch with the bit
-// was synced. If the bit is in the last batch, that looks like a torn end. Elsewhere the bit does
-// not matter.
+// TestDamage flips one bit at a time, and opens the journal. A flip in the last batch looks like a
+// torn write, so only that batch is lost. A flip in an earlier batch that is still needed gives
+// ErrDamaged. A flip anywhere else has no effect.
 func TestDamage(t *testing.T) {
 	for _, updates := range []int{6, 60} {
 		fx, before, after := newWrittenJournal(t, updates)
@@ -161,8 +161,8 @@ func TestReadsFail(t *testing.T) {
 	}
 }
 
-// An idle journal writes an empty batch as a mark. The mark proves that the last batch with updates
-// was synced.
+// An idle journal writes one empty batch, whose header records that the batch before it was synced.
+// So a flipped bit in that earlier batch is reported as damage, and not taken for a torn write.
 func TestMarkProvesTheLastBatch(t *testing.T) {
 	fx := newFixture(t, 4096, 3)
 	fx.mustOpen()
@@ -203,7 +203,7 @@ func TestForgedBatchInsideARecord(t *testing.T) {
 	var data []byte
 	for range 64 {
 		data = append(data, forged[:300]...)
-		data = append(data, make([]byte, 211)...) // 511 bytes with those before, the payload of a sector
+		data = append(data, make([]byte, 211)...) // 300 + 211 = 511, a sector's payload
 	}
 	for pad := range sector {
 		u := Update{Group: 1, Entries: []*raftpb.Entry{entry(1, 1, string(make([]byte, pad))+string(data))}}
@@ -225,7 +225,7 @@ func TestJudge(t *testing.T) {
 	cases := []struct {
 		name  string
 		found []b
-		want  string // numbers and salts that count, or "damaged"
+		want  string // "number/salt" of each valid batch, or "damaged"
 		seen  []b    // the batches that sync marks name
 	}{
 		{"nothing", nil, "", nil},
@@ -275,9 +275,9 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Open fails if a file that is in use is missing or truncated, or if another version wrote it. If
-// all files are missing, it does not begin a new journal. If the newest file is missing, only a
-// sync mark in the previous one shows that.
+// Open fails if a journal file in use is missing, zeroed or truncated, or has another version of
+// the format. It must fail, too, if all files are missing, instead of starting a new journal. Only
+// the loss of a free file is harmless.
 func TestLostFilesAreDamage(t *testing.T) {
 	newest := func(fx *fixture) string { return fx.j.live[len(fx.j.live)-1].slot.name }
 	all := func(fx *fixture, do func(*memFile)) {
@@ -310,7 +310,7 @@ func TestLostFilesAreDamage(t *testing.T) {
 		fx.mustOpen()
 		u := Update{Group: 9, Install: &Install{Replica: 1}}
 		after.apply(u)
-		for range 2 { // the second one's batch records that the first was synced
+		for range 2 { // the second batch records that the first was synced
 			fx.sync(u)
 			u = Update{Group: 9, Hard: &HardState{Term: 1}}
 		}

@@ -10,20 +10,21 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// memDisk is a disk in memory that can crash. Answers wait in a queue until the test delivers them.
-// A crash may lose any sector that was written after the last delivered sync.
+// memDisk is an in-memory disk that can crash. The results of syncs, loads and lists wait in a
+// queue until the test delivers them. A sync takes effect on delivery; a crash may lose any sector
+// that is not synced.
 type memDisk struct {
 	*files.Files
 	names   map[string]*memFile
-	durable map[string]*memFile // names that a crash leaves
+	durable map[string]*memFile // the files whose names survive a crash
 	queue   []func()
 	failing map[string]error      // by name: the error of the file's next syncs
 	tickets map[string]env.Ticket // of the last sync of each file
 	full    bool
 	writes  int
 	reads   int  // loads and lists
-	badRead int  // the number of the read that fails
-	hidden  bool // lists leave everything out
+	badRead int  // a read fails when reads reaches this number; 0 for never
+	hidden  bool // List returns no files
 	short   bool // a failing read returns all but the last byte, not an error
 	thrifty bool // keeps no data, for a benchmark of the journal alone
 }
@@ -132,7 +133,7 @@ func (d *memDisk) read() error {
 
 func (d *memDisk) answer(f func()) { d.queue = append(d.queue, f) }
 
-// deliver delivers the oldest waiting answer. It returns false if no answer waits.
+// deliver completes the oldest pending disk call. It returns false if none is pending.
 func (d *memDisk) deliver() bool {
 	if len(d.queue) == 0 {
 		return false
@@ -143,7 +144,7 @@ func (d *memDisk) deliver() bool {
 	return true
 }
 
-// run delivers answers until none is left.
+// run completes disk calls until none is pending.
 func (d *memDisk) run() {
 	for d.deliver() {
 	}
@@ -185,7 +186,7 @@ func (f *memFile) change(w memWrite) {
 }
 
 func (f *memFile) settle(n int) {
-	// An earlier sync may have covered some of these writes.
+	// Fewer than n writes may be pending, because an earlier sync may have made some durable.
 	for _, w := range f.pending[:min(n, len(f.pending))] {
 		f.platter = w.apply(f.platter)
 	}
@@ -193,7 +194,7 @@ func (f *memFile) settle(n int) {
 }
 
 func (f *memFile) crash(random *prng.Stream) {
-	survival := random.Between(0, 4) // out of 4
+	survival := random.Between(0, 4) // each sector survives with a probability of survival/4
 	for _, w := range f.pending {
 		if w.data == nil {
 			if random.Chance(survival, 4) {

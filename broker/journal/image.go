@@ -28,7 +28,8 @@ type Image struct {
 	// elements in use are never overwritten.
 	entries []*raftpb.Entry
 	bytes   int
-	// firstFile is the file where the image begins; nil until its first batch is written.
+	// firstFile is the oldest journal file that is needed to rebuild the image. It is nil until the
+	// image's first update is written.
 	firstFile *file
 	// checkpointRoll is how many files the journal had opened (its field rolls) at the group's last
 	// checkpoint.
@@ -84,7 +85,8 @@ func (i *Image) Term(index api.Index) (api.Term, bool) {
 	return i.Base.Term, index == i.Base.Index
 }
 
-// errMisfit: the update does not fit the image.
+// errMisfit means that an update contradicts the image: for example, it leaves a gap in the log or
+// lowers the term.
 var errMisfit = errors.New("impossible update")
 
 // maxIndex is the highest index that is accepted, so that sums of indexes do not overflow.
@@ -118,7 +120,8 @@ func (i *Image) check(u *Update) error {
 	return nil
 }
 
-// mustSync reports whether an update holds more than a commit index.
+// mustSync reports whether an update changes more than the commit index, which raft does not need
+// to be durable.
 func (i *Image) mustSync(u *Update) bool {
 	return u.fields() != hasHard || u.Hard.Term != i.Hard.Term || u.Hard.Vote != i.Hard.Vote
 }

@@ -41,20 +41,20 @@ type Journal struct {
 	disk   *files.Files
 	opts   Options
 	images map[api.GroupID]*Image
-	// uncounted is the size of the entries that were appended since OverLimit last counted.
+	// uncounted is the size of the entries appended since OverLimit last added up all images.
 	uncounted int
 
-	// The next batch. gathering has its bytes so far. mustSync: it holds more than commit indexes,
-	// so it must be synced. waiting has the callbacks for the sync. newImages has the images that
-	// begin in this batch.
+	// These fields describe the next batch. gathering has its encoded updates. mustSync is set once
+	// an update changes more than a commit index. waiting has the callbacks to run after the sync.
+	// newImages lists the images whose first update is in this batch.
 	gathering []byte
 	mustSync  bool
 	waiting   []func()
 	newImages []*Image
 	// idleFlushes counts the calls of Flush that put off a write, because no caller waits for it.
 	idleFlushes int
-	// syncUnrecorded: the journal does not say yet that its last updates are synced. The next batch
-	// will say so.
+	// syncUnrecorded: no header on disk records yet that the last batch with updates is synced. So
+	// another batch is due, even an empty one.
 	syncUnrecorded bool
 
 	// The batch that is being written, or else the last one.
@@ -158,7 +158,7 @@ func (j *Journal) due() bool {
 	return j.idleFlushes >= maxIdleFlushes
 }
 
-// write starts to write the gathering batch.
+// write seals the updates gathered so far into a batch, and starts its write and sync.
 func (j *Journal) write() {
 	f := j.live[len(j.live)-1]
 	for _, i := range j.newImages {
@@ -224,7 +224,8 @@ func (j *Journal) Oldest() (batch uint64, awaited bool) {
 	return j.synced + 1, j.inFlight || len(j.waiting) > 0
 }
 
-// emptyBatch returns an empty batch in the memory of the last one, unless that has grown too large.
+// emptyBatch returns a buffer with only the space for a batch header. It reuses plain, unless plain
+// is larger than maxKeptBuffer.
 func emptyBatch(plain []byte) []byte {
 	if cap(plain) > maxKeptBuffer {
 		plain = nil

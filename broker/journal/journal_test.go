@@ -20,7 +20,7 @@ type fixture struct {
 	disk  *memDisk
 	opts  Options
 	j     *Journal
-	room  int64 // that the journal may take for its files
+	room  int64 // free bytes on the disk, for Options.HasSpace
 	fails []error
 	marks map[string]int
 }
@@ -63,7 +63,7 @@ func (fx *fixture) sync(u Update) {
 	fx.t.Helper()
 	done := false
 	fx.j.Append(u, func() { done = true })
-	for range 4 { // a batch may be in flight, or a file being made
+	for range 4 { // several rounds: an earlier batch or a file creation may have to finish first
 		fx.j.Flush()
 		fx.disk.run()
 	}
@@ -100,7 +100,7 @@ func TestReopenGivesWhatWasSynced(t *testing.T) {
 	}
 }
 
-// flushAll flushes, and lets the disk answer, until nothing is left to do.
+// flushAll flushes and completes the disk calls, in enough rounds to sync every awaited update.
 func (fx *fixture) flushAll() {
 	for range 4 {
 		fx.j.Flush()
@@ -161,7 +161,7 @@ func TestNobodyWaits(t *testing.T) {
 	if called != 4 || fx.disk.writes != writes+1 {
 		t.Fatalf("done called %d times after %d writes", called, fx.disk.writes-writes)
 	}
-	// In the end the update is written.
+	// No caller waits for commit index 10, but it is written after maxIdleFlushes flushes.
 	for range maxIdleFlushes {
 		fx.j.Flush()
 		fx.disk.run()
@@ -284,7 +284,7 @@ func TestNeedCheckpoint(t *testing.T) {
 	if p := fx.j.NeedCheckpoint(); !slices.Equal(p, []api.GroupID{0, 2}) {
 		t.Fatalf("pressure %v", p)
 	}
-	// Each group is listed at most once before the journal opens another file.
+	// After even a small checkpoint, a group is not listed again until the next file is opened.
 	for _, g := range fx.j.NeedCheckpoint() {
 		fx.sync(Update{Group: g, Checkpoint: &Checkpoint{Index: fx.j.Image(g).First()}})
 	}

@@ -29,8 +29,8 @@ type machine struct {
 	failed bool
 	marks  map[string]int
 
-	now      model // with every update
-	base     model // after the first updates; their number is settled
+	now      model // the state after all updates so far
+	base     model // the state after the first m.settled updates; m.later has the rest
 	settled  int
 	later    []Update
 	promised int // number of updates that must survive a crash
@@ -89,7 +89,8 @@ func (m *machine) stop() {
 	}
 }
 
-// compare finds how many updates survived: no promised one may be missing.
+// compare checks that the recovered journal equals the model after some prefix of the updates. That
+// prefix must include every update that was reported durable. The model continues from there.
 func (m *machine) compare(t *rapid.T) {
 	var why []string
 	state := m.base
@@ -200,7 +201,7 @@ func (m *machine) actions() map[string]func(*rapid.T) {
 	}
 }
 
-// drawLiveGroup draws a group. The result is nil if the group has no replica.
+// drawLiveGroup draws a group id and returns it with its model, or with nil if it has no replica.
 func (m *machine) drawLiveGroup(t *rapid.T) (api.GroupID, *modelGroup) {
 	id := m.group(t)
 	if g := m.now[id]; g != nil && g.replica != 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// countsPerLimit is how often OverLimit adds up the images while they grow by one limit. So the
-// cost of counting follows the bytes that were appended, and not the number of calls.
+// countsPerLimit makes OverLimit cheap to call often: it adds up the sizes of all images only after
+// another limit/countsPerLimit bytes of entries were appended.
 const countsPerLimit = 8
 
 // OverLimit lists the groups that should make a checkpoint, so that the entries of all other groups

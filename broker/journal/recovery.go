@@ -88,8 +88,8 @@ func (r *recovery) listed(entries []env.FileInfo, err error) {
 	r.scan(0, 0, 0)
 }
 
-// scan looks for batches in the slots, from position at of slot n on. Its first read has at least
-// need bytes.
+// scan looks for batches in the journal's files, starting at position at of r.slots[n]. The first
+// read takes at least need bytes, so that a large batch is read whole.
 func (r *recovery) scan(n int, at, need int64) {
 	if n == len(r.slots) {
 		r.checkBatches()
@@ -110,8 +110,9 @@ func (r *recovery) pieceBytes() int64 {
 	return max(cmp.Or(r.opts.ReadBytes, math.MaxInt64)/sector, 1) * sector
 }
 
-// scanPiece notes the batches in data, which was read at a position of slot n. It returns where to
-// go on. If the piece ends inside a batch, need is the size of that batch.
+// scanPiece records the batches and sync marks in data, which was read from r.slots[n] at position.
+// It returns the position of the next read. If data ends inside a batch, the next read starts at
+// that batch, and need is the batch's size.
 func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64) {
 	for at = position; at < position+int64(len(data)); {
 		rest := data[at-position:]
@@ -199,7 +200,8 @@ func newerSalt(old, random uint64) uint64 {
 	return (old>>saltShift+1)<<saltShift | random&math.MaxUint32
 }
 
-// noSlot is the slot of a batch that is known from its sync mark alone.
+// noSlot stands in location.slot for a sync mark. The mark proves that a batch was synced, but does
+// not say which file holds the batch.
 const noSlot = -1
 
 // validBatches returns the valid batches that are still needed, in order. It returns false if one
@@ -213,7 +215,8 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 		return cmp.Or(cmp.Compare(b.Salt, a.Salt), cmp.Compare(a.Number, b.Number),
 			cmp.Compare(a.slot, b.slot), cmp.Compare(a.at, b.at))
 	})
-	// A batch is void if the first batch of a newer run has the same number or a lower one.
+	// Each run (one opening of the journal, identified by its salt) voids the batches of older runs
+	// from its own first number on. floor is the lowest first number among the newer runs.
 	valid := make(map[uint64]location)
 	floor, synced := uint64(math.MaxUint64), uint64(0)
 	for k, l := range found {
@@ -244,7 +247,8 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 	return chain, true
 }
 
-// replay applies the batches of the chain from the n-th on, a piece of a file at a time.
+// replay applies the valid batches r.chain[n:] to the images. It loads consecutive batches of one
+// file together, up to pieceBytes.
 func (r *recovery) replay(n int) {
 	if n == len(r.chain) {
 		r.findFreeSlots()
@@ -278,8 +282,9 @@ func (r *recovery) replay(n int) {
 	})
 }
 
-// apply applies the updates of a batch to the images. It skips the updates of a group that has no
-// image. They are outdated, because their image began in a batch that is no longer needed.
+// apply applies the updates of a batch to the images, and returns false if the batch is invalid. It
+// skips the updates of a group that has no image yet: a later batch either has a full copy of that
+// image, or deletes the group.
 func (r *recovery) apply(l location, f *file, data []byte) bool {
 	b, _, err := DecodeBatch(data)
 	if err != nil || b.Header != l.Header {
@@ -335,8 +340,8 @@ func (r *recovery) resyncLastBatch(l location, data []byte) {
 	})
 }
 
-// findFreeSlots lists the slots that hold no needed batch. It also syncs the folder, because the
-// names of the slots may not be durable yet.
+// findFreeSlots marks as free the slots (journal files) that hold no needed batch. It also syncs
+// the folder, because the previous process may have died before the files' names were durable.
 func (r *recovery) findFreeSlots() {
 	j := r.journal
 	live := make(map[*slot]bool)

@@ -22,8 +22,8 @@ type file struct {
 	slot        *slot
 	first, last uint64 // numbers of its first and last batch
 	end         int64  // position after its last batch
-	// images is the number of images that begin in this file. bytes is the size of all entries that
-	// these images hold now.
+	// images counts the images whose oldest needed update is in this file. bytes is the size of all
+	// entries that these images hold now.
 	images int
 	bytes  int
 }
@@ -44,7 +44,7 @@ type slots struct {
 	noSpace      bool
 	nextName     int
 	rolls        uint64
-	// previous is the file before the current one. It is nil once writeSyncMark has written to it.
+	// previous is the file before the current one, until writeSyncMark has put the sync mark there.
 	previous *file
 
 	// needCheckpoint lists the groups whose checkpoint may help to release the oldest file. It is
@@ -116,9 +116,9 @@ func (j *Journal) writeSyncMark() {
 	})
 }
 
-// rewriteOldImages copies images from old files into the next batch, so that the files can be
-// released. It does this while files run short and the images are small. If must is true, it always
-// does this for the oldest file.
+// rewriteOldImages copies into the next batch the images that depend on the oldest files, so that
+// these files can be reused. It goes on while more than half of the files are in use and the images
+// are small. If must is true, the oldest file's images are copied in any case.
 func (j *Journal) rewriteOldImages(must bool) {
 	for n, f := range j.live {
 		if !(must && n == 0) && !(j.runsShort(len(j.live)-n) && j.cheapToRewrite(f)) {
@@ -236,14 +236,14 @@ func (j *Journal) NeedCheckpoint() []api.GroupID {
 	return slices.Clone(j.needCheckpoint)
 }
 
-// attach makes f the file where the image begins.
+// attach records that the image's oldest needed update is in f, which keeps f from being reused.
 func (i *Image) attach(f *file) {
 	i.firstFile = f
 	f.images++
 	f.bytes += i.bytes
 }
 
-// detach subtracts the image from the fields images and bytes of the file where it begins.
+// detach undoes attach, so that the image no longer keeps its first file from being reused.
 func (i *Image) detach() {
 	if i.firstFile == nil {
 		return

@@ -11,7 +11,7 @@ import (
 type clock struct {
 	origin time.Time
 	slept  suspension
-	asked  bool // a wake-up is wanted at the time at
+	asked  bool // the process has asked for a wake-up; the field at says when
 	at     env.Time
 }
 

@@ -41,9 +41,9 @@ type Disk struct {
 	pools    map[string]*pool      // by top folder; "" is for the files outside of them
 	barriers []*call               // calls for which all later calls below the same folder wait
 	made     map[string]bool       // folders that exist and are synced
-	unmade   map[string]error      // by folder: why it could not be made, until it is
-	// lingering has the queues whose appends wait for further ones, with their size so far.
-	// lingerEnds: a timer is set that ends all these waits, within lingerTime.
+	unmade   map[string]error      // by folder: the error of its last creation, if that failed
+	// lingering has the queues whose small appends are held back to be merged, with the bytes held.
+	// lingerEnds: a timer is running that releases these appends within lingerTime.
 	lingering  map[*fileQueue]int
 	lingerEnds bool
 	lingerTime time.Duration
@@ -72,9 +72,9 @@ func NewDisk(fs FS, d *Driver) *Disk {
 // be opened. Any goroutine may call the function. Set it before the disk is used.
 func (d *Disk) TellShortage(tell func(error)) { d.fs.short = tell }
 
-// TellDenied sets a function that is called when the operating system does not let the process open
-// a file. Without this call, the node would believe that the file is damaged. Any goroutine may
-// call the function. Set it before the disk is used.
+// TellDenied sets a function that is called when the operating system denies access to a file. It
+// lets the node tell wrong permissions from a damaged file. Any goroutine may call the function.
+// Set it before the disk is used.
 func (d *Disk) TellDenied(tell func(error)) { d.fs.denied = tell }
 
 // Close waits for the calls that are running, drops the calls that wait, and closes every file. It

@@ -235,7 +235,8 @@ func TestOpenFilesAreBounded(t *testing.T) {
 	}
 }
 
-// Even if the process may open only a few files, the disk leaves some of them for connections.
+// Even under a low limit on open files, the two pools of a node's disk (journal and groups) leave a
+// quarter of the file descriptors for connections.
 func TestFewFilesAreSpared(t *testing.T) {
 	for _, limit := range []int{64, 150, 1024, 1 << 20} {
 		if left := limit - 2*(poolFilesOf(limit)+poolWorkers); left < limit/4 {

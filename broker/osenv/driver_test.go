@@ -75,7 +75,7 @@ func TestInboxIsBounded(t *testing.T) {
 				t.Fatal("one more than the bound came in")
 			}
 			d.Lost("peer")
-			d.inbox.addNow(func(env.Process) {}) // an answer does not wait for room
+			d.inbox.addNow(func(env.Process) {}) // like a disk result: never blocks
 			d.Start(c)
 			<-done
 			d.Do(func() {})
@@ -89,7 +89,7 @@ func TestInboxIsBounded(t *testing.T) {
 
 func TestLargeMessageComesAlone(t *testing.T) {
 	d := NewDriver()
-	d.Receive("peer", &api.Message{}, 4*maxArrivalBytes) // returns once it is in
+	d.Receive("peer", &api.Message{}, 4*maxArrivalBytes) // an empty inbox takes any size
 	d.Stop()
 }
 

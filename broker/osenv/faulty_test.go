@@ -19,7 +19,7 @@ type faulty struct {
 	ask func(doing, name string) error
 
 	mu   sync.Mutex
-	log  []string // "doing name", in the order of asking
+	log  []string // the operations so far, such as "sync x/f"
 	open int      // files
 	most int      // files open at one time
 }
@@ -105,7 +105,7 @@ type faultyFile struct {
 	name string
 }
 
-// If WriteAt is to fail, it writes half of the bytes first.
+// WriteAt writes half of the bytes before it returns an injected error.
 func (f *faultyFile) WriteAt(data []byte, position int64) (int, error) {
 	if err := f.fs.logAndCheckFault("write", f.name); err != nil {
 		n, _ := f.File.WriteAt(data[:len(data)/2], position)
@@ -137,7 +137,7 @@ func cmpErr(err error, otherwise func() error) error {
 	return otherwise()
 }
 
-// rig is a disk on a faulty FS, and a process that records the disk's answers.
+// rig is a Disk on a faulty FS, with a process that records the results of syncs and loads.
 type rig struct {
 	t      *testing.T
 	fs     *faulty
@@ -145,7 +145,7 @@ type rig struct {
 	disk   *Disk
 	tally  *tally
 	mu     sync.Mutex
-	faults map[string]error // by "doing name"
+	faults map[string]error // by operation, such as "sync x/f"
 	last   env.Ticket
 }
 
@@ -190,7 +190,7 @@ func (r *rig) begin(f func(t env.Ticket)) env.Ticket {
 	return r.last
 }
 
-// answered reports whether a ticket has its answer, and the answer's error.
+// answered reports whether the sync or load with ticket t has completed, and a sync's error.
 func (r *rig) answered(t env.Ticket) (ok bool, err error) {
 	r.driver.Do(func() {
 		if err, ok = r.tally.synced[t]; !ok {
@@ -256,6 +256,6 @@ func (r *rig) hold(what string) (release func()) {
 		return r.ask(doing, name)
 	}
 	release = sync.OnceFunc(func() { close(held) })
-	r.t.Cleanup(release) // before the disk waits for the operation
+	r.t.Cleanup(release) // runs before Disk.Close, which would wait for the held operation
 	return release
 }

@@ -33,7 +33,7 @@ type call struct {
 	kind     kind
 	name     string
 	ticket   env.Ticket
-	position int64 // or size
+	position int64 // for create and truncate: the file's size
 	length   int
 	data     []byte
 
@@ -53,7 +53,7 @@ func (c *call) changesNames() bool { return c.kind == create || c.kind == remove
 type fileQueue struct {
 	name  string
 	pool  *pool
-	calls []*call // the worker that owns the queue runs the first ones
+	calls []*call // oldest first; a call stays here until it has finished
 	owned bool    // a worker runs its calls, or the queue is in pool.ready
 
 	// Only the worker that owns the queue uses the following fields.
@@ -130,13 +130,13 @@ func (d *Disk) waitForOthers(c *call, l *fileQueue) {
 		}
 		if b := below.lastBefore(c); b != nil {
 			c.startAfter(b)
-			d.schedule(below) // its appends may linger
+			d.schedule(below) // start any appends that are held back for merging
 		}
 	}
 }
 
-// lastBefore returns the last call in the queue l that must end before c can run. c is a call on a
-// folder, and the file of l is below that folder.
+// lastBefore returns the last call in l for which c, a call on a folder above l's file, must wait.
+// The sync of a folder waits only for creations and removals.
 func (l *fileQueue) lastBefore(c *call) *call {
 	for _, b := range slices.Backward(l.calls) {
 		if c.kind != syncAll || b.changesNames() {

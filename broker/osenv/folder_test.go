@@ -69,8 +69,8 @@ func TestListLeavesOutForeignFiles(t *testing.T) {
 	}
 }
 
-// A file may be removed while its folder is listed. The list must not say that the folder is
-// missing. If a node believed that its journal's folder is missing, it would begin a new journal.
+// A file ("gone") is removed while its folder is listed. The listing must skip it, and not fail
+// with ErrNotExist: a node would conclude that it has no journal folder, and begin a new journal.
 func TestListWhileFilesGo(t *testing.T) {
 	path := t.TempDir()
 	f := mustOpen(t, path)

@@ -59,12 +59,12 @@ func explain(err error, doing, name string) error {
 	cause := err
 	var path *fs.PathError
 	if errors.As(err, &path) {
-		cause = path.Err // the rest repeats the operation and the name
+		cause = path.Err // drop the operation and the path; they are added below
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		cause = env.ErrNotExist
-	case errors.Is(err, syscall.ENOTEMPTY): // which Go counts among fs.ErrExist
+	case errors.Is(err, syscall.ENOTEMPTY): // keep this cause; it would also match fs.ErrExist
 	case errors.Is(err, fs.ErrExist):
 		cause = env.ErrExist
 	case errors.Is(err, syscall.ENOSPC):

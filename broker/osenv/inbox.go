@@ -16,8 +16,8 @@ const (
 // event is one call of a process.
 type event func(env.Process)
 
-// inbox holds the events for the next burst. Messages from outside wait when it is full. Answers to
-// the process's own calls never wait, because the process itself limits their number.
+// inbox holds the events that the driver has yet to pass to the process. Senders of messages block
+// while it is full. Results of disk calls never block, because the process limits their number.
 type inbox struct {
 	mu     sync.Mutex
 	room   sync.Cond
@@ -25,7 +25,7 @@ type inbox struct {
 	closed bool
 
 	events   []event
-	arrivals int                   // number of events that had to wait for room, at most maxArrivals
+	arrivals int                   // events added by waitAndAdd; at most maxArrivals
 	bytes    int                   // size of these events
 	losses   map[env.Endpoint]bool // endpoints with a Lost among the events
 }

@@ -5,9 +5,9 @@ import "time"
 // lingerTime is the longest time that a small append waits for further appends to its file.
 const lingerTime = 20 * time.Millisecond
 
-// linger reports whether a call that was just queued may wait. Nobody can see an append before
-// another call on its file or on a folder, and that call ends the wait. So many small appends cost
-// one wake-up of a worker, and one write.
+// linger holds back c, which was just queued, if it is a small append, and reports whether it did.
+// So many small appends cost one wake-up of a worker, and one write. The process cannot observe the
+// delay, because any call that could see the data releases the appends first.
 func (d *Disk) linger(l *fileQueue, c *call) bool {
 	bytes, waits := d.lingering[l]
 	if c.kind != appendTo || !waits && len(l.calls) > 1 || bytes+len(c.data) >= mergeMax {
@@ -21,7 +21,7 @@ func (d *Disk) linger(l *fileQueue, c *call) bool {
 	return true
 }
 
-// endLinger hands all appends that linger to the workers.
+// endLinger hands the workers all appends that were held back for merging.
 func (d *Disk) endLinger() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Small appends are written together, as soon as a call could see them or they have waited enough.
+// Three small appends are held back and merged into one write. A sync, a load, a listing of the
+// folder or the timer triggers that write.
 func TestSmallAppendsLinger(t *testing.T) {
 	for name, end := range map[string]func(*rig){
 		"sync":  func(r *rig) { r.wantSync("x/f", nil) },

@@ -1,7 +1,7 @@
 package osenv
 
-// poolFiles is how many files stay open in each top folder, if the process may open many more. Each
-// worker may open one file more.
+// poolFiles is the most files that stay open in each top-level folder; poolFilesOf lowers it if
+// file descriptors are scarce. In addition, each worker may briefly have one more file open.
 const poolFiles = 256
 
 // poolFilesOf is how many files stay open in each top folder, if the process may open limit files.

@@ -17,7 +17,7 @@ func lockFile(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK
 func fileLimit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return math.MaxInt32 // open calls will show the limit
+		return math.MaxInt32 // unknown: assume that there is no limit
 	}
 	return int(min(uint64(limit.Cur), math.MaxInt32))
 }

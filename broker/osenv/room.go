@@ -62,7 +62,7 @@ func RoomAt(path string) (Room, error) {
 	return roomOf(f)
 }
 
-// trialName is the file of TryRoom. No file of a Disk can have the name.
+// trialName is the name of TryRoom's temporary file. No file of a Disk can have this name.
 const trialName = "TRIAL"
 
 // TryRoom writes a file of the given size into a data folder, syncs it and removes it. This finds

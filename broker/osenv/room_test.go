@@ -41,7 +41,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// A trial finds out whether a file can be written, and leaves nothing behind.
+// TryRoom finds out whether a file can be written, and leaves no file behind.
 func TestTryRoom(t *testing.T) {
 	path := t.TempDir()
 	if err := TryRoom(path, 300<<10); err != nil {
@@ -72,7 +72,7 @@ func TestNoRoomIsNamed(t *testing.T) {
 	}
 }
 
-// Each error comes with a remedy.
+// Remedy has advice for a full, read-only or forbidden folder, but none for a plain I/O error.
 func TestRemedy(t *testing.T) {
 	path := t.TempDir()
 	for _, test := range []struct {

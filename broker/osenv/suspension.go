@@ -10,7 +10,7 @@ import (
 // system call. So suspension reads it only when the time of day has moved against the monotonic
 // clock, as it does after a suspension.
 type suspension struct {
-	// clocks returns how long the machine was suspended since it started. It reads two clocks.
+	// clocks returns how long the machine has been suspended since boot; nil if that is unknown.
 	clocks func() time.Duration
 	// before is what clocks returned when the process began.
 	before time.Duration
@@ -33,7 +33,7 @@ func (s *suspension) total(ahead time.Duration) time.Duration {
 	return time.Duration(s.slept.Load())
 }
 
-// count stores a new total, if it is longer than the last.
+// count stores a new total of suspended time, if it exceeds the stored one by shortSuspend or more.
 func (s *suspension) count(total time.Duration) {
 	for {
 		last := s.slept.Load()

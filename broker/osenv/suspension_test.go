@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A suspension is noticed when the time of day has moved against the monotonic clock. The total
-// never becomes less.
+// A suspend of the machine is noticed when the wall clock jumps relative to the monotonic clock.
+// The total of suspended time never decreases.
 func TestSuspension(t *testing.T) {
 	suspended := 3 * time.Hour // before the process began
 	s := suspension{clocks: func() time.Duration { return suspended }, before: suspended}

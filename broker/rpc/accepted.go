@@ -29,7 +29,7 @@ type listener struct {
 	net.Listener
 	// patience is how long a connection may stay open without an authenticated link or call.
 	patience time.Duration
-	// places has a token for every open connection, and one while Accept waits for the next.
+	// places is a semaphore: each open connection holds a token, and so does a pending Accept.
 	places chan struct{}
 	// full is called each time that the limit is reached.
 	full func()
@@ -66,13 +66,13 @@ func (l *listener) Accept() (net.Conn, error) {
 	c := &accepted{Conn: conn, hello: l.hello, leave: sync.OnceFunc(l.leave)}
 	c.late = time.AfterFunc(l.patience, func() {
 		if !c.trusted.Load() {
-			_ = conn.Close() // gRPC notices that the connection is closed, and calls Close, which frees its place
+			_ = conn.Close() // gRPC then calls c.Close, which releases the token in l.places
 		}
 	})
 	return c, nil
 }
 
-// enter waits for a free place. It returns false if the listener is closed.
+// enter waits until the limit allows another connection. It returns false if the listener closes.
 func (l *listener) enter() bool {
 	select {
 	case l.places <- struct{}{}:
@@ -105,7 +105,7 @@ type accepted struct {
 	heard int
 	hello func(who string)
 	late  *time.Timer
-	leave func() // frees its place
+	leave func() // lets the listener accept another connection
 }
 
 // Read implements net.Conn. Before the connection is trusted, it reads at most strangerBytes.
@@ -142,7 +142,8 @@ type origin struct {
 	connection *accepted
 }
 
-// trust marks the connection of a stream as trusted. ctx is the context of the stream.
+// trust exempts a stream's connection from the byte and time limits for unauthenticated senders.
+// ctx is the context of the stream.
 func trust(ctx context.Context) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -153,8 +154,8 @@ func trust(ctx context.Context) {
 	}
 }
 
-// trustConnection is called by gRPC when a stream begins. It trusts the connection if the client
-// has shown a certificate, or if the stream needs no login.
+// trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
+// for unauthenticated senders if the client has a valid certificate, or the stream needs no login.
 func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) (context.Context, error) {
 	if _, known := certificateOwner(ctx); known || !n.gate.requiresLogin(stream.FullMethodName) {
 		trust(ctx)

@@ -50,7 +50,8 @@ func TestStrangersSendLittle(t *testing.T) {
 	}
 }
 
-// An authenticated client may send more, and so may any client if no authentication is required.
+// The limit strangerBytes does not apply to an authenticated client or peer, nor to a client of a
+// node that requires no authentication.
 func TestOthersSendMuch(t *testing.T) {
 	d := &doorkeeper{}
 	d.view.Store(&access.View{Version: 1, Users: users(t, "root"), Decoy: decoySecret})
@@ -94,7 +95,7 @@ func TestSilentConnectionsEnd(t *testing.T) {
 	l.patience = time.Hour
 	kept, other := dial()
 	kept.(*accepted).trusted.Store(true)
-	kept.(*accepted).late.Reset(0) // as if the time were over
+	kept.(*accepted).late.Reset(0) // fire the authentication timeout now
 	late := time.AfterFunc(50*time.Millisecond, func() { kept.Write([]byte("x")) })
 	defer late.Stop()
 	if _, err := other.Read(make([]byte, 1)); err != nil {
@@ -102,7 +103,8 @@ func TestSilentConnectionsEnd(t *testing.T) {
 	}
 }
 
-// Unauthenticated peers are limited in number, and take no places from clients.
+// With a limit of one unauthenticated peer stream, a second is refused, but clients are still
+// served. A stream stops counting when it ends or authenticates.
 func TestStrangePeersAreFew(t *testing.T) {
 	s := serveGuarded(t, Guard{PeerSecret: "secret"})
 	s.gate.peers.places = 1

@@ -52,7 +52,7 @@ func wrongAddress(address string) string {
 }
 
 // exampleHint returns the end of an error message, such as "; write for example localhost:9092".
-// host is a part of what the user wrote. It may be only a port.
+// host is the usable part of the user's input. A bare number is taken for a port on localhost.
 func exampleHint(host string) string {
 	host = strings.TrimSuffix(host, ":")
 	if _, err := strconv.ParseUint(host, 10, 16); err == nil {

@@ -96,8 +96,8 @@ func TestCertificatesArePrincipals(t *testing.T) {
 	}
 }
 
-// Certificates with different subjects are different principals. An earlier release gave some of
-// them the same name.
+// The whole subject of a certificate names its principal. So "CN=admin,CN=root" does not get the
+// rights of the super user "CN=admin".
 func TestSubjectsAreWhole(t *testing.T) {
 	s, ctx := startGuardedNode(t, false), t.Context()
 	subject := func(names ...string) func(*x509.Certificate) {

@@ -85,8 +85,8 @@ func (c caller) answer(r *api.Response) {
 	}
 }
 
-// Link serves a client's link; see service.proto. The link ends when Link returns. A blocked read
-// or write ends only then, so each has its own goroutine.
+// Link serves a client's stream; see service.proto. gRPC unblocks a pending read or write only when
+// this handler returns, so reading and writing each have a goroutine of their own.
 func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses]) error {
 	c := &session{network: s.network, visitor: s.network.gate.accessOf(stream.Context()), out: newOutbox()}
 	if !c.visitor.register() {
@@ -127,7 +127,7 @@ type session struct {
 	out      *outbox
 	refusing bool         // the link will end soon
 	pending  atomic.Int64 // requests without an answer; at most maxPending
-	owed     atomic.Int64 // requests without a queued answer
+	owed     atomic.Int64 // like pending, but lowered only after the answer is queued
 	drains   atomic.Bool  // the client has said that it will send no further request
 	watch    watch
 }
@@ -219,8 +219,9 @@ func (c *session) answer(r *api.Response) {
 	c.pending.Add(-1)
 	if f := r.GetFetch(); f != nil {
 		if waiting := c.out.queued(); waiting+len(f.Batches) > maxQueued/2 {
-			// The answer does not fit into the outbox. Adding it would end the whole link, so this
-			// fetch gets an error instead. The client can repeat it.
+			// Fetched records may fill only half of the outbox, which leaves room for other
+			// answers. An overflow would end the link, so this fetch gets a retriable error
+			// instead.
 			r = &api.Response{Id: r.Id, Error: api.Errorf(api.Code_OVERLOADED,
 				"%d bytes of answers wait to be sent to this client, and there is no room for more of what it fetches; fetch less at a time, and retry after a pause", waiting)}
 		}

@@ -164,7 +164,7 @@ func closeAmongCalls(t *testing.T) time.Duration {
 	s.Close()
 	took := time.Since(began)
 	if took >= drainTime {
-		return took // the rest of the answers is lost by then
+		return took // Close timed out and may have dropped answers, so skip the checks
 	}
 	if answers, err := stream.Recv(); err != nil || len(answers.Responses[0].GetFetch().Batches) != 4<<20 {
 		t.Fatalf("the last answer was not sent: %v", err)
@@ -183,7 +183,7 @@ func closeAmongCalls(t *testing.T) time.Duration {
 func TestAnswersOutliveTheNode(t *testing.T) {
 	s := serve(t)
 	stream := s.link()
-	const many = 8 // more than gRPC itself takes from the queue
+	const many = 8 // more answers than gRPC buffers, so some stay in the node's outbox
 	for id := range uint64(many) {
 		stream.Send(&Requests{Requests: []*api.Request{produce(id, api.Acks_ALL)}})
 	}
@@ -290,14 +290,14 @@ func TestSlowClientIsPaused(t *testing.T) {
 	send(1)
 	s.await("a request", func() bool { return s.count() == 1 })
 	large := answer(1)
-	// The queue must stay long. So it holds no answers to fetches, because the node replaces these
-	// by short errors when the queue is long.
+	// Fill the node's outbox with CopySegment answers. Fetch answers would not do, because the node
+	// replaces them by short errors when the outbox is half full.
 	large.GetResponse().Body = &api.Response_CopySegment{CopySegment: &api.CopySegmentResponse{Data: make([]byte, 16<<20)}}
-	const many = 5 // gRPC itself takes up to three from the queue
+	const many = 5 // gRPC buffers up to three answers; the others stay in the node's outbox
 	for range many {
 		s.Send(s.sender(0), large)
 	}
-	send(2) // the node was already waiting to read this one
+	send(2) // may still arrive: the node began this read before the outbox filled
 	send(3)
 	time.Sleep(50 * time.Millisecond)
 	if s.count() > 2 {

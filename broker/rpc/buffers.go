@@ -12,8 +12,8 @@ const (
 	maxClass = 23
 )
 
-// bufferPool lends memory for messages on their way from or to a socket. gRPC's own pool clears
-// each buffer that it lends, and lends a megabyte for anything above 32 KiB.
+// bufferPool lends memory for messages on their way from or to a socket. It replaces gRPC's pool,
+// which wastes time on clearing each buffer, and lends a megabyte for anything above 32 KiB.
 type bufferPool struct {
 	classes [maxClass + 1]sync.Pool
 }

@@ -111,8 +111,8 @@ func setOtherHost(c *x509.Certificate) {
 
 func onlyServer(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
 
-// failure returns the error that a client gets when it uses a node. If waiting cannot help, the
-// error must come long before the client's timeout.
+// failure tries to create a topic through a client with the given TLS files and timeout, and
+// returns the error.
 func failure(t *testing.T, address string, files rpc.TLS, timeout time.Duration) error {
 	t.Helper()
 	c := rpc.Credentials{}
@@ -130,8 +130,8 @@ func failure(t *testing.T, address string, files rpc.TLS, timeout time.Duration)
 	return cl.CreateTopic(t.Context(), "t", client.TopicOptions{Partitions: 1})
 }
 
-// Both sides report why they cannot connect. If waiting cannot help, the client gives up
-// immediately.
+// For each TLS misconfiguration, both the client's error and the node's log name the cause. The
+// client fails immediately, because retries cannot help.
 func TestCausesAreTold(t *testing.T) {
 	ca, other := newAuthority(t), newAuthority(t)
 	good := ca.issue("client")

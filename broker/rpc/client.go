@@ -52,8 +52,8 @@ func (n *ClientNetwork) openLink(ctx context.Context, conn *grpc.ClientConn) (st
 		return clientStream{s, n.nodes.inbox}, nil
 	}
 	why := api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "%v", err)
-	// If the client could not authenticate, it answers its own requests with the reason. It cannot
-	// send them: the node accepts only little data from an unknown client.
+	// After a failed authentication, return a stream that fails each request locally with the
+	// reason. The node cannot do that, because it reads only little from an unauthenticated client.
 	if refused := (refusalError{}); errors.As(err, &refused) {
 		why = refused.cause
 	} else if _, broken := status.FromError(err); broken || errors.Is(err, io.EOF) {
@@ -74,8 +74,8 @@ func (n *ClientNetwork) authenticate(s grpc.BidiStreamingClient[Requests, Respon
 	})
 }
 
-// unproven is a link on which the authentication has failed. Nothing is sent on it. The client
-// answers its own requests with an error.
+// unproven stands in for a stream whose authentication has failed. It sends nothing, and answers
+// each request locally with the authentication error.
 type unproven struct {
 	why     *api.Error
 	answers chan *api.Response
@@ -137,8 +137,8 @@ type clientStream struct {
 	inbox Inbox
 }
 
-// receive implements stream. It reads until the link ends, even if the inbox takes no more
-// messages. If it stopped earlier, sent requests could be lost.
+// receive implements stream. It keeps reading even after the inbox has closed, because returning
+// would abort the link and drop requests that are still on their way.
 func (s clientStream) receive(l *link) error {
 	for ended := false; ; {
 		batch, err := s.Recv()

@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// A client sends requests that get no answer, and is closed immediately. The requests still arrive,
-// even if the link was not open yet.
+// A client sends produce requests with acks=0, and is closed immediately. The requests still
+// arrive, even if the link was not open yet.
 func TestCloseLetsArriveWhatIsNeverAnswered(t *testing.T) {
 	s := serve(t)
 	for _, up := range []bool{false, true} {
 		inbox := &notes{}
 		c := NewClientNetwork(inbox, Credentials{})
-		c.nodes.drain = time.Hour // never over: Close returns when the requests have arrived
+		c.nodes.drain = time.Hour // no timeout: Close returns when the requests have arrived
 		before, many := s.count(), 10
 		if up {
 			c.Send(s.address, requestMessage(produce(0, api.Acks_ALL)))
@@ -38,8 +38,8 @@ func TestCloseLetsArriveWhatIsNeverAnswered(t *testing.T) {
 	}
 }
 
-// If a node does not react, Close returns immediately. Only queued requests that get no answer make
-// it wait, and only briefly.
+// Close does not hang on an unresponsive node. It drops a queued acks=all request immediately, and
+// waits for the delivery of an acks=0 request only until the drain timeout.
 func TestCloseDoesNotWaitForNothing(t *testing.T) {
 	l := listen(t, "127.0.0.1:0") // where nobody answers
 	defer l.Close()

@@ -33,13 +33,14 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// borrowedFrames are Frames that point into a pooled buffer. They are valid until it is freed.
+// borrowedFrames are Frames that point into a pooled buffer, and are valid until buffer is freed.
 type borrowedFrames struct {
 	frames Frames
 	buffer mem.Buffer
 }
 
-// Unmarshal decodes a message. A client's message may have at most maxParts parts.
+// Unmarshal decodes a message. It refuses a client's message with more than maxParts nested
+// messages and strings.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *Requests, *api.Request:
@@ -77,8 +78,8 @@ const (
 	fieldFrames = 2
 )
 
-// encodeFrames is like encode, for Frames with one frame. It writes the two fields by hand, so that
-// the frame is encoded in its final place.
+// encodeFrames is like encode, for a Frames message with m as its only frame. It writes the
+// protobuf fields by hand, so that m is encoded straight into the buffer, without a copy.
 func encodeFrames(from env.Endpoint, m *api.Message) mem.Buffer {
 	const tags = 2
 	size := api.FrameSize(m)

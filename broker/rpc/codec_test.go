@@ -20,12 +20,12 @@ func (p spoilingPool) Put(b *[]byte) {
 
 func init() { buffers = spoilingPool{buffers} }
 
-// edgeSizes lie around the limits of the pool's classes.
+// edgeSizes include sizes around those of the smallest and the largest pooled buffer.
 var edgeSizes = []int{0, 1, 1 << 10, 1<<10 + 1, 1 << minClass, 5000, 1 << 20, 1<<maxClass + 1}
 
 func TestPoolLendsTheLengthAskedFor(t *testing.T) {
 	var pool bufferPool
-	pool.Put(new(make([]byte, 4100))) // too small for its class
+	pool.Put(new(make([]byte, 4100))) // no power of two: must not be lent as an 8 KiB buffer
 	for range 2 {
 		for _, size := range edgeSizes {
 			b := pool.Get(size)

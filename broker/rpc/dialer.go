@@ -40,7 +40,7 @@ type dialer struct {
 	open func(context.Context, *grpc.ClientConn) (stream, error)
 	// patience is how long the first link to an endpoint may take to open.
 	patience time.Duration
-	// drain is how long close waits for the delivery of messages that get no answer.
+	// drain is how long close waits for the delivery of acks=0 requests.
 	drain time.Duration
 	// pauses: after a link has broken, the dialer pauses before it opens a new one.
 	pauses bool
@@ -79,7 +79,7 @@ type dialState struct {
 }
 
 // send queues an encoded message for an endpoint. If no link can be opened now, it reports the link
-// as lost. last marks a message that gets no answer, so that close waits for its delivery.
+// as lost. last is true for an acks=0 request: close then waits for the message to be delivered.
 func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -160,8 +160,9 @@ func (d *dialer) removeEndedLink(l *link) {
 	}
 }
 
-// remember notes how a link has ended, for the next link to the same endpoint. If a link was open
-// only for a moment, the other end has refused it. That counts as a failure.
+// remember records why a link has ended, and sets the backoff and dial timeout of the next link to
+// the endpoint. Only a link that stayed open longer than retryMax resets the two, because a shorter
+// one was probably refused by the other end.
 func (d *dialer) remember(l *link) {
 	now := time.Now()
 	next := d.troubles[l.to]
@@ -193,8 +194,8 @@ func (d *dialer) trouble(with env.Endpoint) Trouble {
 	return d.troubles[with].Trouble
 }
 
-// close closes every link, and waits until all have ended. Queued messages that get no answer have
-// a little time to arrive first, at most d.drain.
+// close closes every link, and waits until all have ended. A link that has carried acks=0 requests
+// first gets up to d.drain to deliver its queue.
 func (d *dialer) close() {
 	d.mu.Lock()
 	d.closed = true
@@ -244,8 +245,8 @@ type link struct {
 	out    *outbox
 	ctx    context.Context
 	cancel func()
-	used   atomic.Bool // the link was used since the last check
-	// awaited: the link carries a message that gets no answer, so close waits for its delivery.
+	used   atomic.Bool // the link was used since the last call of retireIdle
+	// awaited: the link has carried an acks=0 request, so close waits for the queue's delivery.
 	awaited bool
 	// patience is how long the link may take to open. late: the link did not open in time.
 	patience time.Duration
@@ -333,7 +334,7 @@ func (l *link) watch() {
 		select {
 		case <-l.out.done:
 			if l.out.drained() {
-				select { // wait for the answers
+				select { // all requests are sent: give their answers time to arrive
 				case <-l.ctx.Done():
 				case <-time.After(idleTime):
 				}

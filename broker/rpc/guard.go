@@ -60,7 +60,7 @@ type gate struct {
 	// strangers counts the unauthenticated links of clients. peers counts those of other nodes.
 	strangers, peers limitedCount
 	current          atomic.Pointer[indexed]
-	mu               sync.Mutex // to make current
+	mu               sync.Mutex // held while current is rebuilt
 }
 
 // limitedCount is a count with a limit.
@@ -130,7 +130,8 @@ func (g *gate) currentView() *indexed {
 	return at
 }
 
-// user returns a user's credential, or a decoy and false for an unknown user.
+// user returns a user's credential. For an unknown user it returns false and a fake credential, so
+// that a login does not reveal which users exist.
 func (at *indexed) user(name string) (access.Credential, bool) {
 	users := at.view.Users
 	i, there := slices.BinarySearchFunc(users, name, func(u access.User, name string) int { return strings.Compare(u.Name, name) })
@@ -145,8 +146,8 @@ func (g *gate) requiresLogin(method string) bool {
 	return g.Required || g.PeerSecret != "" && method == Peer_Exchange_FullMethodName
 }
 
-// isSuperUser reports whether a principal is a super user. It warns if SuperUsers has only the name
-// that an earlier release gave the principal.
+// isSuperUser reports whether a principal is a super user. It warns if SuperUsers lists the
+// principal only as p.Former, the name that earlier releases derived from its certificate.
 func (g *gate) isSuperUser(p access.Principal, from string) bool {
 	name := p.Among(g.SuperUsers)
 	if name == p.Former && name != "" {
@@ -200,11 +201,11 @@ type clientAccess struct {
 	gate *gate
 	// from is the remote address.
 	from string
-	// trust marks the connection as trusted.
+	// trust exempts the connection from the limits for unauthenticated senders.
 	trust func()
 	// who is the authenticated client, nil before authentication.
 	who atomic.Pointer[identity]
-	// waiting: the link is counted in gate.strangers.
+	// waiting: the link counts towards the limit of unauthenticated links, gate.strangers.
 	waiting atomic.Bool
 	// refused is the error with which authentication has failed for good. The link will end soon.
 	refused *api.Error
@@ -294,8 +295,9 @@ func (v *clientAccess) refresh() *api.Error {
 		v.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 			"this node asks who you are: give a user and a password (--user and --password-file), or a certificate that it accepts")
 	case now == nil:
-		// The client is authenticated, so the link stays open. If the link ended, the client could
-		// not know whether its requests were executed.
+		// The node has no users or ACLs yet. Fail only this request, and leave v.refused unset:
+		// that would end the link, and the client would not know whether its requests were
+		// executed.
 		return noViewError()
 	case now == v.at:
 	default:

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// doorkeeper provides users and ACLs for a Guard. It can play a node that lags behind: the node
-// sees new ACLs, which the test stores in the field later, only after a call of Confirm.
+// doorkeeper provides users and ACLs for a Guard. To play a node that lags behind, a test stores a
+// newer view in d.later, which replaces d.view at the next call of Confirm.
 type doorkeeper struct {
 	view, later atomic.Pointer[access.View]
 	unsure      atomic.Pointer[api.Error]
@@ -223,8 +223,8 @@ func TestAnotherTry(t *testing.T) {
 	}
 }
 
-// Unauthenticated clients are limited in number and time, and take no places from authenticated
-// clients.
+// With a limit of two unauthenticated links, a third is refused, and the two are closed after a
+// timeout. Authenticated clients do not count towards the limit, and are served throughout.
 func TestStrangersAreFew(t *testing.T) {
 	d := &doorkeeper{}
 	d.view.Store(&access.View{Version: 1, Users: users(t, "root"), Decoy: decoySecret})

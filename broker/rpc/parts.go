@@ -44,7 +44,7 @@ func subtractParts(b []byte, m protoreflect.MessageDescriptor, left *int) {
 				part, _ = protowire.ConsumeBytes(part)
 				subtractParts(part, field.Message(), left)
 			case field.IsPacked():
-				*left -= len(part) / 16 // decoded, a number takes at most eight times its encoded size
+				*left -= len(part) / 16 // one part per 16 bytes, which decode to at most 128
 			}
 		}
 		b = b[n:]

@@ -16,8 +16,8 @@ import (
 // empties returns n empty requests, encoded.
 func empties(n int) []byte { return bytes.Repeat([]byte{1<<3 | 2, 0}, n) }
 
-// A message with more than maxParts parts is refused. Parts of parts count, too. It does not matter
-// how the message is split into buffers.
+// A message with more than maxParts parts (messages and strings, at any depth) is refused, even if
+// it arrives split over two buffers.
 func TestPartsOfAMessage(t *testing.T) {
 	topics := func(n int) []byte {
 		m := &api.MetadataRequest{}
@@ -48,7 +48,7 @@ func TestPartsOfAMessage(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// The limit does not apply to messages between nodes, which have many parts.
+	// The limit applies only to requests: a Responses message may have more parts.
 	if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(empties(maxParts + 1))}, &Responses{}); err != nil {
 		t.Errorf("another message: %v", err)
 	}

@@ -115,7 +115,7 @@ func (s served) wantPauses(to env.Endpoint) {
 	if last.pause < retryMin {
 		s.t.Errorf("the next link has to wait for %v", last.pause)
 	}
-	last.until = time.Now().Add(time.Hour) // like the real pause, but long enough for a slow machine
+	last.until = time.Now().Add(time.Hour) // extend the pause, so that it outlasts the test
 	s.peers.troubles[to] = last
 	s.peers.mu.Unlock()
 	before := dialed.Load()
@@ -142,8 +142,8 @@ func TestDialsPause(t *testing.T) {
 	serve(t).wantPauses(env.Endpoint(l.Addr().String()))
 }
 
-// If a peer was away for a long time, a node waits before it dials the peer again. If the peer has
-// just opened a link itself, the node does not wait.
+// A node is in its backoff after failing to reach a peer. When that peer connects to the node, the
+// backoff ends, and the node's next message reaches the peer.
 func TestCallingPeerIsReached(t *testing.T) {
 	a := serve(t)
 	l := listen(t, "127.0.0.1:0")
@@ -201,8 +201,8 @@ func TestDialsPauseWhereRefused(t *testing.T) {
 	serve(t).wantPauses(serveGuarded(t, Guard{PeerSecret: "secret"}).address)
 }
 
-// If a link does not open in time, the node gives the next link more time. It does so until a link
-// opens.
+// Connecting takes 100 ms, but the first dial timeout is 20 ms. The timeout doubles with each
+// attempt, so a link opens in the end.
 func TestSlowLinksComeUp(t *testing.T) {
 	s, inbox := serve(t), &notes{}
 	for _, pauses := range []bool{true, false} {

@@ -88,7 +88,8 @@ func TestNoPeersInPlainText(t *testing.T) {
 	}
 }
 
-// A client sends nothing to a node that has not proven that it knows the user's password.
+// The client's side of SCRAM fails against a fake node that sends an unacceptable challenge, or
+// cannot prove that it knows the user's credential.
 func TestImpostors(t *testing.T) {
 	says := map[string]func(*Sasl) *Sasl{
 		"few iterations":  func(m *Sasl) *Sasl { return challengeOf(m, "i=1") },
@@ -119,7 +120,7 @@ func challengeOf(m *Sasl, iterations string) *Sasl {
 	return &Sasl{Data: []byte("r=" + nonce + "more,s=c2FsdHNhbHQ=," + iterations)}
 }
 
-// FuzzSasl sends arbitrary authentication messages to a node, as a client and as a peer. None may
+// FuzzSasl sends two arbitrary authentication messages to a node, as a client. The login must not
 // succeed, and nothing may panic.
 func FuzzSasl(f *testing.F) {
 	d := &doorkeeper{}

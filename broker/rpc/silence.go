@@ -47,7 +47,7 @@ var errSilent = errors.New("nothing came back on the connection, and a new one w
 type silence struct {
 	// unheard is the number of bytes sent since data last arrived.
 	unheard atomic.Int64
-	// timer starts when unheard rises from 0.
+	// timer calls link.suspect quietTime after unheard has risen from 0.
 	timer *time.Timer
 	// connection is the link's connection. It is nil until the link is open.
 	connection atomic.Pointer[grpc.ClientConn]
@@ -96,7 +96,8 @@ func (l *link) suspect() {
 	s.unheard.Store(0) // the next message starts the timer again
 }
 
-// isOutrun reports whether a new connection is answered before the link's own connection.
+// isOutrun probes the node on the link's connection, and after a delay on a new one. It reports
+// whether only the new connection gets an answer, which means that the old one is dead.
 func (l *link) isOutrun(connection *grpc.ClientConn) bool {
 	ctx, cancel := context.WithTimeout(l.ctx, maxDialTimeout)
 	defer cancel()

@@ -85,8 +85,8 @@ func TestForgottenConnections(t *testing.T) {
 	}
 }
 
-// A node that is frozen for a while loses no link. Afterwards it answers a new connection no sooner
-// than the old one.
+// A node that is frozen for a while loses no link. The client probes it on the old connection and
+// on a new one, and keeps the link because both are answered together when the node resumes.
 func TestStandstill(t *testing.T) {
 	t.Parallel() // it waits
 	s := serve(t).answerAll()
@@ -102,7 +102,7 @@ func TestStandstill(t *testing.T) {
 	}
 }
 
-// A link is not probed while it receives answers, or sends nothing.
+// Sent bytes add up in unheard, and any received byte resets it to 0, which prevents a probe.
 func TestNoSuspicion(t *testing.T) {
 	s := &silence{timer: time.NewTimer(time.Hour)}
 	s.noteSent(10)

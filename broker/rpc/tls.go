@@ -102,7 +102,7 @@ func (r *renewed) read() error {
 }
 
 func (r *renewed) currentConfig() *tls.Config {
-	_ = r.read() // certificate and key may not match while they are being replaced; then the last ones stay in effect
+	_ = r.read() // may fail while the files are being replaced; then r.last stays in effect
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
@@ -145,8 +145,8 @@ func (r *renewed) describeCertificate() string {
 // ClientHandshake implements credentials.TransportCredentials.
 func (r *renewed) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	cfg := r.currentConfig()
-	// Some nodes request a certificate, but also accept a connection without one. They would refuse
-	// a certificate that is not valid for clients. So it is better to show none.
+	// With Requested, client certificates are optional, but a peer still refuses one that is valid
+	// only for servers. So connect without a certificate rather than with such a one.
 	if own := r.leaf(); r.files.Requested && own != nil && !forClients(own) {
 		cfg = cfg.Clone()
 		cfg.Certificates = nil

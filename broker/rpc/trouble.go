@@ -99,8 +99,8 @@ func (l *link) explain(err error) Trouble {
 	return l.explainUnwelcome(status.Convert(err).Message())
 }
 
-// isRefusal reports whether one of the two sides refused the link. This side refuses a link if the
-// other side cannot prove that it is the expected node.
+// isRefusal reports whether the link was refused, rather than broken or timed out. codes.Unknown
+// covers local errors, as when the other side fails to prove that it knows the password.
 func isRefusal(err error) bool {
 	if errors.Is(err, errLate) || errors.Is(err, context.Canceled) {
 		return false

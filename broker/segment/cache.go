@@ -1,18 +1,18 @@
 package segment
 
-// Cache limits the memory that the newest frames of many stores take together. When it is full, the
-// stores give up their frames in turn, and read them from the disk if they are needed again.
+// Cache limits the total memory of the stores' tails: the newest frames, which each store keeps for
+// fast reads. Over the limit, whole tails are emptied round-robin, and their reads go to the disk.
 type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
 
-	// turns has the tails that have grown since their last turn, next turn first. bytes is the sum
-	// of their sizes.
+	// turns is the eviction queue: a tail joins at the back when it grows, unless it is already
+	// queued. bytes is the total size of these tails.
 	turns []*tail
 	bytes int
 }
 
-// newTail returns an empty tail. A nil Cache gives a tail that shares its limit with no other.
+// newTail returns an empty tail. If c is nil, the tail gets a Cache of its own.
 func (c *Cache) newTail() *tail {
 	if c == nil {
 		c = &Cache{MaxBytes: tailBytes}

@@ -14,7 +14,8 @@ func appendData(s *Store, data []byte) {
 	s.Append(Frame{Kind: KindRecords, Index: s.Last() + 1, Term: 1, Base: s.Next(), Count: 1, Data: data})
 }
 
-// However the logs grow, their tails together fit into the cache, and each record can be read.
+// Four stores share a Cache. After each random append, the frames that they keep in memory fit its
+// limit, and the new record can be read.
 func TestTailsShareTheirCache(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		d, cache := newDisk(1), &Cache{MaxBytes: rapid.IntRange(0, 5000).Draw(rt, "limit")}

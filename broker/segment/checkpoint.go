@@ -44,7 +44,7 @@ type checkpoint struct {
 	position Position
 	// nameChanges is the value of Store.nameChanges at the start of the checkpoint.
 	nameChanges uint64
-	// waiting counts the answers of the disk that have yet to come.
+	// waiting counts the syncs that have yet to complete.
 	waiting int
 	err     error
 	done    func(Position, error)
@@ -74,7 +74,7 @@ func (c *checkpoint) synced(name string, err error) {
 		return
 	}
 	if c.err == nil {
-		c.err = c.s.syncError // another checkpoint's, after this one started
+		c.err = c.s.syncError // a sync outside this checkpoint may have failed meanwhile
 	}
 	if c.err != nil {
 		c.done(Position{}, c.err)

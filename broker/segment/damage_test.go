@@ -371,8 +371,8 @@ func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 	}
 }
 
-// Open notices a missing segment even if no term began in it. The state frame of the next segment
-// says how many entries the missing one had.
+// Open notices a missing segment even if all entries have the same term, so that no gap in the
+// terms shows it. The entry count in the next segment's state frame reveals the loss.
 func TestMissingSegmentIsNoticed(t *testing.T) {
 	d := newDisk(1)
 	s := Create(d.log(), firstState)
@@ -405,8 +405,8 @@ func TestReadOfAFileThatWasCut(t *testing.T) {
 	}
 }
 
-// If the disk fails to load a part of a log, Open returns the error, and changes nothing. If the
-// log is already open, the read fails, and the damage is reported.
+// If a load fails during Open, Open fails and changes no file. If the log is already open, the read
+// fails with ErrDamaged, and the damage is reported.
 func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	whole, synced := smallLog(t)
 	for n := 1; ; n++ {
@@ -444,7 +444,8 @@ func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	}
 }
 
-// The scrub finds a file that has lost all frames but its state frame, if another file follows it.
+// An old segment is truncated right after its state frame, so no frame in it is invalid. Scrub must
+// still report it, because the next segment does not begin where this one ends.
 func TestScrubFindsAFileOfItsStateAlone(t *testing.T) {
 	whole, synced := smallLog(t)
 	for _, file := range olderFiles(whole) {

@@ -60,14 +60,14 @@ const testGroup api.GroupID = 3
 // log returns the folder and the raft group of the log on this disk.
 func (d *disk) log() Log { return Log{Files: d.files, Folder: folder, Group: testGroup} }
 
-// run delivers the disk's answers until none is left.
+// run completes disk calls until none is pending.
 func (d *disk) run() {
 	for len(d.answers) > 0 {
 		d.step()
 	}
 }
 
-// step delivers the oldest answer.
+// step completes the oldest pending disk call.
 func (d *disk) step() {
 	next := d.answers[0]
 	d.answers = d.answers[1:]
@@ -206,7 +206,7 @@ func (d *disk) Remove(name string) {
 	}
 }
 
-// Sync makes the calls before it durable, but only when its answer is delivered.
+// Sync makes the earlier writes durable, but only when step or run completes it.
 func (d *disk) Sync(t env.Ticket, name string) {
 	settle := d.sync(name)
 	d.answers = append(d.answers, func() { d.files.Synced(t, settle()) })
@@ -233,8 +233,8 @@ func (d *disk) sync(name string) func() error {
 	return func() error { return f.sync(through) }
 }
 
-// sync makes the first writes to the file durable. The parameter through is the number of these
-// writes, counted since the file was created or the disk crashed.
+// sync makes the file's writes durable up to write number through. Writes are counted from the
+// file's creation or the last crash.
 func (f *file) sync(through int) error {
 	for ; f.calls < through && len(f.unsynced) > 0; f.calls++ {
 		f.durable = f.unsynced[0].apply(f.durable)

@@ -157,8 +157,7 @@ func (i *Import) Finish(done func(*Store, Tail, error)) {
 	i.f.Sync(i.folder, synced)
 }
 
-// open opens the copy, and reads every file completely. The function Open would read only the state
-// frames of older files.
+// open opens the copied log. Unlike Open, it verifies every frame of the older files, too.
 func (i *Import) open(done func(*Store, Tail, error)) {
 	last := i.manifest[len(i.manifest)-1]
 	var t Tail

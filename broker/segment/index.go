@@ -40,7 +40,7 @@ type segment struct {
 	// about pointSpacing bytes apart. In an old segment, points are added when the file is read.
 	points       []place
 	pointSpacing int64
-	// edge is the end of the frames that were read or written so far.
+	// edge is the place up to which the file is indexed.
 	edge place
 }
 
@@ -88,8 +88,8 @@ func (p place) after(fr *Frame) place {
 	return place{p.position + int64(fr.bytes()), p.index + 1, fr.nextOffset()}
 }
 
-// seek returns where to start reading if a certain frame is wanted. This is the last known place
-// that is not after the frame. beyond reports whether a place is after the frame.
+// seek returns the last indexed place at or before a wanted frame. The caller identifies that frame
+// by beyond, which reports whether a place is after it.
 func (g *segment) seek(beyond func(place) bool) place {
 	if !beyond(g.edge) {
 		return g.edge
@@ -117,8 +117,8 @@ func (s *Store) touch(g *segment) {
 	}
 }
 
-// DropCaches frees memory if nothing was read or appended since the last call. It drops the newest
-// frames, and the index points of old segments.
+// DropCaches frees memory if nothing was read or appended since the last call. It drops the cached
+// copies of the newest frames, and the index points of old segments.
 func (s *Store) DropCaches() {
 	if !s.used {
 		s.tail.empty()

@@ -117,7 +117,7 @@ type machine struct {
 func newMachine(t *rapid.T) *machine {
 	small := rapid.Bool().Draw(t, "small")
 	m := &machine{log: newLog(2_000), maxData: 300, disk: newDisk(rapid.Uint64().Draw(t, "disk")), goodDisk: newDisk(1)}
-	if !small { // segments longer than one load, frames longer than one chunk
+	if !small { // large enough for frames above largeDataBytes, and several loads per segment
 		m.log.roll, m.maxData = 150_000, largeDataBytes*5/4
 	}
 	m.good = m.log.create(m.goodDisk)

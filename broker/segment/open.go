@@ -111,9 +111,9 @@ func (r *recovery) fileSynced() bool {
 	return r.at == 0 || r.found[r.at].Segment <= r.synced.Segment
 }
 
-// readHeader reads the header of the state frame. It reads the rest of the frame only if the whole
-// file is to be read, or if a new term began in the previous segment. The rest says where that term
-// began.
+// readHeader reads the header of the current file's state frame. The frame's data is read, too, if
+// the file is to be replayed, or if the term rose during the previous segment: the data lists the
+// index at which each of the new terms began.
 func (r *recovery) readHeader() {
 	name := r.name()
 	r.s.f.Load(name, 0, headerBytes, func(data []byte, err error) {
@@ -221,8 +221,8 @@ func (r *recovery) beyondSynced(end int64) bool {
 	return segment > r.synced.Segment || segment == r.synced.Segment && end > r.synced.Length
 }
 
-// noteEnd looks for the frame that ends exactly at the synced position. It is called with the end
-// of each frame.
+// noteEnd is called with the end of each frame, and sets foundSyncedEnd if that is exactly the
+// synced position.
 func (r *recovery) noteEnd(end int64, index api.Index) {
 	at := Position{index, r.found[r.at].Segment, end}
 	if r.synced.Index == 0 { // an import: the manifest does not say the index
@@ -231,7 +231,8 @@ func (r *recovery) noteEnd(end int64, index api.Index) {
 	r.foundSyncedEnd = r.foundSyncedEnd || at == r.synced
 }
 
-// addFrames adds frames to the store. It writes those above the synced position to the disk again.
+// addFrames replays frames and adds them to the store. It rewrites those after the synced position,
+// because after a failed sync they may exist only in the page cache.
 func (r *recovery) addFrames(at place, raw []byte, frames []Frame) bool {
 	start, again := at.position, at.position
 	for i := range frames {
@@ -252,8 +253,9 @@ func (r *recovery) addFrames(at place, raw []byte, frames []Frame) bool {
 	return true
 }
 
-// segmentRead continues the recovery after a segment was read. If the store's active segment is now
-// shorter than the file, the rest of the file is invalid.
+// segmentRead decides what follows the reading of a file: the next file, the end of the log, or an
+// error. For a replayed file, g.length covers only the valid frames, so it may be below
+// file.Length.
 func (r *recovery) segmentRead() {
 	if r.replayError != nil {
 		r.done(nil, Torn{}, r.replayError)

@@ -95,8 +95,8 @@ func (r *logRead) addWanted(frames []Frame) bool {
 // fits reports whether the read has room for another frame. The first frame always fits.
 func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+bytes <= r.max }
 
-// start begins to read the segment g, shortly before the first wanted frame. beyond is the
-// parameter of seek.
+// start begins to read the segment g at the last indexed place up to the first wanted frame. beyond
+// reports whether a place is after that frame.
 func (r *logRead) start(g *segment, beyond func(place) bool) {
 	r.segment = g
 	r.s.touch(g)
@@ -115,11 +115,11 @@ func (r *logRead) start(g *segment, beyond func(place) bool) {
 	w.loadNext(0)
 }
 
-// ended is called when the read of a file has ended. The error does not say whether the file is
-// damaged, or retention has dropped it. So ended finds that out itself.
+// ended completes the read. It ignores the error, which does not tell damage from retention. If no
+// frame was read, the segment is damaged, unless retention has dropped it meanwhile.
 func (r *logRead) ended(error) {
 	if len(r.frames) > 0 {
-		r.done(r.frames, nil) // each frame is checked; an error after them shows at the next read
+		r.done(r.frames, nil) // these frames are valid; the next read finds any damage after them
 		return
 	}
 	if _, held := r.s.find(r.segment.index); !held {

@@ -116,7 +116,7 @@ func (r *Repair) Write(data []byte) error {
 		r.advance(&fr)
 	}
 	if r.complete() {
-		r.partial = nil // the peer's file is too long
+		r.partial = nil // ignore any bytes that the peer has sent after the last frame
 	}
 	if _, _, more := r.Next(1); !more && len(r.partial) > 0 {
 		return r.reject()

@@ -155,7 +155,7 @@ func TestWrongLengthIsFound(t *testing.T) {
 			})
 			d.run()
 			if file.Segment >= synced.Segment {
-				continue // a cut there is no damage, or keeps the log from opening
+				continue // Open reads these files whole, so it meets the wrong length before Scrub
 			}
 			s, _ := opened(t, d, synced)
 			found := false

@@ -24,8 +24,8 @@ var (
 // least stateFactor times the bytes of the state. So states take at most a fifth of the log.
 const stateFactor = 4
 
-// From largeDataBytes on, an entry's data is written from where it is. For smaller data, a copy
-// behind the header costs less than a second write.
+// largeDataBytes is the size from which an entry's header and data are appended separately, to
+// avoid copying the data. For a smaller entry, the copy costs less than a second write.
 const largeDataBytes = 32 << 10
 
 // Position says up to where a log is synced.
@@ -194,8 +194,7 @@ func (s *Store) noteAppended(fr Frame) {
 	s.used = true
 }
 
-// termStartAt returns an index with the term of its entry. The terms in a state frame are stored as
-// differences from this pair.
+// termStartAt returns the pair of i and the term of entry i, even if that term began earlier.
 func (s *Store) termStartAt(i api.Index) termStart {
 	n := sort.Search(len(s.terms), func(k int) bool { return s.terms[k].index > i })
 	return termStart{i, s.terms[n-1].term}

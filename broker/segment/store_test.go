@@ -123,7 +123,7 @@ func TestReopenedLogHoldsEverything(t *testing.T) {
 type watching struct {
 	Tail
 	disk  *disk
-	first int // loads up to then
+	first int // disk.loads when the first entry arrived
 }
 
 func (w *watching) ApplyFrame(fr Frame) error {
