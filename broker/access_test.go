@@ -33,9 +33,9 @@ func (c *cluster) users(at env.Endpoint) string {
 	return strings.Join(names, " ")
 }
 
-// Config.FirstUser creates a user only if the cluster has none. So the deleted user root does not
-// come back when the nodes restart. Each node's answer includes every change made before the
-// question, even after all nodes have lost power.
+// The test creates the user ann and an ACL, and deletes the first user, root. Every node must
+// report these changes, even after all nodes restart. root must not come back, because
+// Config.FirstUser creates a user only if the cluster has none.
 func TestUsersAndACLs(t *testing.T) {
 	c := newCluster(t, 1, three...)
 	c.waitFor("the cluster", func() bool { return len(c.metadata(three...).GetNodes()) == 3 })

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// restartElsewhere restarts nodes at other addresses. Each of them joins through the node at the
-// address hub.
+// restartElsewhere restarts nodes at new addresses; to maps a node's name to its new address. Each
+// restarted node gets hub as its only address in Config.Join.
 func (c *cluster) restartElsewhere(hub env.Endpoint, to map[env.Endpoint]env.Endpoint) {
 	for _, name := range three {
 		if to[name] != "" {
@@ -33,7 +33,7 @@ func (c *cluster) restartElsewhere(hub env.Endpoint, to map[env.Endpoint]env.End
 	}
 }
 
-// locate returns a node's address as another node knows it.
+// locate asks the node at the address by for the current address of the named node.
 func (c *cluster) locate(name, by env.Endpoint) env.Endpoint {
 	_, id := c.Nodes[name].Identity()
 	for _, n := range c.metadata(by).GetNodes() {
@@ -163,8 +163,9 @@ func TestLatestAddressCounts(t *testing.T) {
 	c.expectFine()
 }
 
-// Messages may claim to come from a node that has moved. The receiver asks at their addresses who
-// is there, but only twice a second, so nobody can use it to flood others.
+// A node that gets a peer's message from an unknown address asks that address which node is there.
+// Of 200 such messages, only about two a second may lead to a request, so that forged messages
+// cannot make the node flood other hosts.
 func TestUnknownAddressesAreAskedInTurn(t *testing.T) {
 	c := newCluster(t, 51, three...)
 	c.prepareTopic(three...)
@@ -207,7 +208,7 @@ func TestRevisionOutlivesPower(t *testing.T) {
 		}
 		told[q.GetRevision()] = q.GetAddress()
 	}
-	c.Hosts["n1:1"].Kill() // without a quorum nothing is recorded
+	c.Hosts["n1:1"].Kill() // so that the meta group has no quorum to record the new addresses
 	c.Hosts["n2:1"].Kill()
 	for _, at := range []env.Endpoint{"a:1", "b:1", "c:1", "b:1"} {
 		c.Hosts["n3:1"].Crash(disk.Crash{Lose: 100})

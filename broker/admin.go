@@ -59,7 +59,8 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 	}
 	h.meta.propose(q, func(response *api.Response) {
 		if q.GetJoin() != nil {
-			response.ClusterId = h.identity.Cluster // also with an error, which may name the leader to ask
+			// Even an error names the cluster, because it may redirect the joiner to the leader.
+			response.ClusterId = h.identity.Cluster
 		}
 		h.reply(c, response)
 	})

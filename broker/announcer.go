@@ -102,8 +102,8 @@ func (a *announcer) introduce(to env.Endpoint) {
 	}
 }
 
-// ask finds out which node is at an address. It does nothing if this node has asked about any
-// address just now.
+// ask finds out which node is at an address. It does nothing if its last request, to any address,
+// was less than checkEvery ticks ago.
 func (a *announcer) ask(at env.Endpoint) {
 	if a.clock.ticks >= a.checkAt {
 		a.checkAt = a.clock.ticks + checkEvery
@@ -129,9 +129,9 @@ func (a *announcer) targets() []env.Endpoint {
 	return slices.DeleteFunc(slices.Compact(list), func(at env.Endpoint) bool { return at == a.cfg.Address })
 }
 
-// joinedLater reports whether this node's state of the meta group is too old to have a node. One of
-// these nodes may lead the meta group now. It then needs this node's address to send it the newer
-// state.
+// joinedLater reports whether the given node joined too recently to be in the local metadata. Such
+// a node may lead the meta group by now. Then it needs the local node's address, to send the newer
+// metadata there.
 func (a *announcer) joinedLater(id api.NodeID) bool { return id > a.meta.state.LastNode() }
 
 // noteAddress handles a node's address that another node has reported.
@@ -163,8 +163,8 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 	}
 }
 
-// proposeAddress proposes another node's address to meta. It does so only if this node leads the
-// meta group and knows no newer address.
+// proposeAddress proposes a node's announced address to meta. It does so only if this node leads
+// the meta group and knows no newer address.
 func (a *announcer) proposeAddress(q *api.Request) {
 	r := q.GetUpdateNode()
 	node := a.meta.state.Node(api.NodeID(r.GetNodeId()))

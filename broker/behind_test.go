@@ -68,9 +68,9 @@ func TestMessagesForAnotherNodeAreDropped(t *testing.T) {
 	}
 }
 
-// If a link to another node breaks, the node tells its raft groups. It does so whether it knows the
-// other node's address from meta or only from a message. If a link to a client breaks, it does not
-// tell them.
+// Raft groups are told of a broken link only if it led to a node, not to a client. An endpoint
+// counts as a node if the metadata has it as a node's address. For a node that the metadata lacks
+// (here node 9), the address of its last message counts.
 func TestWhoIsANode(t *testing.T) {
 	n := newOutdatedNode(t)
 	n.directory.sightings[1] = sighting{at: "before:1"}
@@ -80,6 +80,6 @@ func TestWhoIsANode(t *testing.T) {
 			t.Errorf("%s is a node: %t", peer, !want)
 		}
 	}
-	n.serving, n.local.order = true, []*group{nil} // whoever looks at this group panics
+	n.serving, n.local.order = true, []*group{nil} // a visit to the nil group would panic
 	n.host.unreachable("client")
 }

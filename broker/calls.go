@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// calls has the requests that this node has sent to other nodes, until they are answered.
+// calls tracks this node's unanswered requests to other nodes.
 type calls struct {
 	*self
 	network env.Network

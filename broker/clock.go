@@ -52,7 +52,7 @@ func (c *nodeClock) callAfter(wait env.Time, do func()) { c.timers.Call(c.source
 // now is the time of the wall clock. The node writes it into log entries.
 func (c *nodeClock) now() api.Milliseconds { return api.Milliseconds(c.source.Wall()) }
 
-// uptime is how long the node has been up. A pause may count for less than it lasted.
+// uptime is how long the node has been up. A pause of the process counts as at most maxStep.
 func (c *nodeClock) uptime() api.Milliseconds {
 	return api.Milliseconds(c.upFor.until(c.source.Now()) / env.Millisecond)
 }

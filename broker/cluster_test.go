@@ -196,8 +196,9 @@ func TestTopicDeletedAndMadeAgain(t *testing.T) {
 	c.expectFine()
 }
 
-// Each node's journal marks deleted raft groups, so that they do not come back. It drops the mark
-// when a restart can no longer bring the topic back.
+// The journal keeps a mark for each deleted raft group, so that a restart does not recreate the
+// group. These marks must not pile up: after 100 topics are created and deleted, each node has
+// fewer than 100.
 func TestMarksAreForgotten(t *testing.T) {
 	c := newCluster(t, 16, three...)
 	c.prepareTopic(three...)
@@ -341,8 +342,9 @@ func TestHeartbeatsForOthersAreDropped(t *testing.T) {
 	c.expectFine()
 }
 
-// The leader repeats a lost offer of a snapshot, even while another node requests segments all the
-// time.
+// The leader's first snapshot message to a follower is lost, and the leader must send another.
+// Meanwhile the test's client keeps requesting segments. The leader must not take these requests as
+// a sign that the follower is copying the snapshot.
 func TestLostOfferIsRepeated(t *testing.T) {
 	c := newCluster(t, 26, three...)
 	c.prepareTopic(three...)

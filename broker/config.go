@@ -17,8 +17,8 @@ type Config struct {
 	// Init founds a new cluster if the disk is empty. If Join is set, too, the node first asks those
 	// nodes, and founds a cluster only if none of them has one.
 	Init bool
-	// Join are nodes of a cluster to join if the disk is empty. A node with data needs them only if
-	// all other nodes have new addresses.
+	// Join lists nodes of the cluster to join if the disk is empty. A node with data needs the list
+	// only if all other nodes have new addresses.
 	Join []env.Endpoint
 	// SegmentBytes is the default segment size of topics. Only the node that founds the cluster uses
 	// this setting; the cluster then keeps it.
@@ -46,8 +46,8 @@ type Config struct {
 	// Tick is raft's unit of time. Followers call an election after 10 to 20 ticks without a
 	// leader.
 	Tick env.Time
-	// BalanceTicks is the number of ticks for which another replica may lead a partition. Then the
-	// preferred replica takes over.
+	// BalanceTicks is how many ticks a leader waits before it hands a partition back to the
+	// preferred replica.
 	BalanceTicks int
 	// SpreadTicks is the time between two steps that spread the leadership of partitions evenly over
 	// the nodes. Each step changes one preferred leader. 0 turns this off.
@@ -108,7 +108,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// World gives a node access to everything outside.
+// World is a node's only access to the outside: clock, disk, network, randomness and tracing.
 type World struct {
 	Clock   env.Clock
 	Disk    env.Disk

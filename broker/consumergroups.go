@@ -11,8 +11,8 @@ import (
 // groups.
 type shardLog struct {
 	group *group
-	// shard is the coordinator that uses this log. A snapshot replaces the coordinator of the raft
-	// group, and the new one gets a new log.
+	// shard is the coordinator that uses this shardLog. Installing a snapshot gives the raft group
+	// a new coordinator with a new shardLog; Lost detects that by this field.
 	shard *coordinator.Shard
 }
 

@@ -38,8 +38,9 @@ func TestCommitsAreNoSignOfLife(t *testing.T) {
 	c.expectFine()
 }
 
-// A static member that joins again gets no more time to give up its partitions. The test lets it
-// join again all the time, or only after the coordinator has refused its heartbeat.
+// A static member never gives up its partitions, and rejoins instead: either every 900 ms, or
+// whenever its heartbeat is refused. Rejoining must not extend its rebalance timeout, so a second
+// member must get partitions.
 func TestInstanceGivesUpInTime(t *testing.T) {
 	for what, again := range map[string]env.Time{"when it is refused": 60 * env.Second, "all the time": 900 * env.Millisecond} {
 		c := newGroupCluster(t, 51, 2)
@@ -74,8 +75,8 @@ func TestInstanceGivesUpInTime(t *testing.T) {
 	}
 }
 
-// A full coordinator cannot give partitions to new members. When there is room again, the members
-// get their partitions.
+// Committed offsets fill the coordinator's state up to its size limit (GROUPS_FULL). A member that
+// joins then gets no partitions. It gets them once deleting another group has made room.
 func TestGroupGetsItsTopicsWhenThereIsRoom(t *testing.T) {
 	const node, partitions = "n1:1", 250
 	c := newCluster(t, 52, node)

@@ -192,7 +192,8 @@ func TestSilentAndSlowMembersAreEnded(t *testing.T) {
 	if got := c.committed(silent.GetKeeps()[0]); got[0] != 7 {
 		t.Errorf("committed is %v, want 7", got)
 	}
-	// The second member joins, and the first gives up nothing.
+	// Member c joins, and b never gives up a partition. So b is removed, but c must not get the
+	// partitions before b's session of 5 s has run out.
 	slow := ms[0]
 	next := c.ok(func() *api.Request {
 		return join("c", func(q *api.JoinGroupRequest) { q.RebalanceMs = 2000 })
@@ -252,7 +253,8 @@ func TestCoordinatorsEndLosesNothing(t *testing.T) {
 	c.expectFine()
 }
 
-// A group follows its topics as they are created, extended and deleted.
+// A consumer group's assignment changes when a subscribed topic is created, gets more partitions,
+// or is deleted.
 func TestGroupFollowsTopics(t *testing.T) {
 	c := newGroupCluster(t, 44, 2)
 	ms := members{c.ok(func() *api.Request {
@@ -282,8 +284,9 @@ func TestGroupFollowsTopics(t *testing.T) {
 	c.expectFine()
 }
 
-// A node joins when old commands in the log of the consumer groups are already deleted. It gets a
-// snapshot and can become the coordinator.
+// A new node gets a replica of every shard (a partition of the topic that stores the consumer
+// groups), and is elected its leader. As the coordinator it must know the existing members and
+// offsets.
 func TestShardMovesToAJoiner(t *testing.T) {
 	c := newGroupCluster(t, 45, 2)
 	ms := c.joinMembers("a")

@@ -12,7 +12,8 @@ type copyLimiter struct {
 	left int64
 	// filledAt is the uptime at which the bucket was last filled.
 	filledAt api.Milliseconds
-	// queue has the pieces that wait: at most one or two for each raft group that copies.
+	// queue holds the requests for pieces of segments that wait for the limit: one or two for each
+	// raft group that is copying.
 	queue []piece
 }
 
@@ -34,7 +35,8 @@ func (c *copyLimiter) queuePiece(bytes int, ask func()) {
 	c.dispatch()
 }
 
-// refill is called once a tick.
+// refill adds the bytes that the rate allows since the last call, and sends queued requests. It is
+// called once a tick.
 func (c *copyLimiter) refill(now api.Milliseconds) {
 	const second = 1000
 	c.left = min(c.left+c.rate*int64(now-c.filledAt)/second, max(c.rate/copyBurst, 1))

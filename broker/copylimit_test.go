@@ -76,7 +76,7 @@ func TestCopiesHaveARate(t *testing.T) {
 	}
 }
 
-// Without a CopyRate, the network limits a copy.
+// With CopyRate 0 a copy is not throttled, so it takes less than a second.
 func TestCopiesWithoutARate(t *testing.T) {
 	if bytes, took := joinsAtRate(t, 44, 0, nil); took > env.Second {
 		t.Errorf("%d bytes were copied in %d ms", bytes, took/env.Millisecond)

@@ -64,7 +64,7 @@ func (d *directory) isNewer(told location, node *meta.Node) bool {
 	switch {
 	case node.Revision > 0:
 		return true
-	case told.before == "": // this node had no state to compare with
+	case told.before == "": // this node had no metadata yet when the announcement came
 		return d.meta.state.Level() > 0
 	}
 	return node.Address == told.before || node.Address == string(told.at)

@@ -38,13 +38,14 @@ func (s *diskSpace) heard(from api.NodeID, low bool) {
 	}
 }
 
-// watch is called once a tick. After the disk was low, it must have a quarter more than the reserve
-// free before it counts as normal. So the node does not switch back and forth.
+// watch updates low and critical, once a tick. A low disk counts as normal again only when 1.25
+// times the reserve is free, so that the state does not flap.
 func (s *diskSpace) watch() {
 	free, reserve := s.disk.Free(), s.cfg.ReserveBytes
 	was := s.low
 	s.low = free < reserve || was && free < reserve+reserve/4
-	s.meta.replicasDue = s.meta.replicasDue || s.critical // replicas may be waiting to be created
+	// No replicas are created while space is critical, so the keeper has to try again.
+	s.meta.replicasDue = s.meta.replicasDue || s.critical
 	s.critical = free < reserve/2
 	switch {
 	case s.low && !was:

@@ -8,7 +8,8 @@ import (
 // remembers only a destroyed replica.
 func (n *Node) Groups() []api.GroupID { return n.journal.Groups() }
 
-// Readings returns how many bytes are reserved for fetches that read, and how many fetches wait.
+// Readings returns the memory that fetches have reserved for disk reads, and the number of fetches
+// that wait for such memory.
 func (n *Node) Readings() (bytes, waiting int) { return n.reader.Load() }
 
 var MaxReadingBytes = new(Config).memoryShares().fetches

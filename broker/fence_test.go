@@ -112,8 +112,8 @@ func TestCommitsComeInOrder(t *testing.T) {
 	c.expectFine()
 }
 
-// If a response would be too large for any link, the client gets an error. It can then ask for
-// less.
+// A request for all committed offsets of a group fails if the response would exceed the size limit.
+// A request for fewer partitions succeeds.
 func TestAnswerThatIsTooLarge(t *testing.T) {
 	c := newGroupCluster(t, 93, 40)
 	for _, name := range three {

@@ -134,8 +134,8 @@ func TestLeastBytesAreWaitedFor(t *testing.T) {
 	}
 }
 
-// Many fetches of old records take turns, within the node's limit of memory. All get their records.
-// Fetches of the newest records do not have to wait.
+// Of 80 concurrent fetches from the disk, many must queue, so that the node stays within its memory
+// limit. Each still gets its records. A fetch of the newest record bypasses the queue.
 func TestFetchesOfOldRecordsTakeTurns(t *testing.T) {
 	c := newColdCluster(t)
 	ok := func(id uint64) bool { return len(c.client.answers[id].GetFetch().GetBatches()) > 0 }
@@ -215,7 +215,8 @@ func TestFetchesOfAnIdleLogTakeTurns(t *testing.T) {
 	}
 }
 
-// Large batches are not kept in memory. So even a consumer that keeps up reads them from the disk.
+// Large batches are not kept in memory, so even consumers at the end of the log read them from the
+// disk. 200 fetches of one new 7 MiB batch must all succeed within the node's memory limit.
 func TestReadersOfLargeBatchesTakeTurns(t *testing.T) {
 	c := newCluster(t, 1, lone)
 	c.askUntilFinal(func() *api.Request {

@@ -46,7 +46,8 @@ type group struct {
 	levelProposed bool
 	// retentionProposed: an entry for the partition's retention is proposed and not applied yet.
 	retentionProposed bool
-	// campaigns is how many more elections this replica may call while there is no leader.
+	// campaigns is how many more elections this replica starts without waiting for raft's election
+	// timeout. It drops to 0 once there is a leader.
 	campaigns int
 	// reconciled tells when this group's raft configuration last agreed with the state of the meta
 	// group. The two are compared again only after one of them has changed.
@@ -112,8 +113,8 @@ func (m *partitionMachine) age() api.Milliseconds {
 	return m.group.host.clock.uptime() + m.ageOffset
 }
 
-// noteAge takes over the age that is written in the log. A leader ignores the written age, because
-// it counts the age itself.
+// noteAge sets ageOffset so that counting continues from the latest age written in the log. It does
+// nothing on a leader, which is counting already.
 func (m *partitionMachine) noteAge() {
 	if !m.serves() {
 		m.ageOffset = m.state.Age() - m.group.host.clock.uptime()

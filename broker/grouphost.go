@@ -42,8 +42,8 @@ func (h *groupHost) Changed(r *replica.Replica) {
 		return
 	}
 	leads := r.Role().State == raft.StateLeader
-	// This replica may have won and lost leadership within one burst of events. Changed was not called
-	// in between, but a proposal may wait.
+	// Proposals may wait even though g.leads is false: the replica may have won and lost leadership
+	// between two calls of Changed. These proposals must fail, too.
 	if g.leads || !leads && len(g.waiting) > 0 {
 		g.leads = false
 		g.stepDown()
@@ -132,7 +132,7 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 	}
 }
 
-// leaderLost is called when the link to a group's leader breaks. Mostly the leader's process has
+// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
 // ended, so a follower calls an election immediately instead of waiting for the election timeout.
 // If the leader is alive, the other followers still hear it and refuse their votes. Only one
 // follower calls the election, so that the votes are not split.

@@ -57,7 +57,7 @@ func (n *Node) Inspect() []GroupView {
 type ReplicaView struct {
 	Group           api.GroupID
 	Replica         api.ReplicaID
-	Role            string // as replica.Status has it
+	Role            string // see replica.Status.Role for the values
 	Term            api.Term
 	Commit, Applied api.Index
 	// Offset is the partition's next offset after the entry with the index Applied.

@@ -93,7 +93,8 @@ func (k *replicaKeeper) isUnwanted(g *group) bool {
 func (k *replicaKeeper) removeReplica(g *group) {
 	k.local.remove(g)
 	gone := func() {
-		if k.directory.isDeleted(g.id) && k.local.groups[g.id] == nil { // a newer replica of the group uses the same folder
+		// Keep the folder if the group has a newer replica here, because that one uses it, too.
+		if k.directory.isDeleted(g.id) && k.local.groups[g.id] == nil {
 			k.removeGroupFolder(groupFolder(g.id), k.checkRemoval)
 		}
 	}
@@ -110,7 +111,7 @@ func (k *replicaKeeper) removeReplica(g *group) {
 	k.meta.replicasDue = true
 }
 
-// checkRemoval handles the result of removing files.
+// checkRemoval stops the node if files could not be removed.
 func (k *replicaKeeper) checkRemoval(err error) {
 	if err != nil {
 		k.Fail(err)
@@ -169,7 +170,8 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		cfg.Machine = k.meta
 	} else {
 		cfg.Machine = groupMachine{g}
-		cfg.HoldCommits = k.cfg.HoldCommits // not in meta, whose followers answer clients
+		// The meta group does not delay commit notices, because its followers answer clients.
+		cfg.HoldCommits = k.cfg.HoldCommits
 	}
 	return cfg
 }
@@ -266,9 +268,9 @@ func (k *replicaKeeper) openReplicas() {
 	done()
 }
 
-// recover opens a replica and then calls ready. If the log is damaged, it is repaired in the
-// background, and ready is called at once. Only for the meta group, ready waits for the repair,
-// because the node can do nothing without this group.
+// recover opens a replica and then calls ready. If the log is damaged, recover calls ready at once,
+// and the repair runs in the background. The meta group is the exception: ready is called after its
+// repair, because the node can do nothing without it.
 func (k *replicaKeeper) recover(g *group, id api.ReplicaID, ready func()) {
 	restoring := func() {
 		g.restoring = true

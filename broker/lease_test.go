@@ -29,7 +29,7 @@ type tenant struct {
 
 const tenancy = 3 * env.Second
 
-// reads lists what the member reads now.
+// reads returns the partitions that the member believes it may read now.
 func (m *tenant) reads() []*api.GroupPartition {
 	if m.now == nil || m.cluster.World.Agenda.Now() >= m.until {
 		return nil
@@ -62,7 +62,7 @@ func (m *tenant) step() {
 	if m.now != nil {
 		given := m.now.GetGives()
 		if m.random.Chance(1, 2) {
-			given = nil // the client has not stopped reading yet
+			given = nil // act like a client that is slow to give up revoked partitions
 		}
 		q = beating(m.now, given...)()
 	}

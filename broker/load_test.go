@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/netsim"
 )
 
-// load has producers that write to partition t/0 without a pause.
+// load simulates producers that write to partition t/0 without a pause.
 type load struct {
 	*cluster
 	leader uint64

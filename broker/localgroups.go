@@ -10,8 +10,8 @@ import (
 // localGroups are the raft groups with a replica on this node.
 type localGroups struct {
 	groups map[api.GroupID]*group
-	// order has the same groups, ascending by id. Each change makes a new slice, so a loop over the
-	// old slice may add and remove groups.
+	// order has the same groups, ascending by id. Its elements are never overwritten in place, so a
+	// loop over order may add and remove groups.
 	order []*group
 }
 

@@ -8,13 +8,17 @@ const defaultMemoryBytes = 64 << 20
 // memoryShares divides Config.MemoryBytes among the places where a node keeps records. Each share
 // is for all raft groups together. The shares are fixed, so that readers cannot starve writers.
 type memoryShares struct {
-	// entries is for the journal's images. Above it, the largest groups make a checkpoint.
+	// entries limits the raft entries that the journal holds in memory. Above the limit, the groups
+	// with the most bytes make a checkpoint, which frees their entries.
 	entries int
-	// tails is for the newest frames of the logs. Above it, these frames are read from the disk.
+	// tails limits the cache of the logs' newest entries. Entries that do not fit are read from the
+	// disk.
 	tails int
-	// fetches is for old records on their way from the disk. Above it, fetches take turns.
+	// fetches limits the records that fetches are reading from the disk. At the limit, further
+	// fetches queue.
 	fetches int
-	// recovery is for one read of the journal at the start, when fetches need no memory yet.
+	// recovery limits one read of the journal at startup. It borrows from the share of the fetches,
+	// because no fetch runs yet.
 	recovery int
 }
 

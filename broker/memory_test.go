@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 )
 
-// No partition has enough entries for a checkpoint of its own, but together they have ten times
-// what the node may hold. All records can be read after a restart, with the same small budget.
+// 32 partitions together get ten times MemoryBytes of records, but none reaches CheckpointBytes.
+// The entries in memory must still stay within MemoryBytes, and every record must be readable after
+// a restart.
 func TestPartitionsShareTheNodesMemory(t *testing.T) {
 	const memory, partitions, rounds = 128 << 10, 32, 10
 	c := newCluster(t, 1, lone)

@@ -14,7 +14,8 @@ import (
 )
 
 // syncedSegments returns the names of a raft group's segment files on a node, oldest first. It
-// leaves out files of which nothing is synced.
+// leaves out files with no synced bytes (Platter returns a file's synced bytes). A partition's file
+// needs 2100 of them, because tests damage bytes up to position 2000.
 func (c *cluster) syncedSegments(name env.Endpoint, group string) []string {
 	c.t.Helper()
 	d := c.Hosts[name].Disk
@@ -153,7 +154,7 @@ func TestGivenUpWhileRestored(t *testing.T) {
 	} {
 		for _, factor := range []int64{1, 20, 50, 100, 200} {
 			c := filled(t, 35)
-			c.fill(1200, three...) // so that there is much to look through
+			c.fill(1200, three...) // so that checking the log for damage takes a while
 			c.Hosts["n2:1"].Kill()
 			d := c.Hosts["n2:1"].Disk
 			hurt(d, newest(c.syncedSegments("n2:1", "1")))

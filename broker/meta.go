@@ -35,8 +35,8 @@ type tombstone struct {
 	index api.Index
 }
 
-// maxTombstones limits the marks in the journal. If there are more, the meta group syncs its
-// segments, so that marks can go.
+// maxTombstones limits the journal's marks for deleted groups. Above it, the meta group makes a
+// checkpoint, which lets dropTombstones remove the marks.
 const maxTombstones = 64
 
 // Apply implements replica.Machine.
@@ -71,9 +71,8 @@ func (m *metaGroup) SegmentBytes() uint64 { return m.state.SegmentBytes() }
 // LogStart implements replica.Machine. The meta group's log has no records.
 func (m *metaGroup) LogStart() api.Offset { return 0 }
 
-// hasState reports whether the node knows a state of the cluster. A new node knows none before its
-// first snapshot. If the log cannot be opened, the node may have an old state, which does not
-// count.
+// hasState reports whether the node has usable metadata. A new node has none before its first
+// snapshot. State that was replayed from a log that then failed to open does not count.
 func (m *metaGroup) hasState() bool { return m.group.replica != nil && m.state.Cluster() != "" }
 
 // confirm calls done when this node knows all metadata that was committed before the call. If the

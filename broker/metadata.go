@@ -118,6 +118,6 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 	return info
 }
 
-// maxAnswerBatches limits the size of an answer, counted in record batches of the largest size.
-// Links carry no larger frames.
+// maxAnswerBatches limits the size of a response, as a multiple of Config.MaxBatchBytes. The
+// network does not carry larger messages.
 const maxAnswerBatches = 16

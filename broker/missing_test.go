@@ -38,7 +38,7 @@ func TestOldestSegmentsAreMissing(t *testing.T) {
 		c.Hosts["n1:1"].Disk.LoseFile(file)
 	}
 	for _, peer := range three[1:] {
-		c.Hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
+		c.Hosts[peer].Disk.Slow(3000) // so that copying segments from the peers takes a while
 	}
 	c.startAgain("n1:1")
 	c.waitFor("start", c.Nodes["n1:1"].Serves)
@@ -233,8 +233,8 @@ func TestLogThatIsGoneBesideASilentPeer(t *testing.T) {
 	t.Error("after 120 s the log is not given up")
 }
 
-// If a log cannot be opened although no file is damaged, the node gives up the log and gets a new
-// replica.
+// An extra, empty segment file keeps a log from opening, although none of the real files is
+// damaged. The node must give up the log and get a new replica.
 func TestLogThatIsNotTheOneThatWasWritten(t *testing.T) {
 	c, files := longLog(t, 46)
 	host := c.Hosts["n1:1"]
@@ -378,7 +378,9 @@ func TestSegmentOfItsStateAlone(t *testing.T) {
 	}
 }
 
-// A log cannot be opened, and is given up while the log of the meta group is still being restored.
+// A node starts with a partition log that cannot be opened or repaired, and with a damaged meta
+// log. It gives up the partition log while the meta log is still being repaired. It must get a new
+// replica of the partition all the same.
 func TestLogIsLostBeforeMetaIsOpen(t *testing.T) {
 	c, _ := longLog(t, 46)
 	for n := range 10 {
@@ -390,14 +392,15 @@ func TestLogIsLostBeforeMetaIsOpen(t *testing.T) {
 	host := c.Hosts["n1:1"]
 	host.Kill()
 	stray := host.Disk.Open(func(func(env.Process)) {})
-	stray.Create(files[1][:len(files[1])-len("0.seg")]+"9.seg", 0) // as in TestLogThatIsNotTheOneThatWasWritten
+	// An extra, empty segment file keeps the partition's log from opening.
+	stray.Create(files[1][:len(files[1])-len("0.seg")]+"9.seg", 0)
 	meta := newest(c.syncedSegments("n1:1", "0"))
 	size := int64(len(host.Disk.Platter(meta)))
-	if !host.Disk.Flip(meta, size*9/10, 3) { // after the entry that creates t
+	if !host.Disk.Flip(meta, size*9/10, 3) { // damage behind the entry that creates topic t
 		t.Fatal("no such byte")
 	}
 	for _, peer := range three[1:] {
-		c.Hosts[peer].Disk.Slow(3000) // so that it takes a while to get them
+		c.Hosts[peer].Disk.Slow(3000) // so that copying segments from the peers takes a while
 	}
 	c.startAgain("n1:1")
 	c.Run(3 * env.Second)

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// says returns the details of a node's events that have the given name, oldest first. It skips the
-// node's first events; the parameter since is the number of events to skip.
+// says returns the details of a node's trace events with the given name, oldest first. It looks
+// only at the events from index since on.
 func (c *cluster) says(node env.Endpoint, name string, since int) (details []string) {
 	for _, e := range c.Told[node][since:] {
 		if e.Name == name {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// Errors because of which a node cannot start.
+// Errors that keep a node from starting.
 var (
 	// ErrNoCluster: the disk is empty, and the node was not told to found or join a cluster.
 	ErrNoCluster = bootstrap.ErrNoCluster
@@ -27,7 +27,8 @@ var (
 	ErrMixed = errors.New("the data folder has the identity of one node and the journal of another: put back what belongs together, or move the data folder away and join the cluster again")
 )
 
-// open finds out which node this is, and continues with openData.
+// open loads the node's identity and journal, or founds or joins a cluster if the disk is empty.
+// Then it calls openData.
 func (n *Node) open(world World) {
 	cfg := bootstrap.Config{
 		Address: n.cfg.Address, Init: n.cfg.Init, Join: n.cfg.Join, SegmentBytes: n.cfg.SegmentBytes, Level: n.cfg.Level,
@@ -74,7 +75,8 @@ func (n *Node) openData() {
 	})
 }
 
-// serve begins normal work.
+// serve begins normal operation once all replicas are open. It also rebuilds the list of deleted
+// groups that still have a mark in the journal.
 func (n *Node) serve() {
 	n.serving = true
 	for _, id := range n.journal.Groups() {

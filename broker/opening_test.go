@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// reads is a disk that records which files are read.
+// reads is a disk that records the raft group of each segment read, in order.
 type reads struct {
 	env.Disk
 	groups []string
@@ -25,7 +25,8 @@ func (r *reads) Load(ticket env.Ticket, name string, position int64, length int)
 	r.Disk.Load(ticket, name, position, length)
 }
 
-// most returns the largest number of groups that were read at the same time.
+// most returns the largest number of raft groups that were being read at the same time. A group
+// counts from its first read to its last.
 func (r *reads) most() (most int) {
 	open := map[string]bool{}
 	for i, group := range r.groups {

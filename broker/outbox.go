@@ -19,7 +19,7 @@ type outbox struct {
 	space     *diskSpace
 	// batches are ascending by node.
 	batches []*outgoingBatch
-	// packer has the memory of the raft messages in all batches.
+	// packer encodes the raft messages of all batches, and owns their buffer.
 	packer peerbatch.Packer
 }
 
@@ -79,7 +79,8 @@ const maxPeerBatch = 4 << 20
 type outgoingBatch struct {
 	to    api.NodeID
 	batch api.PeerBatch
-	// begun: the batch is not empty. bytes is about the size of its raft messages.
+	// begun: the batch's header is filled in, and sendAll will send it. bytes is the approximate
+	// size of the batch's raft messages.
 	begun bool
 	bytes int
 }

@@ -49,7 +49,7 @@ func TestDescribeProducers(t *testing.T) {
 	send(7, 0, 3, "f")
 	c.Run(5 * env.Second)
 	send(8, 2, 1, "g")
-	send(7, 0, 3, "f") // a duplicate, which does not count as use
+	send(7, 0, 3, "f") // a duplicate, which does not reset the producer's idle time
 	const want = "8/2 at 1, offset 6; 7/0 at 3, offset 5; 2 known"
 	if got := describe(0); producersText(got) != want || got.Producers[1].GetIdleMs() < 5000 || got.Producers[0].GetIdleMs() > 1000 {
 		t.Errorf("told %v, want %s", got, want)

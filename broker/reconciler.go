@@ -105,8 +105,8 @@ func (r *reconciler) reconcileReplicas(g *group, p *meta.Partition) bool {
 // replicas of g. The state must not be older than the election that made this node the leader of g.
 // If confirmMeta does not know that yet, it asks the meta group and returns false.
 //
-// With an older state, the leader could add a replica again that was already removed. The removed
-// replica's node may delete it at any time, and acknowledged entries with it.
+// With an older state, the leader could add back a replica that was already removed. That replica's
+// node may delete it at any time, which would lose acknowledged entries.
 func (r *reconciler) confirmMeta(g *group) bool {
 	term := g.replica.Role().Term
 	if g.metaConfirmed != term && !g.metaConfirming {
@@ -125,7 +125,8 @@ func (r *reconciler) confirmMeta(g *group) bool {
 func (r *reconciler) reconcileMeta(g *group) {
 	g.prefer(api.ReplicaID(r.meta.state.PreferredMeta()))
 	if !g.replica.Serves() {
-		r.meta.spreadAt = r.clock.ticks + uint64(r.cfg.SpreadTicks) // a new leader has to hear from the other nodes first
+		// Postpone spreadLeaders, because a new leader must first hear from the other nodes.
+		r.meta.spreadAt = r.clock.ticks + uint64(r.cfg.SpreadTicks)
 		return
 	}
 	r.raiseLevel()
@@ -171,7 +172,8 @@ func (r *reconciler) campaign(g *group) {
 	g.replica.Campaign()
 }
 
-// reconciledAt identifies a state of the meta group and the configuration of another group.
+// reconciledAt identifies what reconcileReplicas has compared: meta is the applied index of the
+// meta group, and conf is the index of the partition's last configuration change.
 type reconciledAt struct {
 	meta, conf api.Index
 }
@@ -208,8 +210,8 @@ func (g *group) prefer(to api.ReplicaID) {
 }
 
 const (
-	// A group's clock advances by tickEvery ticks in one call. Fewer calls are cheaper: most groups
-	// are idle, and a call for an idle group mainly costs the access to its memory.
+	// tickEvery is how many ticks a raft group gets in one call of Tick. Fewer calls save CPU,
+	// because most groups are idle, and the main cost of ticking one is touching its memory.
 	tickEvery = 2
 	// reconcileEvery is the number of ticks between two comparisons of a group with the state of
 	// the meta group. It must be a multiple of tickEvery, and so must campaignEvery.
@@ -225,6 +227,7 @@ const (
 	// lossCampaigns is how many elections a follower calls after its link to the leader broke. One
 	// election may not be enough, because the other followers may not have noticed the loss yet.
 	lossCampaigns = 3
-	// tombstoneEvery is the number of ticks between two attempts to drop tombstones.
+	// tombstoneEvery is the number of ticks between two attempts to drop the journal's marks for
+	// deleted groups (see metaGroup.tombstones).
 	tombstoneEvery = 20
 )

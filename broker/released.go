@@ -8,21 +8,21 @@ import (
 )
 
 // These methods of Node exist only so that programs written for an earlier release still compile.
-// Each does what a method of replica.Host does.
+// Each does what a method of replica.Host or replica.Copier does.
 
 // Changed implements replica.Host.
 //
 // Deprecated: only replicas call it.
 func (n *Node) Changed(r *replica.Replica) { n.host.Changed(r) }
 
-// CopyFrom implements replica.Host.
+// CopyFrom does what CopyFrom of replica.Copier does.
 //
 // Deprecated: only replicas call it.
 func (n *Node) CopyFrom(group api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error)) {
 	n.host.CopyFrom(group, from, file, position, length, done)
 }
 
-// CopyFromAny implements replica.Host.
+// CopyFromAny does what CopyFromAny of replica.Copier does.
 //
 // Deprecated: only replicas call it.
 func (n *Node) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
@@ -34,12 +34,12 @@ func (n *Node) CopyFromAny(id api.GroupID, attempt int, segment api.Index, posit
 // Deprecated: only replicas call it.
 func (n *Node) Dirty(r *replica.Replica) { n.host.Dirty(r) }
 
-// LogLost implements replica.Host.
+// LogLost does what LogLost of replica.Copier does.
 //
 // Deprecated: only replicas call it.
 func (n *Node) LogLost(id api.GroupID) { n.host.LogLost(id) }
 
-// Pause does what RetryLater of replica.Host does.
+// Pause does what RetryLater of replica.Copier does.
 //
 // Deprecated: only replicas call it.
 func (n *Node) Pause(times int, then func()) { n.host.RetryLater(times, then) }
@@ -49,7 +49,7 @@ func (n *Node) Pause(times int, then func()) { n.host.RetryLater(times, then) }
 // Deprecated: only replicas call it.
 func (n *Node) Transmit(group api.GroupID, m *raftpb.Message) { n.host.Transmit(group, m) }
 
-// Waits does what NeedsLog of replica.Host does.
+// Waits does what NeedsLog of replica.Copier does.
 //
 // Deprecated: only replicas call it.
 func (n *Node) Waits(id api.GroupID) bool { return n.host.NeedsLog(id) }

@@ -16,7 +16,8 @@ func (c *cluster) fillDisk(name env.Endpoint, room int64) {
 	c.Run(500 * env.Millisecond)
 }
 
-// refusedAsFull expects the error STORAGE_FULL with advice.
+// refusedAsFull sends a request and expects STORAGE_FULL, with a message long enough to say what to
+// do.
 func (c *cluster) refusedAsFull(name env.Endpoint, q *api.Request) {
 	c.t.Helper()
 	e := c.ask(name, q).GetError()
@@ -113,7 +114,8 @@ func TestFollowerKeepsTheLastOfItsDisk(t *testing.T) {
 	before := applied("n3:1")
 	c.fill(20, three...)
 	c.Run(env.Second)
-	if now := applied("n3:1"); now > before+1 { // the leader may have told it that one more of its entries is committed
+	// The follower may still apply one entry that it had stored before its disk filled up.
+	if now := applied("n3:1"); now > before+1 {
 		t.Errorf("the node without room went on from entry %d to %d", before, now)
 	}
 	c.fillDisk("n3:1", -1)

@@ -9,8 +9,9 @@ import (
 // spreadRetryTicks is how long spreadLeaders waits if no node can lead more partitions now. Each
 // attempt looks at every partition, so attempts must not be too frequent.
 //
-// A healthy node may look inactive in one or two of every ten ticks. The attempts must not always
-// fall on these ticks, so the wait must not divide ten.
+// raft clears its followers' RecentActive flags every ten ticks, so a healthy node looks inactive
+// for a tick or two. The wait does not divide ten, so that the attempts do not always fall on these
+// ticks.
 const spreadRetryTicks = 3
 
 // spreadLeaders makes all nodes lead equally many partitions. The meta group's leader changes one

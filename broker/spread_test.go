@@ -19,8 +19,8 @@ func (c *cluster) leads() map[uint64]int {
 	return n
 }
 
-// electAll elects a node as the leader of the first partitions, as an administrator can. If node is
-// 0, electAll undoes these elections.
+// electAll pins a node as the leader of partitions 0 to partitions-1 of topic "t", as an
+// administrator can. Node 0 removes the pins.
 func (c *cluster) electAll(partitions int32, node uint64) {
 	for p := range partitions {
 		c.ok(func() *api.Request {
@@ -29,8 +29,8 @@ func (c *cluster) electAll(partitions int32, node uint64) {
 	}
 }
 
-// gather makes node 1 the preferred leader of every partition. Then it undoes the elections, so
-// that the cluster may spread the leaders again.
+// gather makes node 1 the preferred leader of every partition. Then it removes the pins, so that
+// the cluster may spread the leaders again.
 func (c *cluster) gather(partitions int32) {
 	c.electAll(partitions, 1)
 	c.electAll(partitions, 0)
@@ -53,7 +53,8 @@ func newSpreadingCluster(t *testing.T, seed uint64, ticks int) *cluster {
 	return c
 }
 
-// However the leaders were distributed, they are spread evenly. Then they stay where they are.
+// Node 1 is made the preferred leader of all six partitions. The cluster must spread the leaders
+// evenly again, and then stop moving them.
 func TestLeadersAreSpread(t *testing.T) {
 	c := newSpreadingCluster(t, 41, 20)
 	even := func() bool { n := c.leads(); return n[1] == 2 && n[2] == 2 && n[3] == 2 }
@@ -77,8 +78,8 @@ func TestLeadersAreSpread(t *testing.T) {
 	c.expectFine()
 }
 
-// A node that is away gets no more partitions to lead. It stays the preferred leader of its old
-// ones.
+// Leaders are spread only over the nodes that are up. When the third node returns, it gets its
+// share.
 func TestAbsentNodeGetsNoMoreToLead(t *testing.T) {
 	c := newSpreadingCluster(t, 42, 20)
 	c.Hosts["n3:1"].Kill()

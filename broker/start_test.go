@@ -178,8 +178,9 @@ func loseBatches(d *disk.Disk, lost int) {
 	}
 }
 
-// Each entry is in the journal before it is applied. So if the segments have an entry that the
-// journal lacks, the journal has lost its end.
+// The test destroys the end of the journal, so that the segments have entries that the journal
+// lacks. The node must fail with ErrDamaged, because an entry is always in the journal before it is
+// applied.
 func TestJournalBehindWhatIsApplied(t *testing.T) {
 	const node = "n1:1"
 	c := newCluster(t, 8, node)
@@ -213,9 +214,9 @@ func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 	}
 }
 
-// A node gets its identity by a token, and then deletes the token. After a power failure the token
-// may be there again. Even then, the token must not give the same identity to a node with an empty
-// disk.
+// A node joins with a token, deletes the token file, and loses power before the deletion is synced.
+// After the restart it must delete the file again. Otherwise, if the node later lost its data, the
+// token would get it its old id without its votes and entries.
 func TestTokenGoesForGood(t *testing.T) {
 	c := newCluster(t, 29, three...)
 	c.prepareTopic(three...)

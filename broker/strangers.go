@@ -19,7 +19,8 @@ var ErrRemoved = errors.New("the node was removed from its cluster, and its data
 // gives up.
 const maxClusterChecks = 60
 
-// errAside explains why a node is not ready after it has called stepAside.
+// errAside is the error of a node that refuses all requests, because it has founded a second
+// cluster by mistake (see noteStranger).
 var errAside = errors.New("the node founded a cluster at an address that another cluster knows, and stands aside; its log says what to do")
 
 // strangers handles nodes and clients of other clusters.
@@ -29,8 +30,8 @@ type strangers struct {
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup
-	// aside is "" until the node steps aside for another cluster (see stepAside). Then it is the id
-	// of that cluster.
+	// aside is normally "". If this node has founded a second cluster by mistake, aside is the id
+	// of the first cluster, and the node refuses all requests (see noteStranger).
 	aside string
 	// reported lists other clusters that expect a node at this address. The log has a warning about
 	// each of them.
@@ -51,12 +52,14 @@ func (x *strangers) checkRequest(q *api.Request) *api.Error {
 		return api.Errorf(api.Code_NOT_READY, "the node at %s founded cluster %s, which is empty, at an address where cluster %s has a node; ask another, and see the node's log", x.cfg.Address, mine, x.aside)
 	case x.serving && x.meta.hasState(), tells && mine != "":
 		return nil
-	case joins && mine != "": // NOT_READY would mean that there may be no cluster
+	case joins && mine != "": // NOT_READY would let the joiner think that no cluster exists yet
 		return api.Errorf(api.Code_META_UNAVAILABLE, "the node is of cluster %s, and is still recovering; retry after a pause", mine)
 	}
 	e := api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining; retry after a pause")
 	if joins && x.cfg.Init {
-		e.LeaderAddress = string(x.cfg.Address) // another node that looks for a cluster learns from this address which of the two founds it
+		// The asking node may have --init, too. It compares this address with its own to decide
+		// which of the two founds the cluster.
+		e.LeaderAddress = string(x.cfg.Address)
 	}
 	return e
 }
@@ -83,8 +86,8 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 // noteCluster handles a node of --join that belongs to another cluster. It returns false if that
 // node has to be asked again.
 //
-// If this node has heard others of its own cluster, it only warns. The node of --join may have lost
-// its disk, and founded a new cluster.
+// If this node has heard from peers in its own cluster, it only warns, because the node in --join
+// may have lost its disk and founded a new cluster.
 func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false
@@ -99,7 +102,7 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 			"this node and others are of cluster %s, and %s is of %s", x.identity.Cluster, to, theirs.GetClusterId())})
 	case x.cfg.Init && x.isUnused() && first < x.cfg.Address:
 		x.stepAside(to, theirs.GetClusterId())
-	case x.cfg.Init && x.isUnused(): // the other node steps aside
+	case x.cfg.Init && x.isUnused(): // both clusters are empty, and the other node must yield
 	case alone || tries == 1:
 		x.Fail(fmt.Errorf("%w: it is of cluster %s, and %s of %s; start without --join, or on another folder",
 			ErrWrongCluster, x.identity.Cluster, to, theirs.GetClusterId()))
@@ -124,7 +127,7 @@ func (x *strangers) isUnused() bool {
 func (x *strangers) noteStranger(from env.Endpoint, cluster string) {
 	switch {
 	case x.aside != "" || slices.Contains(x.reported, cluster):
-	case !x.serving || !x.meta.hasState(): // the other node will send again
+	case !x.serving || !x.meta.hasState(): // too early to decide; the sender will try again
 	case x.isUnused():
 		x.stepAside(from, cluster)
 	case len(x.reported) < maxStrangers:
@@ -134,7 +137,7 @@ func (x *strangers) noteStranger(from env.Endpoint, cluster string) {
 	}
 }
 
-// maxStrangers is the largest length of the list strangers.reported.
+// maxStrangers limits the number of other clusters that the node warns about.
 const maxStrangers = 16
 
 // stepAside makes the node answer no client from now on. Clients then try the next address.

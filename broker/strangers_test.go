@@ -19,7 +19,8 @@ func (c *cluster) restartWiped(name env.Endpoint, change func(*broker.Config)) {
 
 // The first node of a cluster loses its disk. Started again with its old command line, it founds a
 // second cluster. The first cluster still expects it at this address, so the node answers no
-// client. With --join it can join the first cluster again.
+// client. The first cluster keeps working, even if one of its nodes restarts with this address in
+// --join.
 func TestSecondClusterStandsAside(t *testing.T) {
 	c := newCluster(t, 45, three...)
 	c.prepareTopic(three...)

@@ -89,7 +89,7 @@ func (b *bare) Synced(env.Ticket, error)                 {}
 func (b *bare) Loaded(env.Ticket, []byte, error)         {}
 func (b *bare) Listed(env.Ticket, []env.FileInfo, error) {}
 
-// watcher observes the world for a test.
+// watcher passes every message that is sent in the simulation to cluster.sent.
 type watcher struct {
 	world.Unwatched
 	*cluster

@@ -55,7 +55,7 @@ func (p *Partition) Appended(bytes int) {
 	p.appended += int64(bytes)
 }
 
-// Look answers the fetches for which enough has been appended.
+// Look answers the waiting fetches whose minBytes have arrived.
 func (p *Partition) Look() {
 	if !p.grown {
 		return
@@ -95,8 +95,8 @@ type fetch struct {
 
 	offset             api.Offset
 	minBytes, maxBytes int
-	// enough tells when to look at the waiting fetch again: when Partition.appended reaches this
-	// value. Before that, minBytes cannot have arrived.
+	// enough is the value that Partition.appended must reach before the waiting fetch reads again.
+	// Below it, minBytes cannot have arrived.
 	enough int64
 	// waits: the fetch is in the partition's list of waiting fetches.
 	waits bool

@@ -36,7 +36,7 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 }
 
 const (
-	// seekBytes is how much of a log one step of a search reads.
+	// seekBytes is how much of a log a search by time stamp reads at once.
 	seekBytes = 1 << 20
 	// maxSeeks is the greatest number of searches by time stamp that run at once on a node.
 	maxSeeks = 64
@@ -66,7 +66,8 @@ func (p *Partition) seek(time api.Milliseconds, answer func(*api.Response)) {
 	s.searchFrom(0)
 }
 
-// searchFrom does the next step of the search. No record before the given offset matches.
+// searchFrom continues the search by time stamp at the given offset. All earlier records are ruled
+// out already.
 func (s *seek) searchFrom(searchFrom api.Offset) {
 	state := s.partition.State()
 	at, found := state.Seek(searchFrom, s.time)
@@ -95,7 +96,8 @@ func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame,
 	}
 }
 
-// searchBatches searches the batches that were read from the disk.
+// searchBatches looks in frames for the first record, from offset at on, whose time stamp is at
+// least s.time. If there is none, the search continues after these frames.
 func (s *seek) searchBatches(at api.Offset, frames []segment.Frame) {
 	next := at
 	for i := range frames {

@@ -17,7 +17,8 @@ type Reader struct {
 	// After calls a function when some time has passed.
 	After  func(wait env.Time, do func())
 	Codecs batch.Codecs
-	// MaxBytes limits the memory that fetches reserve. A fetch that needs more reads alone.
+	// MaxBytes limits the memory that all fetches together reserve. A single fetch that needs more
+	// may read when no other fetch is reading.
 	MaxBytes int
 
 	// taken is the number of reserved bytes. Fetches that do not have to wait may raise it above
@@ -66,8 +67,8 @@ func (r *Reader) read(f *fetch) {
 	f.read(func() { r.taken -= f.reservedBytes() })
 }
 
-// Continue lets waiting fetches read when there is memory for them. It is called after each answer
-// of the disk, because fetches may have released memory then.
+// Continue starts the queued fetches for which there is memory now. The node calls it after each
+// completed disk read, because that may have released memory.
 func (r *Reader) Continue() {
 	for len(r.queue) > 0 && r.hasRoom(r.queue[0]) {
 		next := r.queue[0]

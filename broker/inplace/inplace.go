@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// largeBytes is the size from which a copy of a field costs more than reflection does.
+	// largeBytes is the size from which a field points into the input instead of being copied. That
+	// takes reflection, which costs more than copying a smaller field.
 	largeBytes = 4 << 10
 	// maxDepth limits the recursion. The library decodes the messages that lie deeper.
 	maxDepth = 8
@@ -24,7 +25,8 @@ func Unmarshal(b []byte, m proto.Message) error {
 	return decoder{large: largeBytes}.merge(b, m)
 }
 
-// decoder shares the fields of at least large bytes. depth counts the enclosing messages.
+// decoder decodes one message. Byte strings whose size is at least the field large point into the
+// input instead of being copied. depth counts the enclosing messages.
 type decoder struct{ large, depth int }
 
 var library = proto.UnmarshalOptions{Merge: true}

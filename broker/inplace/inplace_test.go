@@ -42,7 +42,7 @@ func TestOnlyLargeFieldsAreShared(t *testing.T) {
 	}
 }
 
-// The library is the oracle: both accept the same bytes, and decode them to the same message.
+// The decoder must accept the same inputs as proto.Unmarshal, and produce the same messages.
 func FuzzUnmarshal(f *testing.F) {
 	produce := encode(f, api.NewRequest(&api.ProduceRequest{Partition: 3, Batch: []byte("some records")}))
 	fetch := encode(f, api.NewRequest(&api.FetchRequest{Offset: 9}))

@@ -22,7 +22,8 @@ const maxKeptBytes = 8 << 20
 
 // Packer encodes raft messages into memory that it uses again. The zero value is ready for use.
 type Packer struct {
-	// buffer holds the newest messages since the last Reset.
+	// buffer holds messages that were encoded since the last Reset. When it is full, a new buffer
+	// replaces it.
 	buffer []byte
 }
 
@@ -55,7 +56,7 @@ func (p *Packer) Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message)
 
 func (p *Packer) encode(m *raftpb.Message) []byte {
 	if size := proto.Size(m); size > cap(p.buffer)-len(p.buffer) {
-		// Earlier messages stay in the old buffer, where their batches find them.
+		// Earlier messages need no copy, because their batches still point into the old buffer.
 		p.buffer = make([]byte, 0, max(size, min(2*cap(p.buffer), maxKeptBytes)))
 	}
 	start := len(p.buffer)

@@ -26,7 +26,7 @@ func sendThroughBatch(t interface{ Fatal(...any) }, in []sent) (out []sent, batc
 	for _, s := range in {
 		before := proto.Size(batch)
 		grows := packer.Add(batch, s.group, s.message)
-		// The headers of the message and of its lists take a few more bytes.
+		// Add's result leaves out protobuf headers, so allow 24 bytes for them.
 		if after := proto.Size(batch); after > before+grows+24 {
 			t.Fatal("the batch grew by more than was said", after-before, grows)
 		}

@@ -23,9 +23,9 @@ import (
 // These are the times of the simulation, and the names of its raft group and folders.
 const (
 	latency  = env.Millisecond
-	patience = 100 * env.Millisecond // with a node that does not answer
+	patience = 100 * env.Millisecond // timeout of a request for a segment
 	pause    = 200 * env.Millisecond
-	longRest = 10 * env.Second // longer than any work that ends takes
+	longRest = 10 * env.Second // workUntilIdle stops after this, to end endless retries
 
 	group         api.GroupID = 7
 	journalFolder             = "journal/"
@@ -43,14 +43,14 @@ type cluster struct {
 	agenda *eventqueue.Agenda
 	nodes  []*node // node n1 has replica 1, and so on
 	story  story
-	// traps makes nodes lose power at a certain moment. The key is a line of the test's story. When
-	// this line is written, the node in the value loses power.
+	// traps schedules power failures. It maps a line of the test's output to the name of the node
+	// that loses power when the line is written.
 	traps map[string]string
 	// loss is what a power failure does to data that is not synced.
 	loss disk.Crash
 	// journalBytes is the size of a journal's file.
 	journalBytes int64
-	// holdCommits is the replicas' setting of that name. messages counts what they have sent.
+	// holdCommits is the replicas' Config.HoldCommits. messages counts the raft messages sent.
 	holdCommits bool
 	messages    int
 	// acknowledged are the records whose clients have got an answer, by offset.
@@ -96,7 +96,7 @@ type life struct {
 	// confirmed is the last entry that the replica has confirmed to a leader, and the term of that
 	// leader.
 	confirmed position
-	conf      api.Index // of the last configuration that the story has told
+	conf      api.Index // index of the last configuration that tellMembers has seen
 }
 
 type position struct {
@@ -179,9 +179,9 @@ func (n *node) losePower() {
 	n.life, n.dying, n.stalled, n.held = nil, false, false, nil
 }
 
-// event runs do, which handles one event, such as a message or the answer of a disk. Then it does
-// what a node does after each event: Pump, and Flush of the journal. It does nothing if the process
-// has ended.
+// event runs do, which handles one event, such as a message or the result of a disk call. Then it
+// does what a node does after each event: Pump, and Flush of the journal. It does nothing if the
+// process has ended.
 func (n *node) event(l *life, do func()) {
 	if n.life != l || l == nil || n.dying {
 		return
@@ -197,7 +197,7 @@ func (n *node) event(l *life, do func()) {
 	n.tellMembers()
 }
 
-// answer passes an answer of the disk to the node's process.
+// answer delivers the result of a disk call to the node's process.
 func (n *node) answer(give func(env.Process)) {
 	l := n.life
 	n.event(l, func() { give(process{files: l.files}) })
@@ -248,7 +248,8 @@ func (c *cluster) leader() (leader *node) {
 	return leader
 }
 
-// elect makes a node campaign. The other nodes vote as if they had missed their leader.
+// elect makes a node campaign. The other nodes first forget their leader, because they would refuse
+// to vote otherwise.
 func (c *cluster) elect(candidate *node) {
 	for _, n := range c.nodes {
 		if n != candidate {
@@ -291,7 +292,7 @@ func (c *cluster) revive() {
 			c.workUntilIdle()
 		}
 	}
-	c.tickLeaders(heartbeat) // may end the leadership of a term that is over
+	c.tickLeaders(heartbeat) // so that a stale leader learns of the newer term and steps down
 	for _, n := range c.nodes {
 		if c.leader() == nil && n.hasOpenReplica() {
 			c.elect(n)

@@ -72,7 +72,7 @@ var commands = map[string]func(c *cluster, words []string){
 		}
 		c.reconcile(want)
 	},
-	// wait TICKS: time passes.
+	// wait TICKS: advances the leaders' clocks by this many ticks.
 	"wait": func(c *cluster, words []string) {
 		ticks, _ := strconv.Atoi(words[0])
 		c.tickLeaders(ticks)

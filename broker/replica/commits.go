@@ -13,12 +13,13 @@ import (
 //
 // After each commit, raft sends such an append to tell the new commit index, and the follower
 // answers it. That doubles the messages of a produce, although no client waits for a follower to
-// apply. Mostly the next append comes before the tick, and tells the commit index, too.
+// apply. Usually the next append comes before the tick, and tells the commit index, too.
 //
 // The appends are delayed and not dropped, because raft also uses them to find lost messages.
 type heldCommits []*raftpb.Message
 
-// holdCommit keeps a message for the next tick if it can wait, and reports whether it did.
+// holdCommit delays m until the next tick if m is an empty append that announces the commit of a
+// command. It reports whether it did. Any append replaces the one held for the same follower.
 func (r *Replica) holdCommit(m *raftpb.Message) bool {
 	if !r.cfg.HoldCommits || m.GetType() != raftpb.MsgApp {
 		return false
@@ -31,8 +32,9 @@ func (r *Replica) holdCommit(m *raftpb.Message) bool {
 	return true
 }
 
-// isCommand reports whether the journal holds an entry for the machine at an index. The other
-// entries begin a term or change the members, and followers should apply them soon.
+// isCommand reports whether the journal's entry at index is a command for the state machine. The
+// other entries begin a term or change the configuration. Their commits are not held back, because
+// followers should apply them soon.
 func (r *Replica) isCommand(index api.Index) bool {
 	entries := r.image.Entries(index, index+1, 0)
 	return len(entries) == 1 && entries[0].GetType() == raftpb.EntryNormal && len(entries[0].GetData()) > 0

@@ -10,8 +10,8 @@ func holdingCluster(t *testing.T) *cluster {
 	return c
 }
 
-// A record takes one append to each follower, and their answers. The followers hear of the last
-// commit at the leader's next tick.
+// With HoldCommits, a record costs four messages: an append to each of the two followers, and their
+// responses. The followers stay one commit behind until the leader's next tick.
 func TestCommitTravelsWithTheNextAppend(t *testing.T) {
 	c := holdingCluster(t)
 	leader, follower := c.nodes[0], c.nodes[1]
@@ -31,7 +31,8 @@ func TestCommitTravelsWithTheNextAppend(t *testing.T) {
 	c.checkAfterPowerLoss()
 }
 
-// Only an append without entries shows a follower that it has missed the last record.
+// A follower misses the append of the last record, and must catch up although no more records come.
+// Only an empty append reveals the gap, so HoldCommits may delay such appends but not drop them.
 func TestHeldCommitFindsALostAppend(t *testing.T) {
 	c := holdingCluster(t)
 	leader, follower := c.nodes[0], c.nodes[2]

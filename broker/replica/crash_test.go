@@ -35,7 +35,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 
 func playCrash(t *testing.T, step string, loss disk.Crash) story {
 	c := newCluster(t)
-	c.loss, c.journalBytes = loss, 2048 // so small that files are reused
+	c.loss, c.journalBytes = loss, 2048 // so small that the journal recycles its files
 	commands["cluster"](c, []string{"n1", "n2", "n3"})
 	c.traps[step], _, _ = strings.Cut(step, " ")
 	c.story = nil

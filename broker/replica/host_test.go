@@ -93,7 +93,8 @@ func (n *node) Changed(r *replica.Replica) {
 
 // Fail implements replica.Host.
 func (n *node) Fail(err error) {
-	cause, _ := strings.CutSuffix(err.Error(), journal.ErrDamaged.Error()) // the advice is long
+	// Leave the long text of ErrDamaged out of the test's output.
+	cause, _ := strings.CutSuffix(err.Error(), journal.ErrDamaged.Error())
 	n.say("stops: " + strings.TrimSpace(cause))
 	n.dying = true
 }
@@ -103,7 +104,7 @@ type machine struct {
 	node  *node
 	next  api.Offset
 	start api.Offset
-	sum   uint32 // of all records, so that replicas with other records have other states
+	sum   uint32 // checksum of all records, so that different records give different states
 }
 
 const keepFrom = "keep from "
@@ -162,7 +163,7 @@ func (d stallingDisk) Sync(ticket env.Ticket, name string) {
 	}
 }
 
-// process passes the disk's answers on to the files.Files of the node's current run.
+// process passes the results of disk calls to the files.Files of the node's current process.
 type process struct {
 	env.Process
 	files *files.Files
@@ -209,7 +210,7 @@ func (w watcher) Durable(op disk.Operation) {
 	}
 }
 
-// SyncFailed implements the Watcher.
+// SyncFailed implements disk.Watcher.
 func (watcher) SyncFailed(string, error) {}
 
 func (n *node) truncate(from api.Index) {
@@ -226,7 +227,7 @@ func updates(op disk.Operation) []journal.Update {
 	}
 	b, _, err := journal.DecodeBatch(op.Data)
 	if err != nil {
-		return nil // a sync mark
+		return nil // the write is not a batch, but the mark that ends a journal file
 	}
 	return b.Updates
 }
@@ -246,7 +247,7 @@ func (n *node) read(from api.Offset, found map[api.Offset]string, next *api.Offs
 }
 
 // applied acknowledges a record to its client, if the client waits on this node. The test fails if
-// the record is not on most disks by then.
+// the record is not synced on a majority of the voters by then.
 func (n *node) applied(index api.Index, offset api.Offset, record string) {
 	i := slices.Index(n.waiting, record)
 	if i < 0 || n.dying {

@@ -101,8 +101,9 @@ func (r *followers) nextChange(want Membership) []*raftpb.ConfChangeSingle {
 }
 
 // CaughtUp reports whether a follower or learner is active, and has all entries that were committed
-// some ticks ago. Only a leader can tell. It would be wrong to count the missing entries: under
-// load, a distant follower always lacks the entries that are on their way (Ongaro's thesis, 4.2.1).
+// some ticks ago. Only a leader can tell. A limit on the number of missing entries would not work:
+// under load, a distant follower always lacks the entries that are on their way (Ongaro's thesis,
+// 4.2.1).
 func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
 		if peer == uint64(id) {
@@ -112,8 +113,9 @@ func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 	return ok
 }
 
-// commitSampleTicks is half of the shortest election timeout. A follower that counts as caught up
-// is at most two samples behind. So it delays the group no longer than an election would.
+// commitSampleTicks is the time between two samples of the commit index. CaughtUp compares a
+// follower with the older of the last two samples. So a caught-up follower lags by at most one
+// election timeout, and delays the group no longer than an election would.
 const commitSampleTicks = electionTicks / 2
 
 // sampleCommit notes the commit index every commitSampleTicks.
@@ -125,13 +127,14 @@ func (r *followers) sampleCommit(ticks int) {
 
 func (r *state) commitIndex() api.Index { return api.Index(r.raft.BasicStatus().GetCommit()) }
 
-// CanLead reports whether a follower can take over leadership without a pause.
+// CanLead reports whether a follower is a voter and has caught up, so that it can take over
+// leadership at once.
 func (r *followers) CanLead(id api.ReplicaID) bool {
 	return slices.Contains(r.conf.GetVoters(), uint64(id)) && r.CaughtUp(id)
 }
 
-// Successor returns a voter that can take over leadership and that suitable accepts. It returns
-// false if there is none.
+// Successor returns a voter that can take over leadership and for which suitable returns true. The
+// second result is false if there is none.
 func (r *followers) Successor(suitable func(api.ReplicaID) bool) (api.ReplicaID, bool) {
 	voters := slices.DeleteFunc(ids(r.conf.GetVoters()), func(id api.ReplicaID) bool { return !suitable(id) })
 	return r.firstAbleToLead(voters)

@@ -98,7 +98,7 @@ func (o *logOpener) open() {
 		segment.Open(logIn(o.cfg, image.Folder), position(image.Checkpoint), replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
 			case o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group):
-				// The replica was given up meanwhile.
+				// The replica was removed while its log was being repaired.
 			case errors.Is(err, segment.ErrDamaged):
 				o.repair(image, fmt.Errorf("group %d: open %s: %w", o.cfg.Group, name, err))
 			case err != nil:
@@ -268,7 +268,7 @@ func logIn(cfg Config, number uint64) segment.Log {
 	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache}
 }
 
-// clearFolder removes the files that a crash may have left in a folder, before the folder is used.
+// clearFolder removes all files of the log with the given number, and then calls done.
 func clearFolder(cfg Config, number uint64, done func()) {
 	segment.RemoveAll(cfg.Files, folderName(cfg, number), func(err error) {
 		if err != nil {

@@ -38,7 +38,7 @@ type readRound struct {
 	number  uint64
 	waiting []func(error)
 	ticks   int
-	index   api.Index // once confirmed
+	index   api.Index // raft's read index; set once the round is confirmed
 }
 
 // Read calls done when the machine's state includes every entry that was committed before this

@@ -156,8 +156,9 @@ func (s *segmentRepair) checkRetention(index api.Index, err error) {
 	})
 }
 
-// countRefusal counts a replica that has none of the files. That replica did answer, so the pauses
-// between attempts become short again.
+// countRefusal notes that another replica has none of the log's files, and reports the log as lost
+// after maxRefusals such answers in a row. It also shortens the backoff, because the replica was
+// reachable.
 func (s *segmentRepair) countRefusal() {
 	if s.refusals++; s.refusals >= maxRefusals {
 		s.cfg.Copier.LogLost(s.cfg.Group)
@@ -271,9 +272,9 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 	})
 }
 
-// missingFile returns the file before the oldest one, if the disk has lost it. While a file is
-// missing, this replica must not offer its log as a complete copy. It must also not tell other
-// replicas that retention has dropped the file.
+// missingFile reports whether the disk has lost segments at the start of the log, and returns the
+// newest of them. While a file is missing, this replica must not offer its log as a complete copy.
+// It must also not tell other replicas that retention has dropped the file.
 func (r *Replica) missingFile() (segment.DamagedFile, bool) {
 	if r.store == nil {
 		return segment.DamagedFile{}, false
@@ -360,7 +361,8 @@ func Discard(cfg Config, done func()) {
 	})
 }
 
-// isInconclusive returns true if an error does not tell whether the peer has a segment.
+// isInconclusive reports whether an error, such as a timeout, leaves open whether the peer has the
+// segment.
 func isInconclusive(err error) bool {
 	e := (*api.Error)(nil)
 	return errors.As(err, &e) && e.GetCode() != api.Code_LOG_DAMAGED

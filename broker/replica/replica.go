@@ -74,7 +74,7 @@ type Copier interface {
 type Config struct {
 	Group   api.GroupID
 	ID      api.ReplicaID
-	Folder  string // of the group; each log has a numbered folder in it
+	Folder  string // the group's folder; each log has a numbered folder in it
 	Machine Machine
 	Host    Host
 	Copier  Copier
@@ -143,7 +143,7 @@ type Replica struct {
 	applyingConf bool
 	// The next checkpoint may remove the segments that lie wholly below this offset.
 	dropBefore api.Offset
-	// Set by Close. Late answers of the disk and of peers are ignored.
+	// closed is set by Close. Disk results and peers' responses that arrive later are ignored.
 	closed bool
 }
 
@@ -252,7 +252,7 @@ func (r *Replica) NeedPump() {
 	}
 }
 
-// pumpIfReady requests a Pump if raft has something to do. Mostly it has nothing to do, and this
+// pumpIfReady requests a Pump if raft has something to do. Usually raft has nothing to do, and this
 // check costs less than a Pump.
 func (r *Replica) pumpIfReady() {
 	if !r.dirty && r.raft.HasReady() {
@@ -344,9 +344,9 @@ func (r *Replica) Checkpoint() {
 	})
 }
 
-// dropSegments removes the segments that retention has dropped. If older files are still being
-// repaired, it removes them first. Otherwise a crash could leave these files without the segments
-// that follow.
+// dropSegments removes the segments below the offset before. A repair may have left partly copied
+// files that are older than the log's first segment. These go first, because otherwise a crash
+// could leave a gap between them and the rest of the log.
 func (r *Replica) dropSegments(store *segment.Store, before api.Offset, done func()) {
 	if r.closed || r.store != store || store.Droppable(before) == 0 {
 		done()

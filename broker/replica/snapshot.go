@@ -192,8 +192,8 @@ func (r *Replica) install(snapshot *raftpb.Snapshot, update *journal.Update) (re
 	r.folder, r.store = copied.folder, copied.store
 	r.entryCache = entryCache{}
 	if err := r.replay(copied.tail); err != nil {
-		// The copy is not damaged: the other replica has the same bytes. So this release of the
-		// program cannot read them.
+		// The copy has been verified, so this is not damage: this release cannot read what the
+		// other replica has written.
 		r.cfg.Host.Fail(fmt.Errorf("group %d: snapshot at %d: %w", r.cfg.Group, index, err))
 	}
 	r.repairOnDamage(r.store)
@@ -225,8 +225,9 @@ func (r *Replica) snapshotDone(to api.ReplicaID) {
 	r.snapshots.sent = slices.DeleteFunc(r.snapshots.sent, func(s sentSnapshot) bool { return s.to == to })
 }
 
-// ReadSegment reads a part of a segment for another replica, which copies or repairs its log. The
-// parameter asks is a function: it reports whether the request came from a given replica.
+// ReadSegment reads a part of a segment for another replica, which copies or repairs its log. asks
+// reports whether the request came from a given replica. If that replica was sent a snapshot, the
+// request shows that it is copying, so the snapshot's timeout starts again.
 func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
 	for i := range r.snapshots.sent {
 		if s := &r.snapshots.sent[i]; asks(s.to) {

@@ -40,7 +40,8 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// If a command ends with this word, its output includes the steps.
+// withSteps, as the last word of a script command, adds details such as syncs and votes to the
+// command's output.
 const withSteps = "steps"
 
 // arguments returns the words after a command's name, without the word withSteps.
@@ -111,7 +112,8 @@ func (n *node) add(l line) {
 	}
 }
 
-// tellUpdate adds lines about a journal update. It adds nothing until the replica runs.
+// tellUpdate adds an output line for each part of a journal update; does is "writes" or "syncs". It
+// adds nothing until the replica is open.
 func (n *node) tellUpdate(does string, u journal.Update) {
 	if !n.hasOpenReplica() {
 		return
@@ -177,7 +179,8 @@ func (n *node) tellMessage(m *raftpb.Message) {
 	}
 }
 
-// tellMembers adds a line if a leader has applied another configuration.
+// tellMembers adds the voters and learners to the test's output when a leader has applied a new
+// configuration.
 func (n *node) tellMembers() {
 	if !n.hasOpenReplica() || n.dying {
 		return
@@ -224,7 +227,7 @@ var notes = map[string]string{
 	"leftover folder removed":  "removes a log that does not count",
 	"damaged segment found":    "finds the damage in",
 	"damaged segment restored": "has repaired",
-	"became leader":            "", // the method Changed tells it
+	"became leader":            "", // no line, because node.Changed prints one
 }
 
 // note adds a line to the story for each trace event of the replica.

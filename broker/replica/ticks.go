@@ -80,8 +80,8 @@ func (r *Replica) runDeferredTicks() {
 // message.
 func (r *Replica) step(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeat && api.Index(m.GetCommit()) > r.image.Last() && api.Term(m.GetTerm()) >= r.image.Hard.Term {
-		// A heartbeat names a committed entry that this follower has acknowledged. If the journal
-		// ends before that entry, it has lost data.
+		// A heartbeat's commit index never exceeds what this follower has acknowledged. So a
+		// journal that ends before that index has lost data.
 		r.cfg.Host.Fail(fmt.Errorf("group %d: its leader counts on entry %d here, and the journal ends with %d: an older copy of the data folder? %w",
 			r.cfg.Group, m.GetCommit(), r.image.Last(), journal.ErrDamaged))
 		return
@@ -97,7 +97,8 @@ func (r *Replica) step(m *raftpb.Message) {
 	r.pumpIfReady()
 }
 
-// isLeaderHeartbeat reports whether a message is a heartbeat from the leader of this replica.
+// isLeaderHeartbeat reports whether a message is a heartbeat from this replica's leader. It returns
+// false while a Pump is pending, because r.role may be outdated then.
 func (r *Replica) isLeaderHeartbeat(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgHeartbeat && !r.dirty &&
 		r.role == Role{raft.StateFollower, api.Term(m.GetTerm()), api.ReplicaID(m.GetFrom())}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/journal"
 )
 
-// idleHost is the host of a replica that no client uses.
+// idleHost is a Host that ignores the replica's notifications.
 type idleHost struct{ Host }
 
 func (idleHost) Dirty(*Replica)   {}

@@ -49,7 +49,8 @@ func TestDiskOfTheOnlyNode(t *testing.T) {
 			f.set(&m.disk, true)
 			f.wantFailure(t, m)
 			m.restartNode()
-			f.wantFailure(t, m) // the producers continue, because an idle node may need no space
+			// The producers are still running, because an idle node might not notice the fault.
+			f.wantFailure(t, m)
 			p.stop()
 			f.set(&m.disk, false)
 			m.restartNode()

@@ -38,7 +38,7 @@ func TestLogIsDocumented(t *testing.T) {
 	}
 }
 
-// logLines has what the source files say about a node's log.
+// logLines collects the log messages that appear in the source code.
 type logLines struct {
 	// levels maps the text of a log line to its level. It has only lines whose text and level stand
 	// next to each other in the code.

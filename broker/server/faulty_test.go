@@ -80,7 +80,7 @@ func (f faultyFS) MakeFolder(name string) error {
 		return err
 	}
 	if err := f.FS.MakeFolder(name); err != nil || !f.disk.full.Load() {
-		return err // if the file exists, that error comes before "no space"
+		return err // even on a full disk, an existing folder gives "exists", not "no space"
 	}
 	return errors.Join(f.FS.Remove(name), f.disk.spaceError("mkdir", name))
 }
@@ -222,7 +222,8 @@ func newCluster(t *testing.T, nodes int) *cluster {
 		t.Fatal(err)
 	}
 	c.client = cl
-	t.Cleanup(func() { _ = cl.Close(t.Context()) }) // do not wait, because the test has ended
+	// t.Context is cancelled before cleanups run, so Close does not wait.
+	t.Cleanup(func() { _ = cl.Close(t.Context()) })
 	c.await("all nodes are members", func() error {
 		m, err := c.look(time.Second)
 		if err == nil && len(m.Nodes) != nodes {

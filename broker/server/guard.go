@@ -41,7 +41,8 @@ func (p publishing) Send(to env.Endpoint, m *api.Message) {
 	p.Network.Send(to, m)
 }
 
-// confirmTime is how long a denied request may wait for the latest ACLs.
+// confirmTime limits how long the node waits for the latest ACLs before it rejects a request that
+// its current ACLs deny.
 const confirmTime = time.Second
 
 // guard configures authentication and authorization.

@@ -11,7 +11,7 @@ import (
 // The zero Monitor is ready for use.
 type Monitor struct{ now atomic.Pointer[answers] }
 
-// answers says how the monitor answers at present.
+// answers is the state from which a Monitor answers HTTP requests.
 type answers struct {
 	// life is the handler of the server that started last, or nil before the first start. It serves
 	// everything while the node runs, and only the metrics while the node waits for a restart.

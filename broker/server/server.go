@@ -162,8 +162,8 @@ const (
 )
 
 // limitConnections limits the connections, so that the disk can always open its files. Each
-// connection and each open file takes a file descriptor, and the process has a limited number of
-// them.
+// connection and each open file takes one of the process's file descriptors. Connections get the
+// spare descriptors except for otherFiles, but at least half of them.
 func (s *Server) limitConnections() {
 	spare := osenv.SpareFiles(dataFolders)
 	connections := max(1, spare/2, spare-otherFiles)
@@ -173,7 +173,7 @@ func (s *Server) limitConnections() {
 	})
 }
 
-// shortOfFiles logs why the disk waits.
+// shortOfFiles logs that disk operations are waiting because no file descriptor is free.
 func (s *Server) shortOfFiles(err error) {
 	s.log.Error("the disk waits until more files can be opened", "error", err,
 		"try", "see what has so many files open on this machine; a higher limit on open files (ulimit -n)")
