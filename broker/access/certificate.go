@@ -14,11 +14,11 @@ import (
 type Principal struct {
 	// Name is the principal's name.
 	Name string
-	// Former is the name that older releases (cluster level 0) gave to the same owner. It is "" if
-	// the name has not changed, and for clients without a certificate.
+	// Former is the name that older releases (cluster level 0) derived from the same certificate.
+	// It is "" if it would equal Name, and for clients without a certificate.
 	Former string
-	// Partial: Former lacks a part of the certificate's subject, so two owners can have the same
-	// Former name. ACLs for that name can deny access, but not allow it.
+	// Partial is set if Former omits part of the certificate's subject, so that different
+	// certificates can share that name. ACLs for Former can then deny access, but not allow it.
 	Partial bool
 }
 
@@ -97,8 +97,8 @@ type attribute struct {
 type attributeSET []attribute
 
 // Subject writes a subject as Java does (X500Principal.getName, RFC 2253), such as
-// "CN=app,O=Example". There is one difference: Subject writes a text that is not in UTF-8 in
-// hexadecimal. Java writes "?", so different subjects could look equal.
+// "CN=app,O=Example". The one difference is for values that are not valid UTF-8: Subject writes
+// them in hexadecimal, because Java's "?" could make different subjects look equal.
 func Subject(der []byte) (string, error) {
 	var parts []attributeSET
 	if rest, err := asn1.Unmarshal(der, &parts); err != nil || len(rest) > 0 {

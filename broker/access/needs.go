@@ -50,7 +50,8 @@ func group(o api.Acl_Operation, name string) Need {
 
 // Check asks may() for each permission that a request needs. It returns the first missing one; ok
 // is true if none is missing. Anybody may ask for a list of all topics or groups, because Filter
-// removes what the sender may not see. An unknown request is treated as a request between nodes.
+// removes what the sender may not see. A request of unknown type needs CLUSTER_ACTION, like
+// requests between nodes.
 func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
@@ -133,7 +134,7 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 func checkNeed(n Need, may func(Need) bool) (Need, bool) { return n, may(n) }
 
 // checkMetadata checks a request for metadata. A principal that may move replicas sees all topics:
-// before it removes a node, it must know which replicas are there.
+// to drain a node, it must find every replica on that node.
 func checkMetadata(q *api.MetadataRequest, may func(Need) bool) (Need, bool) {
 	if may(cluster(api.Acl_ALTER)) {
 		return Need{}, true

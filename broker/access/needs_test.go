@@ -80,11 +80,11 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 	return q
 }
 
-// wide has, for some kinds of request, a permission that is enough on its own.
+// wide maps a kind of request to a cluster-wide permission that allows the request on its own.
 var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER)}
 
-// instead has, for some kinds of request, an operation that is enough, too: whoever may do it on a
-// topic does not need the permission in wanted.
+// instead maps a kind of request to an alternative operation. Permission for this operation on a
+// topic can replace the topic permission listed in the table wanted.
 var instead = map[string]api.Acl_Operation{"metadata": api.Acl_ALTER_CONFIGS}
 
 // Every kind of request is in the table wanted. A request is refused if its sender lacks one of the
@@ -169,7 +169,8 @@ func TestConfigsAreSeen(t *testing.T) {
 	}
 }
 
-// Lists show the topics and groups that may be described. The original answer does not change.
+// Filter removes from a response the topics and groups that the client lacks DESCRIBE permission
+// for. It does not modify the original response.
 func TestFilterLeavesOut(t *testing.T) {
 	may := func(n Need) bool { return n.Operation == api.Acl_DESCRIBE && n.Name == "mine" }
 	for _, r := range []*api.Response{

@@ -14,7 +14,7 @@ var either = map[string]string{
 	"metadata":     "DESCRIBE TOPIC, or ALTER_CONFIGS TOPIC, or ALTER CLUSTER",
 }
 
-// The page docs/permissions.md has the needs of every request that clients make.
+// The page docs/permissions.md lists the required permissions of every client request.
 func TestPermissionsPage(t *testing.T) {
 	page, err := os.ReadFile("../../docs/permissions.md")
 	if err != nil {
@@ -31,7 +31,8 @@ func TestPermissionsPage(t *testing.T) {
 	}
 }
 
-// kindsOf returns a request's needs without the names of topics and groups.
+// kindsOf formats a request's required permissions as docs/permissions.md shows them: operation and
+// resource type, without the names of topics and groups.
 func kindsOf(name, needs string) string {
 	if text, ok := either[name]; ok {
 		return text

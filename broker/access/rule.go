@@ -12,7 +12,7 @@ import (
 const (
 	// UserPrefix is the beginning of every principal's name.
 	UserPrefix = "User:"
-	// Everyone is the principal in ACLs that are for all principals.
+	// Everyone is the wildcard principal: an ACL that names it applies to all principals.
 	Everyone = UserPrefix + "*"
 	// Any is the literal name that fits every topic, or every group.
 	Any = "*"
@@ -42,12 +42,12 @@ type Rule struct {
 	Permission api.Acl_Permission
 }
 
-// RuleOf converts an ACL, or a filter, of package api.
+// RuleOf converts an api.Acl, which may be an ACL or an ACL filter, to a Rule.
 func RuleOf(a *api.Acl) Rule {
 	return Rule{a.GetPrincipal(), a.GetOperation(), a.GetResource(), a.GetName(), a.GetPattern(), a.GetPermission()}
 }
 
-// Acl converts the rule to package api.
+// Acl converts the rule to an api.Acl.
 func (r Rule) Acl() *api.Acl {
 	return &api.Acl{
 		Principal: r.Principal, Operation: r.Operation, Resource: r.Resource,

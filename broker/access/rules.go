@@ -89,7 +89,8 @@ func grantOf(r Rule) grant {
 	return grant{allow: m}
 }
 
-// Allows reports whether a principal that has only one name may do what is needed.
+// Allows reports whether the named principal has the permission n. For a certificate's owner, which
+// may have a second name, use AllowsOwner.
 func (x *Index) Allows(principal string, n Need) bool {
 	return x.AllowsOwner(Principal{Name: principal}, n)
 }
@@ -135,8 +136,8 @@ func (x *Index) find(principal string, resource api.Acl_Resource, name string) g
 	return g
 }
 
-// allowsSome reports whether there may be a resource for which the principal has the permission.
-// That is so if a pattern allows it, and no denial covers everything that this pattern matches.
+// allowsSome reports whether the principal may perform n's operation on at least one resource name.
+// That is so if some ALLOW pattern is not completely covered by a DENY pattern.
 func (x *Index) allowsSome(who Principal, n Need) bool {
 	for _, holder := range append(who.names(false), Everyone) {
 		h := x.of[holder]

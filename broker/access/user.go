@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Limits for users. Those for iterations are Kafka's.
+// Limits for users. The range of SCRAM iterations is the same as in Kafka.
 const (
 	MaxUserBytes  = 64
 	MinIterations = 4096

@@ -117,8 +117,8 @@ func FuzzDecodeFrame(f *testing.F) {
 	})
 }
 
-// fixChecksum corrects the checksum of a frame, so that the decoder looks at what follows the
-// checksum.
+// fixChecksum returns a copy of a frame with a correct checksum, so that fuzzed input gets past the
+// checksum test and reaches the protobuf decoder.
 func fixChecksum(data []byte) []byte {
 	if len(data) < frameHeader {
 		return data

@@ -63,9 +63,9 @@ type Epoch int16
 // 2^31-1 comes 0 again.
 type Sequence int32
 
-// Level is the version of the commands and saved states in a cluster's logs. A cluster takes the
-// highest level that all of its nodes know. So nodes of two releases can read the same logs during
-// an upgrade.
+// Level is the format version of the commands and saved states in a cluster's logs. A cluster takes
+// the highest level that all of its nodes know. So nodes of two releases can read the same logs
+// during an upgrade.
 type Level uint64
 
 // HighestLevel is the highest level that this release knows. Releases that report no level know

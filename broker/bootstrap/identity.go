@@ -26,8 +26,8 @@ type Identity struct {
 	// Token proves that a request comes from this node. The node chooses it at random before it
 	// asks to join.
 	Token []byte
-	// Founded and SegmentBytes determine the first state of the meta group. They are stored so that
-	// a founder can make the same state again after a crash.
+	// Founded (the founder's address) and SegmentBytes are set only on the node that founded the
+	// cluster. After a crash it needs them to rebuild the same initial state of the meta group.
 	Founded      string
 	SegmentBytes uint64
 }
@@ -69,7 +69,7 @@ func decodeIdentity(b []byte) (Identity, bool) {
 	return i, ok
 }
 
-// Sum returns the checksum that a small file has at its end.
+// Sum returns the CRC-32C of b. A node's small files, such as "identity", end with this checksum.
 func Sum(b []byte) uint64 {
 	return uint64(crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }

@@ -16,12 +16,13 @@ const (
 	JoinPause = 500 * env.Millisecond
 	// While a node cannot join, it writes one line to its log for every joinTold attempts.
 	joinTold = 20
-	// searchTime is how long a node with Init and Join asks the others for a cluster before it
-	// founds one.
+	// searchTime is how long a node looks for an existing cluster before it founds one. It applies
+	// when both Config.Init and Config.Join are set.
 	searchTime = 10 * env.Second
 )
 
-// search is what a node with Init and Join has heard from the nodes in Join.
+// search records the replies of the nodes in Config.Join. A node that also has Config.Init set uses
+// them to decide whether to found a cluster.
 type search struct {
 	since env.Time
 	// exists: one of these nodes belongs to a cluster. So this node must not found a second
@@ -32,7 +33,7 @@ type search struct {
 	before map[env.Endpoint]bool
 }
 
-// identify creates the identity of a founder, or asks a cluster for one.
+// identify gives a new node its identity, by founding a cluster or by joining one.
 func (s *start) identify() {
 	if s.cfg.Init && len(s.cfg.Join) == 0 {
 		s.foundCluster()
@@ -51,14 +52,14 @@ func (s *start) foundCluster() {
 		Cluster: hex.EncodeToString(cluster), Node: 1, Replica: 1, Token: token,
 		Founded: string(s.cfg.Address), SegmentBytes: s.cfg.SegmentBytes,
 	}
-	// The settings are checked first, because they cannot be changed once the founder has an
-	// identity.
+	// meta.Found is called only to validate the settings, because they cannot be changed once the
+	// identity file is written.
 	if _, e := meta.Found(s.cfg.Level, who.Cluster, who.Founded, who.Token, who.SegmentBytes); e != nil {
 		s.Fail(fmt.Errorf("found a cluster: %w", e))
 		return
 	}
 	s.create(identityFile, who, func() {
-		s.Files.Remove(tokenFile) // if the node searched for a cluster before
+		s.Files.Remove(tokenFile) // exists if the node first tried to join a cluster
 		s.Belongs(who, false)
 		s.done()
 	})
@@ -103,7 +104,7 @@ func (s *start) join(attempt int) {
 	}
 	to := s.cfg.Join[attempt%len(s.cfg.Join)]
 	s.askToJoin(to, "", func(e *api.Error) {
-		if attempt%joinTold == 2 { // not earlier, because the others may be starting, too
+		if attempt%joinTold == 2 { // from the third attempt: peers may be starting, too
 			s.Trace(trace.Event{Level: trace.Warn, Name: "the node waits to join", Detail: fmt.Sprintf("through %s: %v", to, e)})
 		}
 		s.search.noteRefusal(to, e, s.cfg.Address)
@@ -111,7 +112,8 @@ func (s *start) join(attempt int) {
 	})
 }
 
-// nobodyElse reports whether the search is over, and no other node has a cluster or founds one.
+// nobodyElse reports whether this node may found the cluster: searchTime has passed, and no other
+// node is known to have a cluster or to be about to found one.
 func (s *start) nobodyElse() bool {
 	return s.Clock.Now()-s.search.since >= searchTime && !s.search.exists && len(s.search.before) == 0
 }
@@ -148,7 +150,7 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 				Replica: api.ReplicaID(j.GetMetaReplica()), Token: s.token,
 			}
 			s.create(identityFile, who, func() {
-				s.Files.Remove(tokenFile) // or another join would get this identity again
+				s.Files.Remove(tokenFile) // a reused token would get the same identity
 				s.Belongs(who, true)
 				s.done()
 			})

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// Errors because of which a node cannot start.
+// Errors that prevent a node from starting.
 var (
 	// ErrNoCluster: the disk is empty, and the node was not told to found a cluster or to join one.
 	ErrNoCluster = errors.New("the data folder is empty: found a new cluster with --init, or join one with --join HOST:PORT")
@@ -44,7 +44,7 @@ type Config struct {
 	Journal      journal.Options
 }
 
-// Host is the node that starts.
+// Host is the interface through which bootstrap calls back into the starting node.
 type Host interface {
 	// Call sends a request to another node, and calls done once.
 	Call(to env.Endpoint, q *api.Request, done func(*api.Response))
@@ -59,7 +59,7 @@ type Host interface {
 	Belongs(who Identity, joined bool)
 }
 
-// World gives access to everything outside.
+// World holds the disk, clock, random source and trace sink of the starting node.
 type World struct {
 	Files *files.Files
 	Clock env.Clock
@@ -96,9 +96,9 @@ func Start(cfg Config, host Host, world World, done func()) {
 	})
 }
 
-// load uses the identity on the disk. An identity that a crash left half written counts as none.
-// load syncs the file of a complete identity first, because an earlier process may have ended
-// before it synced the file.
+// load starts the node from the contents of its identity file. An identity that a crash left half
+// written counts as missing. A valid one is first rewritten and synced, because the previous
+// process may have died before its sync.
 func (s *start) load(data []byte) {
 	who, ok := decodeIdentity(data)
 	if !ok {
@@ -106,7 +106,7 @@ func (s *start) load(data []byte) {
 		return
 	}
 	s.write(identityFile, who, func() {
-		s.Files.Remove(tokenFile) // a power failure may have brought it back
+		s.Files.Remove(tokenFile) // a power loss may have undone its earlier removal
 		s.Belongs(who, false)
 		s.openJournal(true, s.done)
 	})
@@ -149,7 +149,8 @@ func (s *start) write(name string, who Identity, then func()) {
 	Sync(s.Files, name, s.Fail, then)
 }
 
-// Sync makes a file in the node's folder durable, with its name, and calls then() after that.
+// Sync syncs a file in the root of the data folder, and then the folder, so that the directory
+// entry is durable, too. It calls then() on success, and fail() on an error.
 func Sync(files *files.Files, name string, fail func(error), then func()) {
 	files.Sync(name, func(err error) {
 		if err != nil {

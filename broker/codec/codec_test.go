@@ -51,7 +51,8 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// An append to a reader's result does not change the bytes after it.
+// Reader.Bytes returns a slice of the input. Appending to that slice must not overwrite the rest of
+// the input.
 func TestBytesAreCapped(t *testing.T) {
 	b := AppendBytes(AppendBytes(nil, "ab"), "cd")
 	r := NewReader(b)

@@ -17,8 +17,8 @@ const (
 	// Sticky gives members equally many partitions, give or take one, as far as their subscriptions
 	// allow. It moves no partition without need.
 	Sticky Assignor = iota
-	// Range gives each member consecutive partitions of each topic. So a member gets the same
-	// partition numbers of several topics.
+	// Range gives each member consecutive partitions of each topic. If topics have equal partition
+	// counts and subscribers, a member gets the same partition numbers in each.
 	Range
 	// RoundRobin deals out the partitions of all topics one by one.
 	RoundRobin
@@ -100,8 +100,8 @@ func assignRoundRobin(members []*candidate, topics []Topic) {
 //   - Among members that want the same topics, partitions move from the member with the most to the
 //     one with the fewest, until the two differ by less than two.
 //
-// The last step ends, because each move makes the sum of the squared loads smaller. A member loses
-// its newest partitions first, so it keeps those that it owned before.
+// The last step ends, because each move makes the sum of the squared loads smaller. A member first
+// loses the partitions that it has just been given, so that few change their owner.
 func assignSticky(members []*candidate, topics []Topic) {
 	owners := ownersOf(members, topics)
 	classes := classesOf(members, topics)
@@ -146,8 +146,8 @@ func ownersOf(members []*candidate, topics []Topic) [][]*candidate {
 	return owners
 }
 
-// class is a set of members, with the topics that all of them want and no other member wants. In
-// most groups all members want the same topics, so there is one class.
+// class is a set of topics that have exactly the same subscribers; among lists these subscribers.
+// In most groups all members subscribe to the same topics, so there is one class.
 type class struct {
 	among  []*candidate
 	topics []int // indexes in the list of topics, ascending

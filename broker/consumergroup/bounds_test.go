@@ -12,9 +12,9 @@ func plainJoin(token string) []byte {
 	return EncodeJoin(tag, now, "g", Join{Token: token, Session: 10_000, Rebalance: 60_000, Topics: []string{"t"}})
 }
 
-// A member sends a Sync to give up partitions, but the Sync is delayed. Meanwhile the member is
-// told to keep them after all. The Sync must then have no effect, even if the member has to give up
-// the partitions again by the time that the Sync arrives.
+// Member 1 is told to give up a partition, then to keep it, then to give it up again. Its delayed
+// Sync (the command that releases partitions) from the first revocation must release nothing. Only
+// a Sync with the current epoch frees the partition.
 func TestOldWordGivesNothingUp(t *testing.T) {
 	topics := EncodeTopics(tag, now, "g", Catalogue{Version: 1, Topics: []Topic{{"t", 1, 2, 0}}})
 	s := apply(plainJoin("a"), topics, plainJoin("b"), topics)
@@ -80,8 +80,8 @@ func TestOneGenerationForAllThatComeTogether(t *testing.T) {
 	}
 }
 
-// Commits are no heartbeats. A member that only commits expires, even if its last commit comes just
-// before the expiry in the log.
+// An offset commit does not count as a heartbeat. A member is removed by an expire command even if
+// its commit is applied just before that command.
 func TestCommitsSpareNobody(t *testing.T) {
 	s := apply(plainJoin("a"), EncodeTopics(tag, now, "g", Catalogue{Version: 1, Topics: []Topic{{"t", 1, 1, 0}}}))
 	known := s.Sessions("g")[0]
@@ -95,8 +95,8 @@ func TestCommitsSpareNobody(t *testing.T) {
 	}
 }
 
-// A full coordinator refuses commands that would make its state larger, and accepts others. When
-// there is room again, it accepts all.
+// A coordinator whose state has reached MaxBytes refuses only the commands that would grow the
+// state. After a group is deleted, a new member can join again.
 func TestCoordinatorIsFull(t *testing.T) {
 	s := New(0, 1<<20)
 	fill := strings.Repeat("m", MaxMetadata)
@@ -183,8 +183,8 @@ func TestWhatIsGoneGoesFromAFullCoordinator(t *testing.T) {
 	}
 }
 
-// The limit of topics counts only the topics that members want now, not those that they wanted
-// before.
+// MaxTopics applies to a group's current subscriptions. When a member changes its subscription, its
+// former topics no longer count.
 func TestMemberWantsOtherTopics(t *testing.T) {
 	join := func(id MemberID, from, to int) []byte {
 		j := Join{Member: id, Session: 10_000, Rebalance: 60_000}

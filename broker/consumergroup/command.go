@@ -25,13 +25,13 @@ const (
 // member.
 type MemberID uint64
 
-// Generation counts the changes of a group, from 1.
+// Generation numbers the successive partition assignments of a consumer group, from 1.
 type Generation uint64
 
-// Epoch counts the changes of the partitions that a member owns.
+// Epoch is a member's epoch. It rises whenever the member's partitions change.
 type Epoch uint64
 
-// Partition is one partition of one incarnation of a topic.
+// Partition identifies a partition by topic id and number. A re-created topic has a new id.
 type Partition struct {
 	Topic  api.TopicID
 	Number api.Partition
@@ -167,8 +167,8 @@ func EncodeCommit(tag command.Tag, now api.Milliseconds, group string, c Commit)
 	return appendOffsets(b, c.Offsets)
 }
 
-// EncodeReset makes the command that sets committed offsets of a group without members. The offset
-// Forget removes the committed offset of a partition.
+// EncodeReset makes the command that sets committed offsets of a group without members. Passing
+// Forget (-1) removes a partition's offset; offsets are encoded plus one so that -1 fits.
 func EncodeReset(tag command.Tag, now api.Milliseconds, group string, offsets []Offset) []byte {
 	b := codec.AppendUvarint(head(kindReset, tag, now, group), uint64(len(offsets)))
 	for _, o := range offsets {
@@ -266,8 +266,8 @@ func readTopics(r *codec.Reader) []Topic {
 	return topics
 }
 
-// appendBeginning encodes when a group began, and how many partitions were added to each topic
-// since then.
+// appendBeginning encodes began, the newest raft group id when the consumer group was created, and
+// the number of partitions added to each topic since then.
 func appendBeginning(b []byte, began api.GroupID, topics []Topic) []byte {
 	b = codec.AppendUvarint(b, uint64(began))
 	for _, t := range topics {

@@ -7,10 +7,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// epochs gives members their epochs. From cluster level 1 on all members of the coordinator share
-// one count. So a new owner of a partition always has a higher epoch than all owners before, even
-// if its group was deleted and created again. External stores can use this to refuse late writes;
-// see api.FencingEpochs.
+// epochs allocates member epochs. From cluster level 1 on, all members of the coordinator share one
+// counter. So a partition's new owner always has a higher epoch than all earlier owners, even if
+// the consumer group was deleted and re-created. External stores can use this to refuse late
+// writes; see api.FencingEpochs.
 type epochs struct {
 	// last is the newest epoch given out. It stays 0 at cluster level 0, where each member counts its
 	// own epochs.
@@ -28,7 +28,7 @@ func (e *epochs) giveNewEpoch(m *member) {
 }
 
 // raise raises the log to a higher cluster level. When the log leaves level 0, every member gets a
-// new epoch, from the shared count.
+// new epoch, from the shared counter.
 func (s *State) raise(level api.Level) {
 	if s.level == 0 && level > 0 {
 		s.epochs.last = api.FencingEpochs

@@ -42,7 +42,8 @@ func TestOwnersAreFenced(t *testing.T) {
 }
 
 // TestAddedPartitions checks that a member is told which partitions were added after its group
-// began. It is also told after a restart, and if the group had no members when they were added.
+// began. The topic grows from 2 to 4 partitions while the group is empty. The next member must see
+// partitions 2 and 3 as added, even after Save and Restore.
 func TestAddedPartitions(t *testing.T) {
 	s := New(1, 1<<20)
 	s.Apply(plainJoin("a"))

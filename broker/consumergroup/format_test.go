@@ -59,7 +59,7 @@ func TestGolden(t *testing.T) {
 		{"new state", New(0, 1<<20).Save(), "4703" + "808040" + "00" + "000000" + "0000" + "00" + "00"},
 		{"state", apply(example()...).Save(),
 			"4703" + "808040" + "07" + "00009401" + "eb07eb07" + "02" + "02" + // seven commands and their bytes, the clock, two members so far, two groups
-				"05616c6f6e65" + "00" + "00" + "eb07" + "00" + "00" + "00" + "00" + "01" + "03010500" + // alone: one offset
+				"05616c6f6e65" + "00" + "00" + "eb07" + "00" + "00" + "00" + "00" + "01" + "03010500" + // group "alone": one offset
 				"0167" + "02" + "01" + "00" + "07" + "01" + "01740302" + "02" + // g: generation 2 and another due, one topic, two members
 				"01" + "0178" + "0169" + "904e" + "e0d403" + "01" + "02" + "01620174" + "02" + "01" + "04" + "01" + "0300" +
 				"02" + "0179" + "00" + "904e" + "e0d403" + "00" + "02" + "01740175" + "01" + "02" + "00" + "01" + "0301" +
@@ -72,7 +72,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// A proposer gets its answer even if only the head of the command can be read.
+// The outcome of a truncated command still carries the tag from the command's head, so that the
+// proposing node can answer the waiting request with an error.
 func TestMalformedCommandKeepsItsTag(t *testing.T) {
 	whole := EncodeLeave(tag, now, "g", 1)
 	if out := New(0, 0).Apply(whole[:len(whole)-1]); out.Tag != tag || out.Code != api.Code_INVALID_REQUEST || out.Count != 1 {

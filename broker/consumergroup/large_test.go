@@ -55,7 +55,8 @@ func catalogueOf(topics, partitions int) (Catalogue, []string) {
 	return c, names
 }
 
-// A group is as large as the limits allow, and all its members want the same topics.
+// This test times rebalances of a group with MaxMembers members, and of one with MaxPartitions
+// partitions. All members subscribe to the same topics.
 func TestLargeGroups(t *testing.T) {
 	for _, size := range []struct{ members, topics, partitions int }{{MaxMembers, 1, 10_000}, {300, 100, MaxPartitions / 100}} {
 		l := &large{T: t, State: New(0, 1<<20)}
@@ -82,7 +83,8 @@ func TestLargeGroups(t *testing.T) {
 	}
 }
 
-// Each member wants a different half of the topics, and the members change their assignor.
+// This test times the assignment for 400 members, each subscribed to a different pseudo-random half
+// of the topics (the primes only scramble). Range runs first, then Sticky.
 func TestLargeGroupOfManyMinds(t *testing.T) {
 	const members, topics, partitions = 400, 400, 100
 	l := &large{T: t, State: New(0, 1<<20)}

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// A command raises a log to a cluster level, which the saved states then contain. At level 0 saved
-// states have the format of old releases.
+// At cluster level 0, Save writes the old format, which has no level. After a level command, the
+// level survives Save and Restore. A newer format version is refused with ErrNewer.
 func TestLevel(t *testing.T) {
 	s := New(0, 1<<20)
 	if v := s.Save()[1]; v != versionWithoutLevel {

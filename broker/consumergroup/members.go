@@ -195,7 +195,8 @@ func (g *group) fences(instance string, id MemberID) bool {
 	return holder != nil && holder.id != id
 }
 
-// fencesJoin reports whether a join comes from a client whose place another client has taken.
+// fencesJoin reports whether a join comes from a former static member whose instance name another
+// client has since taken over.
 func (g *group) fencesJoin(j *Join) bool {
 	return j.Former != 0 && g.byToken(j.Token) == nil && g.fences(j.Instance, j.Former)
 }
@@ -290,10 +291,10 @@ func (s *State) leave(c *decoded, out *Outcome) {
 	}
 }
 
-// updateTopics applies the catalogue of topics that the leader proposes after each change of
-// members, subscriptions or topics. If necessary it begins a new generation, so rebalances start
-// here. Deleted topics are removed even if there is too little room for the new ones, because that
-// makes room.
+// updateTopics applies a catalogue: the list of a group's topics, which the leader proposes after
+// each change of members, subscriptions or topics. It begins a new generation if one is needed, so
+// rebalances start here. Deleted topics are removed even if the catalogue is refused for exceeding
+// MaxBytes, because removing them frees memory.
 func (s *State) updateTopics(c *decoded, out *Outcome) {
 	g := s.groups[c.group]
 	if !validTopics(c.catalogue.Topics) {
@@ -406,9 +407,9 @@ func (g *group) candidates(members []*member) []*candidate {
 	return list
 }
 
-// setTarget sets the partitions that a member is to own, and gives it the free ones immediately.
-// The member may now keep a partition that it was told to give up. Then it gets a new epoch, so
-// that a delayed Sync of the old epoch cannot give up that partition.
+// setTarget sets the partitions that a member is to own, and gives it the free ones immediately. If
+// the new assignment lets the member keep a partition that it was told to give up, it gets a new
+// epoch, so that a delayed Sync of the old epoch cannot give up that partition.
 func (g *group) setTarget(m *member, given []Partition, before map[Partition]*member) {
 	var kept []Partition
 	for _, p := range given {

@@ -33,15 +33,15 @@ type machine struct {
 	// sequences has the last commit number of each member.
 	sequences map[MemberID]uint64
 	tokens    map[string]MemberID
-	// heard has the last owner of each partition, and the highest epoch that this owner may have been
-	// told.
+	// heard has the last owner of each partition, and (in the field since) the highest epoch in
+	// which that owner could read the partition.
 	heard map[Partition]owner
 }
 
 const name = "g"
 
-// checkRebalancing checks the result of Rebalancing. It must be true if a generation is due, or
-// a partition's owner is not its target, and only then.
+// checkRebalancing checks that Rebalancing is true exactly if a new generation is due, or some
+// partition is not yet owned by the member that it is assigned to.
 func (m *machine) checkRebalancing(t *rapid.T, g *group) {
 	moving := g.due
 	for p, to := range g.targets {
@@ -73,7 +73,8 @@ func (m *machine) apply(t *rapid.T, data []byte) Outcome {
 	return out
 }
 
-// note records the history, and checks the group's invariants.
+// note checks the group's invariants after a command, and records the owners and epochs to compare
+// with after the next one.
 func (m *machine) note(t *rapid.T) {
 	g := m.live.groups[name]
 	if g == nil {
@@ -105,8 +106,8 @@ func (m *machine) note(t *rapid.T) {
 	m.checkFences(t, g)
 }
 
-// checkFences checks that a partition's owner has a higher epoch than any earlier owner was told.
-// This holds from cluster level 1 on.
+// checkFences checks that a partition's owner has a higher epoch than the previous owner had while
+// it could read the partition. This holds from cluster level 1 on.
 func (m *machine) checkFences(t *rapid.T, g *group) {
 	for p, o := range g.owners {
 		member := g.members[o.member]
@@ -215,8 +216,9 @@ func (m *machine) Expire(t *rapid.T) {
 	}
 }
 
-// Topics creates, extends or deletes topics, and proposes the new catalogue to the group. Sometimes
-// it proposes an old catalogue, because a leader may have old metadata.
+// Topics creates, extends or deletes topics, and proposes the new catalogue to the group. Then it
+// applies the previous catalogue, as a leader with stale metadata might. The group must ignore that
+// one.
 func (m *machine) Topics(t *rapid.T) {
 	old := m.catalogue
 	m.catalogue = Catalogue{Version: old.Version + 1, Began: api.GroupID(m.live.Level())}
@@ -374,9 +376,9 @@ func (m *machine) Garbage(t *rapid.T) {
 	}
 }
 
-// Check compares both replicas. Then it checks that each partition of a wanted topic is the target
-// of one member that wants the topic. This member owns the partition, or waits until another member
-// gives up the partition.
+// Check compares both replicas. Then it checks that each partition of a wanted topic is assigned to
+// exactly one member that wants the topic. This member owns the partition, or waits until another
+// member gives up the partition.
 func (m *machine) Check(t *rapid.T) {
 	if live, saved := m.live.Save(), m.saved.Save(); !bytes.Equal(live, saved) {
 		t.Fatalf("a replica that started again has the state\n%x, not\n%x", saved, live)

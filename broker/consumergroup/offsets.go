@@ -44,8 +44,8 @@ func (s *State) checkCommit(name string, c *Commit, out *Outcome) bool {
 	return false
 }
 
-// answerCopy answers a commit that is not new: with OK if it is a copy of the last one, with
-// STALE_COMMIT if it is older.
+// answerCopy answers a commit whose sequence number is not new. A retry of the member's last commit
+// leaves out.Code at OK; an older commit gets STALE_COMMIT.
 func (m *member) answerCopy(name string, c *Commit, out *Outcome) {
 	if c.Sequence < m.sequence {
 		out.refuse(api.Code_STALE_COMMIT, "member %d of group %q has made commit %d since commit %d; there is nothing to do", m.id, name, m.sequence, c.Sequence)

@@ -87,7 +87,8 @@ func (s *State) Has(name string, id MemberID) bool {
 	return g != nil && g.members[id] != nil
 }
 
-// Session is the part of a member's state that the leader needs to watch the member.
+// Session is the part of a member's state that the leader needs to enforce the session and
+// rebalance timeouts.
 type Session struct {
 	Member             MemberID
 	Session, Rebalance api.Milliseconds
@@ -121,7 +122,8 @@ func (g *group) mustRevoke(m *member) bool {
 	return false
 }
 
-// Due reports whether a new generation of a group begins when the next catalogue is applied.
+// Due reports whether a group is waiting for a new assignment. The next topics command (see
+// EncodeTopics) computes that assignment.
 func (s *State) Due(name string) bool {
 	g := s.groups[name]
 	return g != nil && g.due
@@ -135,8 +137,8 @@ func (s *State) Wanted(name string) []string {
 	return nil
 }
 
-// Known returns the last catalogue that a group has accepted, but with an empty Gone. The caller
-// must not change it.
+// Known returns the topic metadata that a consumer group last accepted, without the list of deleted
+// topics (Catalogue.Gone). The caller must not change it.
 func (s *State) Known(name string) Catalogue {
 	g := s.groups[name]
 	if g == nil {
@@ -145,7 +147,8 @@ func (s *State) Known(name string) Catalogue {
 	return Catalogue{Version: g.catalogue, Began: g.began, Topics: g.topics}
 }
 
-// Used lists the topics in which a group has an owner or an offset, ascending.
+// Used lists, ascending, the topics in which a consumer group owns a partition or has committed an
+// offset.
 func (s *State) Used(name string) []api.TopicID {
 	g := s.groups[name]
 	if g == nil {

@@ -125,8 +125,8 @@ func (s *State) Restore(data []byte) error {
 		in.groups[name] = g
 		in.updateSize(name, true)
 	}
-	// Save writes each state in only one way. So data that Save would write differently is no saved
-	// state.
+	// Each state has exactly one encoding, so data that does not re-encode to the same bytes is
+	// invalid.
 	if r.Close() != nil || !bytes.Equal(in.Save(), data) {
 		return ErrState
 	}
@@ -189,7 +189,7 @@ func readMember(r *codec.Reader) (*member, []string) {
 	return m, topics
 }
 
-// isValid reports whether a group is one that commands can have made.
+// isValid reports whether a restored group satisfies the limits and invariants that Apply keeps.
 func (s *State) isValid(g *group) bool {
 	if g.emptied < 0 || g.emptied > s.clock.Elapsed() || len(g.members) > MaxMembers ||
 		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics {

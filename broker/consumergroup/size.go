@@ -11,7 +11,7 @@ const (
 	groupBytes     = 512
 	memberBytes    = 512
 	topicBytes     = 64
-	partitionBytes = 64 // counted once for its target, and once for its owner
+	partitionBytes = 64 // per entry in group.targets and in group.owners
 	offsetBytes    = 96
 )
 

@@ -27,9 +27,9 @@ const (
 	Retention api.Milliseconds = 7 * 24 * 60 * 60_000
 	// expireEvery is how often the state looks for groups whose Retention is over, by the log's clock.
 	expireEvery api.Milliseconds = 60_000
-	// The log keeps its last keptCommands commands, so that people can see what happened last. If they
-	// are larger than keptBytes, it keeps fewer, but at least half of keptBytes. The state needs no
-	// old commands, because every segment begins with the whole state.
+	// The log keeps its last keptCommands commands, only for debugging. If together they exceed
+	// keptBytes, it keeps between keptBytes/2 and keptBytes of them. The state needs no old
+	// commands, because every segment begins with the whole state.
 	keptCommands, keptBytes = 4096, 16 << 20
 )
 
@@ -83,8 +83,8 @@ type group struct {
 	// subscription.
 	due     bool
 	members map[MemberID]*member
-	// catalogue is the version of the field topics. began is the id of the newest raft group that
-	// existed when the consumer group began, 0 if unknown.
+	// catalogue is the meta log index at which the field topics was current. began is the id of the
+	// newest raft group that existed when the consumer group began, 0 if unknown.
 	catalogue api.Index
 	began     api.GroupID
 	// topics has the existing topics that members want, ascending by id.
@@ -129,7 +129,7 @@ type member struct {
 	topics             []string // ascending
 	bytes              int      // estimated size, as of the last join
 	epoch              Epoch
-	owned              map[Partition]bool // its partitions in owners
+	owned              map[Partition]bool // the partitions that group.owners lists for it
 	// beats counts the joins and syncs of the member. The leader may propose to remove a silent
 	// member. If beats has grown when the command is applied, the member is alive and stays. Commits
 	// do not count.
@@ -146,17 +146,17 @@ type Outcome struct {
 	Count int32
 	// Group is the consumer group that the command is about, "" if there is none.
 	Group string
-	// Code is OK, or the reason why the command was refused. A refused command changes only the clock.
-	// But a refused catalogue still removes deleted topics.
+	// Code is OK, or the reason why the command was refused. A refused command only advances the
+	// clock, except that a refused topics command still removes deleted topics.
 	Code api.Code
 	// Message explains the error to the client; "" if Code is OK.
 	Message string
 	// Member is the answer to a join or a sync.
 	Member MemberView
-	// Topics: the command may have changed the set of topics that the group wants, or in which it
-	// has an owner or an offset.
+	// Topics is set if the command may have changed which topics the group uses: those that it
+	// subscribes to, owns partitions of, or has committed offsets in.
 	Topics bool
-	// Due: a generation is due, and begins when the next catalogue is applied.
+	// Due is set if the group needs a new assignment. The next topics command computes it.
 	Due bool
 }
 
@@ -220,8 +220,8 @@ func (s *State) Apply(data []byte) Outcome {
 	return out
 }
 
-// countCommand counts a command and its bytes. If the log has become too large, countCommand moves
-// its start.
+// countCommand counts a command and its bytes. After every keptBytes/2 it moves the log start to
+// the previous such point, so the log keeps between half and all of keptBytes.
 func (s *State) countCommand(bytes int) {
 	s.commands++
 	if s.tail += int64(bytes); s.tail >= keptBytes/2 {
@@ -284,8 +284,8 @@ func (g *group) isAdded(p Partition) bool {
 	return known && int32(p.Number) >= g.topics[at].Partitions-g.topics[at].Added
 }
 
-// setOwner makes a member the owner of a partition. since and kept are epochs of the member; see
-// the type owner.
+// setOwner makes a member the owner of a partition. since is the member's epoch when it got the
+// partition, and kept its epoch when it was last told to keep the partition.
 func (g *group) setOwner(p Partition, m *member, since, kept Epoch) {
 	g.owners[p] = owner{m.id, since, kept}
 	m.owned[p] = true

@@ -50,9 +50,10 @@ func (s *Shard) checkSessions() {
 	}
 }
 
-// checkRebalance stores since when a member has had partitions to give up. If the member's epoch
-// changes, its partitions have changed, and the time starts again. That also clears
-// rebalanceTimedOut: the member may have been in time, and only the entry was applied late.
+// checkRebalance sets rebalanceTimedOut if the member takes longer than its rebalance timeout to
+// give up partitions. A new member epoch means that its partitions have changed, so the timer
+// restarts and the flag is cleared: the member may have released them in time, with a log entry
+// that was applied late.
 func (m *memberSession) checkRebalance(is consumergroup.Session, now api.Milliseconds) {
 	if !is.Owes || !m.revoking || m.epoch != is.Epoch {
 		m.revoking, m.revokingSince, m.epoch, m.rebalanceTimedOut = is.Owes, now, is.Epoch, false

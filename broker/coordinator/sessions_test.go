@@ -38,7 +38,7 @@ func newRebalancingShard(t *testing.T) (s *Shard, member consumergroup.MemberID,
 	return s, member, apply
 }
 
-// lookAt checks one member as checkSessions does.
+// lookAt checks one member's rebalance timeout at the time now, as checkSessions does.
 func (s *Shard) lookAt(member consumergroup.MemberID, now api.Milliseconds) {
 	for _, m := range s.state.Sessions("g") {
 		if m.Member == member {
@@ -80,8 +80,9 @@ func TestGivenUpInTimeIsNotOverdue(t *testing.T) {
 	}
 }
 
-// A client repeats its join when its member is overdue. No other client has taken its place, so it
-// may join again. A client whose place was taken is fenced.
+// A static member has exceeded its rebalance timeout. Its client gets UNKNOWN_MEMBER, and so may
+// rejoin, whether it sends the member's id or 0. Only a client with the same instance name and
+// another id (member+7) gets FENCED_INSTANCE.
 func TestRepeatedJoinIsNotFenced(t *testing.T) {
 	s := &Shard{state: consumergroup.New(0, 1<<20)}
 	out := s.state.Apply(consumergroup.EncodeJoin(command.Tag{}, 0, "g", consumergroup.Join{

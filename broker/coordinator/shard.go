@@ -74,7 +74,7 @@ func New(state *consumergroup.State, log Log, cluster Cluster, maxCommand int) *
 	return s
 }
 
-// reset drops what this node knows from the last time that it led the shard.
+// reset clears the sessions and pending topic updates from this node's previous term as leader.
 func (s *Shard) reset() {
 	s.sessions = make(map[memberKey]*memberSession)
 	s.topics.forget()
@@ -134,8 +134,9 @@ func (s *Shard) Tick() {
 	}
 }
 
-// read answers from the state, after a barrier. If the leader's term has changed since the request
-// came, the barrier fails, because the new leader may count the session from an earlier time.
+// read answers a request from the state once a quorum has confirmed this node's leadership. It
+// fails if the term has changed since the request arrived: the answer renews the member's lease,
+// but the new leader has not seen the request and could end the session before that lease ends.
 func (s *Shard) read(answer func(*api.Response), response func() *api.Response) {
 	s.log.Barrier(func(e *api.Error) {
 		if e != nil {

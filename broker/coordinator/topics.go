@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// topicNews says which consumer groups may not know the present topics yet.
+// topicNews tracks the consumer groups whose stored topic list may lag behind the cluster's
+// metadata.
 type topicNews struct {
 	// seen: this node has compared all groups with the cluster's topics since it became the leader.
 	// changes is the version of the topics at the last comparison, and level is the cluster level
@@ -24,19 +25,21 @@ type topicNews struct {
 	stale  map[string]bool
 	urgent bool
 	// proposed are the groups whose new topics are proposed and not applied yet. refused are the
-	// groups whose new topics did not fit into the state, with the size of the state at that time.
+	// groups whose new topics were refused with GROUPS_FULL, each with the state's size in bytes at
+	// that time.
 	proposed map[string]bool
 	refused  map[string]int
 }
 
-// forget drops what this node knows from the last time that it led the shard. It keeps urgent.
+// forget clears what was tracked in this node's previous term as leader, so that refreshTopics
+// checks every consumer group again. The flag urgent is left as it is.
 func (t *topicNews) forget() {
 	t.seen = false
 	t.stale, t.proposed, t.refused = make(map[string]bool), make(map[string]bool), make(map[string]int)
 }
 
-// noteChange notes that the members of a group want other topics. If due is set, a new generation
-// must begin.
+// noteChange marks a consumer group's topic list for checking. due means that the group is waiting
+// for a new assignment, so the check must not wait for the next tick.
 func (t *topicNews) noteChange(name string, due bool) {
 	t.stale[name] = true
 	t.urgent = t.urgent || due
@@ -69,7 +72,8 @@ func (s *Shard) proposeTopics(name string) {
 	}
 	known, says, due := s.state.Known(name), s.catalogue(name), s.state.Due(name)
 	if says.Version < known.Version {
-		// An earlier coordinator had newer metadata than this node has so far.
+		// A previous leader stored newer metadata than this node has. Keep the stored topics, and
+		// check again later.
 		t.stale[name] = true
 		says = known
 	}
@@ -90,8 +94,8 @@ func (s *Shard) proposeTopics(name string) {
 	})
 }
 
-// retryTopics tries again to propose topics for which there was no room. It does so once the state
-// has become smaller.
+// retryTopics schedules another attempt for each topic update that was refused with GROUPS_FULL, if
+// the state has shrunk since the refusal.
 func (s *Shard) retryTopics() {
 	t := &s.topics
 	//detvet:allow maporder each is looked at by itself
@@ -108,7 +112,7 @@ func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 	state := s.cluster.Meta()
 	says := consumergroup.Catalogue{Version: s.cluster.MetaIndex(), Began: s.state.Known(name).Began}
 	if says.Began == 0 && s.state.Level() > 0 {
-		says.Began = state.LastGroup() // the group begins now
+		says.Began = state.LastGroup() // new consumer group: note the newest raft group id
 	}
 	for _, wanted := range s.state.Wanted(name) {
 		if t := state.TopicByName(wanted); t != nil && wanted != api.GroupsTopic {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// around is the cluster as seen by a node whose metadata is no longer updated.
+// around is a fake Cluster whose metadata never changes.
 type around struct{ state *meta.State }
 
 func (a around) Uptime() api.Milliseconds          { return 0 }

@@ -27,8 +27,8 @@ func mayWrite(topic string) *api.Acl {
 		Pattern: api.Acl_LITERAL, Permission: api.Acl_ALLOW}
 }
 
-// Permissions stay in force when nodes die. A node that is cut off uses the ACLs that it has. If
-// they forbid a request, the client may try again, because the ACLs may have changed.
+// Permissions stay in force when nodes die. A node that is cut off from the others denies a
+// forbidden request with a retriable error, because its ACLs may be stale.
 func TestPermissionsUnderFaults(t *testing.T) {
 	c := embed.Run(t, embed.Config{SuperUser: "admin", Password: "secret"})
 	ctx := t.Context()

@@ -41,16 +41,16 @@ type Config struct {
 	Nodes int
 	// Topics to create at the start, with their numbers of partitions (default none).
 	Topics map[string]int32
-	// Dir is the parent of the folder with the nodes' data (the system's folder for temporary
-	// files). The data folder is removed when the cluster ends.
+	// Dir is the parent of the folder with the nodes' data (default: the system's folder for
+	// temporary files). The data folder is removed when the cluster ends.
 	Dir string
-	// Port is the lowest port for the nodes. Each node takes the first free port from there on (any
-	// free port).
+	// Port is the lowest port for the nodes. Each node takes the first free port from there on
+	// (default: the system chooses the ports).
 	Port int
 	// Log receives the log of the nodes (default none).
 	Log *slog.Logger
-	// SuperUser and Password make the nodes authenticate clients and check ACLs (none: every client
-	// may do everything). The super user may do everything.
+	// SuperUser and Password make the nodes authenticate clients and check ACLs (default: no
+	// authentication, and every client may do everything). The super user may do everything.
 	SuperUser, Password string
 	// Node changes a node's settings before it starts (default none).
 	Node func(number int, c *broker.Config)

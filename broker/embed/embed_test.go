@@ -199,7 +199,8 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-// A dead node has the fewest replicas, but a drain moves none to it.
+// Two empty nodes are added, and one of them is killed. Draining the leader must move its replica
+// to the live one.
 func TestDrainAvoidsTheDead(t *testing.T) {
 	c := start(t)
 	fourth, err := c.Add()

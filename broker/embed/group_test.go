@@ -31,7 +31,7 @@ func TestCoordinatorIsKilled(t *testing.T) {
 		}
 	}
 	take()
-	_, err = pollOnce(s) // this marks the records as processed
+	_, err = pollOnce(s) // a poll marks the previous poll's records as processed
 	c.must(err)
 	c.must(s.Commit(t.Context()))
 

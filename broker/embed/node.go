@@ -102,8 +102,8 @@ func retryStart(start func() (*server.Server, error)) (s *server.Server, err err
 	return s, err
 }
 
-// takesPart reports whether the node is a member of the meta group, and the group has as many
-// voters as it should.
+// takesPart reports whether the node is a member of the meta group, and the group has its full
+// number of voters: the largest odd number that its size allows, up to MaxMetaVoters.
 func (n *Node) takesPart() bool {
 	return slices.ContainsFunc(n.Replicas(), func(g broker.GroupView) bool {
 		voters := g.Conf.GetVoters()

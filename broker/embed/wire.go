@@ -45,9 +45,9 @@ func (w *wires) change(how func()) {
 	w.changed = make(chan struct{})
 }
 
-// whole reports whether a connection between two addresses carries data. It also returns a channel
-// that is closed at the next change. The second address is "" for an accepted connection, where it
-// is unknown.
+// whole reports whether data can flow between two addresses. It also returns a channel that is
+// closed when any link is next cut or restored. other is "" for an accepted connection, because the
+// peer's listening address is unknown.
 func (w *wires) whole(own, other string) (bool, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,7 +80,7 @@ func (w *wire) tap(conn net.Conn, other string) net.Conn {
 	return &tapped{Conn: conn, wires: w.wires, own: w.own, other: other, closed: make(chan struct{})}
 }
 
-// listener makes each accepted connection a tapped one.
+// listener wraps each accepted connection so that Unplug can stall it.
 type listener struct {
 	net.Listener
 	wire *wire
@@ -103,7 +103,7 @@ type tapped struct {
 	closed     chan struct{}
 }
 
-// Read returns data when the wire is whole.
+// Read reads data, but holds it back while the connection is interrupted.
 func (t *tapped) Read(b []byte) (int, error) {
 	n, err := t.Conn.Read(b)
 	if !t.wait() {
@@ -112,7 +112,7 @@ func (t *tapped) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write waits until the wire is whole.
+// Write blocks while the connection is interrupted, and then writes.
 func (t *tapped) Write(b []byte) (int, error) {
 	if !t.wait() {
 		return 0, net.ErrClosed
@@ -126,7 +126,8 @@ func (t *tapped) Close() error {
 	return t.Conn.Close()
 }
 
-// wait returns true when the wire is whole, and false if the connection is closed first.
+// wait blocks while the connection is interrupted. It returns false if the connection is closed
+// meanwhile.
 func (t *tapped) wait() bool {
 	for {
 		whole, changed := t.wires.whole(t.own, t.other)

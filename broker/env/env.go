@@ -39,8 +39,8 @@ type Clock interface {
 	WakeAt(t Time)
 }
 
-// Ticket connects a call of Disk with its answer. The process chooses the numbers, and uses each
-// one only once.
+// Ticket matches an asynchronous Disk call with the callback that delivers its result. The process
+// chooses the numbers, and uses each one only once.
 type Ticket uint64
 
 // FileInfo is one entry of a folder.
@@ -60,10 +60,10 @@ type FileInfo struct {
 // fails, the file's next Synced reports the error. A Load or List sees the effect of every earlier
 // call.
 //
-// The process must not change data that it has passed to a call until a later Sync of the file is
-// answered. Data in an answer belongs to the process.
+// The process must not change data that it has passed to a call until a later Sync of the file has
+// completed. Data in a result belongs to the process.
 //
-// After a crash, a call has certainly taken effect only if it came before a Sync that was answered.
+// After a crash, a call has certainly taken effect only if it came before a Sync that completed.
 // Other writes may survive whole, in part (by sectors of 512 bytes), or not at all. The same holds
 // for names in a folder.
 type Disk interface {
@@ -79,14 +79,15 @@ type Disk interface {
 	// Remove removes a file, or an empty folder.
 	Remove(name string)
 	// Sync makes all earlier calls on a file durable: its contents and its size. For a folder, it
-	// makes durable which names are directly in it. Folders above need no Sync, because they are
-	// synced when they are made. Sync fails with ErrNotExist if the file or folder does not exist.
-	// Answer: Synced.
+	// makes the directory entries durable. Parent folders need no Sync, because they are synced
+	// when they are made. Sync fails with ErrNotExist if the file or folder does not exist.
+	// Process.Synced receives the result.
 	Sync(ticket Ticket, name string)
-	// Load reads length bytes from a position, or fewer if the file ends earlier. Answer: Loaded.
+	// Load reads length bytes from a position, or fewer if the file ends earlier. Process.Loaded
+	// receives the result.
 	Load(ticket Ticket, name string, position int64, length int)
 	// List lists the files and folders directly in a folder, sorted by name. A missing folder lists
-	// as empty. Answer: Listed.
+	// as empty. Process.Listed receives the result.
 	List(ticket Ticket, folder string)
 	// Free returns roughly how many more bytes the files can take. That is no promise, because
 	// other processes may use the disk, too.
@@ -121,12 +122,12 @@ type Network interface {
 type Process interface {
 	// Wake is called at the time that the process asked for with WakeAt.
 	Wake()
-	// Synced answers Disk.Sync with nil, or with the first error of the calls that the Sync covers.
-	// After an error, nobody knows which of these calls have changed the file.
+	// Synced delivers the result of Disk.Sync: nil, or the first error of the calls that the Sync
+	// covers. After an error, nobody knows which of these calls have changed the file.
 	Synced(ticket Ticket, err error)
-	// Loaded answers Disk.Load.
+	// Loaded delivers the result of Disk.Load.
 	Loaded(ticket Ticket, data []byte, err error)
-	// Listed answers Disk.List.
+	// Listed delivers the result of Disk.List.
 	Listed(ticket Ticket, entries []FileInfo, err error)
 	// Receive is called with a message that has arrived. The message belongs to the process.
 	Receive(from Endpoint, message *api.Message)

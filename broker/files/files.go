@@ -1,11 +1,11 @@
-// Package files adds callbacks to an env.Disk. A call takes a function, which runs when the disk
-// answers. The package chooses the ticket numbers, so a process must make all its disk calls
-// through this package.
+// Package files adds callbacks to an env.Disk. A call takes a function, which runs when the
+// operation completes. The package chooses the ticket numbers, so a process must make all its disk
+// calls through this package.
 package files
 
 import "github.com/reprise-mq/reprise/broker/env"
 
-// Files wraps an env.Disk, and passes each answer to the callback of the call that it belongs to.
+// Files wraps an env.Disk, and passes the result of each Sync, Load and List to its callback.
 type Files struct {
 	disk env.Disk
 	last env.Ticket
@@ -63,13 +63,13 @@ func (f *Files) List(folder string, done func([]env.FileInfo, error)) {
 	f.disk.List(t, folder)
 }
 
-// Synced is called when the disk has answered a Sync. It calls that Sync's done.
+// Synced passes the result of a Sync to the callback registered under the ticket t.
 func (f *Files) Synced(t env.Ticket, err error) { take(f.syncs, t)(err) }
 
-// Loaded is called when the disk has answered a Load. It calls that Load's done.
+// Loaded passes the result of a Load to the callback registered under the ticket t.
 func (f *Files) Loaded(t env.Ticket, data []byte, err error) { take(f.loads, t)(data, err) }
 
-// Listed is called when the disk has answered a List. It calls that List's done.
+// Listed passes the result of a List to the callback registered under the ticket t.
 func (f *Files) Listed(t env.Ticket, entries []env.FileInfo, err error) {
 	take(f.lists, t)(entries, err)
 }

@@ -19,7 +19,8 @@ func (r *recorder) Load(t env.Ticket, _ string, _ int64, _ int) { r.tickets = ap
 func (r *recorder) Free() int64                                 { return 0 }
 func (r *recorder) List(t env.Ticket, _ string)                 { r.tickets = append(r.tickets, t) }
 
-// Each answer reaches its caller once, in whatever order the answers come.
+// The result of each disk call reaches that call's callback once, even if the calls complete in
+// reverse order.
 func TestAnswersFindTheirWay(t *testing.T) {
 	disk := &recorder{}
 	f := files.New(disk)

@@ -15,8 +15,9 @@ const Expiry api.Milliseconds = 24 * 60 * 60_000
 // every command adds an entry.
 const expiredPerCall = 4
 
-// Table is a map of limited size that forgets idle entries. Each command must call Expire once, and
-// then Use at most once. Only All and Latest take longer if there are more entries.
+// Table is a map of limited size that forgets idle entries. For each command that it applies, a
+// state machine must call Expire once, and then Use at most once. All methods take constant time,
+// except the iterators All and Latest.
 type Table[K comparable, V any] struct {
 	limit int
 	byKey map[K]*list.Element
@@ -66,8 +67,8 @@ func (t *Table[K, V]) Use(key K, now api.Milliseconds) *V {
 }
 
 // Expire removes entries that have been idle for Expiry, and returns them. It removes only a few at
-// a time. If the table is full, it always removes the longest idle entry, because the command may
-// add one.
+// a time. If the table is full, it always removes the longest idle entry, to make room for the next
+// call of Use.
 func (t *Table[K, V]) Expire(now api.Milliseconds) []*Entry[K, V] {
 	var forgotten []*Entry[K, V]
 	for range expiredPerCall {

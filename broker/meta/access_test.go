@@ -19,7 +19,8 @@ type accessMachine struct {
 	live, saved *State
 	users       map[string]access.Credential
 	rules       map[access.Rule]bool
-	// kept is an earlier view, and said is the text of that view when it was taken.
+	// kept is an earlier result of Access, and said is how it printed at that time. Check compares
+	// the two to detect that the view was modified.
 	kept access.View
 	said string
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// appendAccess does the work of appendFields for requests about users and ACLs.
+// appendAccess encodes the fields of a request about users or ACLs. It returns the command's kind
+// and the extended b.
 func appendAccess(b []byte, request *api.Request) (byte, []byte) {
 	switch body := request.Body.(type) {
 	case *api.Request_PutUser:

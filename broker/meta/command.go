@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// Kinds of commands; the numbers stand in logs and never change.
+// Kinds of commands; the numbers are stored in logs and never change.
 const (
 	kindCreateTopic = iota + 1
 	kindDeleteTopic
@@ -48,8 +48,8 @@ func levelOf(kind byte) api.Level {
 // would be invalid in every state.
 //
 // level is the level of the log. now is the leader's wall clock, and Apply knows no other time.
-// silent lists the nodes that the leader has not heard from for a while: they get new partitions
-// last.
+// silent lists the nodes that the leader has not heard from for a while: they are the last choice
+// for replicas of new partitions.
 func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request, silent ...api.NodeID) ([]byte, *api.Error) {
 	if err := cmp.Or(check(request), checkLevel(level, configsOf(request))); err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ type decoded struct {
 	silent  []api.NodeID
 	// raise is set instead of request if the command raises the level.
 	raise *raise
-	// above: the command is of a higher level than the log.
+	// above is set if the command needs a higher cluster level than the log has reached.
 	above bool
 }
 
@@ -238,7 +238,7 @@ func (r fields) request(kind byte) *api.Request {
 	return r.access(kind)
 }
 
-// int32 reads a number. A number that does not fit becomes -1, which check or a look-up refuses.
+// int32 reads a uvarint. A value above MaxInt32 becomes -1, which later validation rejects.
 func (r fields) int32() int32 {
 	if n := r.Uvarint(); n <= math.MaxInt32 {
 		return int32(n)

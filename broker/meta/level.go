@@ -8,12 +8,14 @@ import (
 // raise is the command that gives the cluster a higher level.
 type raise struct {
 	level api.Level
-	// last was the highest node id when all nodes knew the level. If another node has joined since,
-	// the command is refused, because the new node may not know the level.
+	// last is the highest node id at the time when the leader found that all nodes support the
+	// level. If a node has joined since, the command is refused, because that node may not support
+	// it.
 	last api.NodeID
 }
 
-// Level is the highest level of commands that this log may contain. All other groups adopt it.
+// Level returns the cluster level: the newest command format that the meta log may contain. All
+// other raft groups follow this level.
 func (s *State) Level() api.Level { return s.level }
 
 // EncodeRaise makes the command that raises the cluster's level. Call it only when every node has

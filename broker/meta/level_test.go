@@ -50,8 +50,8 @@ func TestGoldenLevel1(t *testing.T) {
 	restarted(t, s)
 }
 
-// At level 0 some nodes may not know these commands. If a leader writes one all the same, every
-// node ignores it, even its time stamp. Outcome.Above reports this.
+// A level 1 command in a level 0 log is refused with Outcome.Above set, because older nodes could
+// not apply it. The state does not change, not even its clock.
 func TestCommandsAboveTheLevel(t *testing.T) {
 	for _, q := range []*api.Request{join("b", "h:2"), updateNode(1, "token1", "h:3", 5)} {
 		s := founded(t)

@@ -32,8 +32,8 @@ type Tag = command.Tag
 // not keep it beyond the next Apply or Restore.
 type State struct {
 	cluster string // "" until founded or restored
-	// level is the highest level of commands that this log may contain. All other groups adopt it.
-	// It never decreases.
+	// level is the cluster level (see api.Level), which all other raft groups follow. It never
+	// decreases.
 	level        api.Level
 	segmentBytes uint64
 	clock        logclock.Clock
@@ -47,7 +47,7 @@ type State struct {
 	lastProducer api.ProducerID
 	// preferred is the node that should lead the meta group, 0 for any.
 	preferred api.NodeID
-	// changed is the log index of the latest configuration that the meta group has reported.
+	// changed is the log index of the meta group's latest known raft configuration.
 	changed   api.Index
 	producers producers
 	// access has the users and ACLs. A change makes new lists, and leaves the old ones as they are.

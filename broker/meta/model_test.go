@@ -11,8 +11,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// raftGroup simulates the raft group of a partition, as far as the meta group can see it. It moves
-// step by step to the wanted configuration. Its reports arrive late, twice, in any order, or never.
+// raftGroup models the membership of a raft group, which moves step by step to the configuration
+// that meta wants. Each step produces a report to meta (ReplicaChanged). The test delivers these
+// reports late, twice, in any order, or never.
 type raftGroup struct {
 	index            uint64
 	voters, learners []uint64
@@ -54,7 +55,7 @@ func (m *clusterMachine) apply(t *rapid.T, request *api.Request) *api.Response {
 	return m.enter(t, encodeAt(t, m.live.Level(), 0, request))
 }
 
-// enter applies an entry to both states.
+// enter applies a log entry to the replicas live and saved, and checks that their responses match.
 func (m *clusterMachine) enter(t *rapid.T, data []byte) *api.Response {
 	live, saved := m.live.Apply(data).Response, m.saved.Apply(data).Response
 	if describe(live) != describe(saved) {
@@ -143,7 +144,7 @@ func (m *clusterMachine) AddPartitions(t *rapid.T) {
 	m.createRaftGroups(t, topic.Partitions[len(had):])
 }
 
-// Alter changes configs, and checks that all others stay.
+// Alter sets and unsets random configs of a topic, and checks that its other configs are unchanged.
 func (m *clusterMachine) Alter(t *rapid.T) {
 	topic := m.partition(t).Topic
 	version, want := topic.ConfigVersion, topic.configs
@@ -365,7 +366,7 @@ func TestMembershipAgainstRaft(t *testing.T) {
 func TestMovesAgainstRaft(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newClusterMachine(t)
-		const rounds = 10 // each about thirty actions
+		const rounds = 10 // each t.Repeat runs about thirty actions
 		for range rounds {
 			t.Repeat(map[string]func(*rapid.T){
 				"move":         m.Move,

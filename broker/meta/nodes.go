@@ -85,12 +85,12 @@ func (s *State) removeNode(r *api.RemoveNodeRequest) *api.Response {
 	return api.NewResponse(&api.RemoveNodeResponse{})
 }
 
-// metaChanged handles the report of a committed configuration of the meta group. A report of the
-// latest configuration counts even if it is repeated. Otherwise a node that was removed before it
-// was ever in a configuration would stay in the list, because no new configuration would follow.
+// metaChanged updates the node list from a committed raft configuration of the meta group. It also
+// acts on a repeated report of the latest configuration. A node that is removed before raft ever
+// added it causes no configuration change, so only a repeated report can drop it from the list.
 //
-// Partitions must ignore repeated reports (see dropRemoved). The meta group need not, because its
-// reports are in the same log as its configurations.
+// Repeats are safe here, unlike for partitions (see dropRemoved), because the meta group's reports
+// and configuration changes are ordered in one log.
 func (s *State) metaChanged(r *api.ReplicaChangedRequest) {
 	if api.Index(r.Index) < s.changed {
 		return

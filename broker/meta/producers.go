@@ -9,7 +9,7 @@ import (
 )
 
 // MaxProducers is how many producers are remembered. When there are more, the longest idle one is
-// forgotten. Producers whose epoch is 0 do not count.
+// forgotten. Producers still at epoch 0 are not stored, so they do not count.
 const MaxProducers = 100_000
 
 // producers holds the epoch of each producer whose epoch is above 0. A producer counts as used when
@@ -31,7 +31,8 @@ func (t *producers) expire(now api.Milliseconds) {
 	}
 }
 
-// epochs returns the lowest and the highest epoch that a producer id can have now.
+// epochs returns the range in which a producer's current epoch lies. For a producer in the table
+// the epoch is exact. Any other producer is still at epoch 0, or has expired from the table.
 func (t *producers) epochs(id api.ProducerID) (low, high api.Epoch) {
 	if known := t.Get(id); known != nil {
 		return *known, *known

@@ -18,7 +18,7 @@ func (s *State) Cluster() string { return s.cluster }
 func (s *State) SegmentBytes() uint64 { return s.segmentBytes }
 
 // LastGroup is the highest group id given out so far. If a group with this id or a lower one
-// belongs to no topic, it was deleted.
+// belongs to no topic, that group was deleted.
 func (s *State) LastGroup() api.GroupID { return s.lastGroup }
 
 // LastNode is the id of the node that joined last, 0 if there was none.

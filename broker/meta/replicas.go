@@ -11,7 +11,7 @@ const maxListed = 2 * MaxReplicas
 
 // moveReplica adds a replica, removes one, or replaces one by another. It refuses the request while
 // another change of the partition's replicas is under way. But a new replica may be replaced before
-// it is complete, because its node may have died.
+// it has caught up, because its node may have died.
 func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 	p, err := s.Resolve(r.Topic, r.Partition)
 	from, to := api.NodeID(r.From), api.NodeID(r.To)
@@ -60,8 +60,9 @@ func (p *Partition) renew(node api.NodeID) {
 // have a majority.
 const minRenewable = 3
 
-// checkRenew refuses to renew a replica while another replica of the partition is not complete.
-// Otherwise two of three replicas could be empty, and these two would be a majority.
+// checkRenew refuses to renew a replica (replace it by an empty one on the same node) while another
+// replica of the partition is being added or removed. Otherwise two of three replicas could be
+// empty, and these two would be a majority.
 func (s *State) checkRenew(p *Partition, node api.NodeID) *api.Error {
 	if err := s.checkFrom(p, node); err != nil {
 		return err
@@ -127,8 +128,8 @@ func (s *State) checkTo(p *Partition, to api.NodeID) *api.Error {
 	return nil
 }
 
-// replacesIncomplete reports whether a move away from this node replaces a replica that is not
-// complete yet.
+// replacesIncomplete reports whether a move away from this node replaces a replica that is itself
+// still being added.
 func (p *Partition) replacesIncomplete(from api.NodeID) bool {
 	r, ok := p.ReplicaOn(from)
 	return ok && r.Adding && !r.Removing
@@ -161,8 +162,9 @@ func (s *State) replicaChanged(r *api.ReplicaChangedRequest) *api.Response {
 	return done
 }
 
-// dropRemoved drops the replicas marked as Removing when the group has exactly the wanted
-// configuration. It ignores old reports, because an old configuration may look like the wanted one.
+// dropRemoved completes a move once the raft group reports exactly the wanted voters: it drops the
+// replicas marked Removing, and clears Adding. It ignores stale reports, because an old
+// configuration may happen to equal the wanted one.
 func (p *Partition) dropRemoved(r *api.ReplicaChangedRequest) {
 	if api.Index(r.Index) <= p.changed {
 		return
@@ -183,8 +185,8 @@ func (p *Partition) dropRemoved(r *api.ReplicaChangedRequest) {
 }
 
 // electLeader makes a node the preferred leader of a partition or, without a topic, of the meta
-// group. Node 0 withdraws an election. Then the preferred leader stays the same, but may change
-// later to spread leaders evenly (see Uneven).
+// group. Node 0 cancels a user's earlier choice: the partition keeps its preferred leader for now,
+// but automatic leader balancing may change it (see Uneven).
 func (s *State) electLeader(r *api.ElectLeaderRequest) *api.Response {
 	node := api.NodeID(r.Node)
 	n := s.Node(node)
@@ -203,8 +205,8 @@ func (s *State) electLeader(r *api.ElectLeaderRequest) *api.Response {
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	// Spread means that no user asked for this: the command only spreads the leaders evenly. If a
-	// user has elected a leader meanwhile, that leader stays.
+	// Spread marks a request from automatic leader balancing, which must not override a leader that
+	// a user has chosen.
 	if r.Spread && p.Replicas[0].Elected {
 		return refuse(api.Code_INVALID_REQUEST, "node %d was elected leader of %s; elect another, or node 0 for nobody", p.Replicas[0].Node, p)
 	}

@@ -129,12 +129,12 @@ func (s *State) Restore(data []byte) error {
 type loader struct {
 	*codec.Reader
 	state *State
-	group api.GroupID // of the topic's partition read last
+	group api.GroupID // raft group of the previous partition in the current topic
 	bad   bool
 	newer bool
 }
 
-// need sets bad if ok is false.
+// need marks the saved state as invalid unless ok is true.
 func (r *loader) need(ok bool) { r.bad = r.bad || !ok }
 
 // number reads a number that must be at most maxNumber, such as an id that was given out.
@@ -171,13 +171,13 @@ func (r *loader) load() {
 	s.producers, ok = readProducers(r.Reader, s.lastProducer, clock.Elapsed())
 	r.need(ok)
 	r.readView(&s.access)
-	// A founded cluster has at least one node that stays. Before the founding there is none.
+	// A founded cluster has at least one node that is not being removed; an unfounded one has none.
 	r.need(founded == (len(s.stayingNodes()) > 0))
 	r.need(s.preferred == 0 || s.Node(s.preferred) != nil)
 }
 
-// readLevel reads the version of the format, and the cluster level. After versionWithoutLevel there
-// is no level to read: it is 0.
+// readLevel reads the version of the format, and the cluster level. The old format,
+// versionWithoutLevel, stores no level and implies level 0.
 func (r *loader) readLevel() {
 	version := r.Byte()
 	r.newer = version > stateVersion

@@ -3,11 +3,11 @@ package meta
 import "github.com/reprise-mq/reprise/broker/api"
 
 // Leaders count as uneven if one node has at least minUneven more preferred leaders than another.
-// If minUneven were 1, a partition would go back and forth between the two nodes.
+// If minUneven were 1, a partition's leadership would go back and forth between the two nodes.
 const minUneven = 2
 
-// CanSpread reports whether the preferred leaders could be spread more evenly if all nodes were
-// suitable.
+// CanSpread reports whether the preferred leaders could be spread more evenly if every node were
+// able to take over leadership.
 func (s *State) CanSpread() bool {
 	p, _ := s.Uneven(func(*Node) bool { return true })
 	return p != nil
@@ -17,8 +17,8 @@ func (s *State) CanSpread() bool {
 // evenly. It returns the partition and the node that should lead it, or nil if leaders are spread
 // evenly. It chooses the change with the greatest effect.
 //
-// Only suitable nodes can get a partition. Partitions whose replicas are changing are left out, and
-// so are partitions whose leader a user has elected.
+// Only a node for which suitable returns true can become the leader. Partitions whose replicas are
+// changing are left out, and so are partitions whose leader a user has elected.
 func (s *State) Uneven(suitable func(*Node) bool) (uneven *Partition, to api.NodeID) {
 	most := minUneven - 1
 	leaders := make(map[api.NodeID]int)

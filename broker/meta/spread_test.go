@@ -22,9 +22,9 @@ func countPreferredLeaders(s *State) map[api.NodeID]int {
 	return n
 }
 
-// A few changes are enough to spread the preferred leaders evenly. Then two nodes that share a
-// partition differ by at most one leader. Elected leaders stay, and unsuitable nodes get no
-// partition.
+// Applying the changes that Uneven suggests ends within as many steps as there are partitions. Then
+// a partition's preferred leader leads at most one partition more than its other replicas' nodes.
+// Exceptions: leaders that a user chose stay, and a node ruled unsuitable gains none.
 func TestUnevenComesToAnEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := founded(t)
@@ -111,9 +111,9 @@ func TestUnevenLeavesChangesAlone(t *testing.T) {
 	}
 }
 
-// A preferred leader that a user has elected stays until the user elects another one, or none. An
-// older command to spread leaders cannot replace it. It stays elected even if its replica is
-// renewed.
+// A preferred leader that a user has chosen stays until the user picks another or cancels the
+// choice. The choice survives automatic leader balancing, and the replacement of the replica by a
+// new one on the same node.
 func TestElectionStands(t *testing.T) {
 	s := founded(t)
 	apply := func(q *api.Request) *api.Response { return s.Apply(encode(t, 0, q)).Response }

@@ -7,12 +7,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Topic is a topic. A topic that is deleted and created again is another Topic, with a new id.
+// Topic is a topic's metadata. A topic that is deleted and created again gets a new id.
 type Topic struct {
 	ID   api.TopicID
 	Name string
-	// Level is the level at which its partitions begin. It never changes, for the reason given at
-	// SegmentBytes.
+	// Level is the cluster level with which the topic's partitions start. It never changes, because
+	// all founding replicas of a partition must start from the same state.
 	Level api.Level
 	// SegmentBytes is the segment size with which its partitions begin. It never changes: all first
 	// replicas of a partition must begin with the same state, even if one is created late.
@@ -49,10 +49,10 @@ type Replica struct {
 	// Adding: the replica is wanted, and not known to be a voter yet.
 	Adding bool
 	// Removing: the replica is no longer wanted, but may still be in the group's configuration.
-	// Adding is set as well if the replica is not complete yet.
+	// Adding is set as well if it was removed while still being added.
 	Removing bool
-	// Elected: a user chose this replica as the preferred leader. So it stays the first one until
-	// the user chooses another.
+	// Elected: a user chose this replica as the preferred leader. It stays first in
+	// Partition.Replicas until the user chooses another.
 	Elected bool
 }
 
@@ -211,9 +211,10 @@ func (s *State) loads(silent []api.NodeID) []replicaCount {
 	return loads
 }
 
-// place chooses n nodes for a new partition: the ones with the fewest replicas, and silent nodes
-// last. Of these, the node with the fewest preferred leaders comes first, and so becomes the
-// preferred leader. Ties go to the lowest id. place also counts the new replicas in loads.
+// place chooses n nodes for a new partition: the ones with the fewest replicas, taking unresponsive
+// (silent) nodes last. Of these, the node with the fewest preferred leaders comes first, and so
+// becomes the preferred leader. Ties go to the lowest id. place also counts the new replicas in
+// loads.
 func place(loads []replicaCount, n int) []api.NodeID {
 	chosen := make([]*replicaCount, 0, n)
 	for range n {

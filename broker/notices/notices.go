@@ -21,15 +21,16 @@ const (
 	// counts as leaderless after leaderlessTicks, which is longer than an election takes.
 	lostTicks       = 40
 	leaderlessTicks = 60
-	// A change that comes and goes must not fill the log. So a notice appears at most noticeBurst
-	// times in a row, and then once in noticePause ticks.
+	// Notices are rate-limited so that a flapping condition does not flood the log: noticeBurst in
+	// a row, then one every noticePause ticks.
 	noticeBurst = 6
 	noticePause = 600
 	// maxNamed limits the partitions that one notice names.
 	maxNamed = 5
 )
 
-// Notices remembers what it has told the operator.
+// Notices logs lost nodes, leaderless groups and leadership changes for the operator. It remembers
+// what it has logged, so that it reports only changes.
 type Notices struct {
 	// Tick is the length of a tick.
 	Tick env.Time
@@ -75,17 +76,17 @@ type Replica struct {
 	Leader api.NodeID
 }
 
-// notice follows one state. The operator is told when the state begins and when it ends.
+// notice tracks one condition, such as a lost node, whose start and end are logged.
 type notice struct {
 	told  bool
-	since uint64 // the tick at which the state began
-	// spent counts the recent notices. It falls by one after each noticePause. at is the tick when
-	// the present pause began.
+	since uint64 // the tick at which the condition began
+	// spent counts the messages charged to the rate limit. It falls by one every noticePause ticks,
+	// counted from the tick in the field at.
 	spent int
 	at    uint64
 }
 
-// afford reports whether the notice may be given now, and counts it if so.
+// afford reports whether the rate limit allows another message now, and counts the message if so.
 func (s *notice) afford(now uint64) bool {
 	for ; s.spent > 0 && now-s.at >= noticePause; s.at += noticePause {
 		s.spent--
@@ -99,7 +100,8 @@ func (s *notice) afford(now uint64) bool {
 	return true
 }
 
-// mustTell reports whether the operator must be told that a state has begun or ended.
+// mustTell reports whether to log the condition now: its current value (is) differs from the last
+// one logged, and the rate limit allows a message. If so, it records the value as logged.
 func (s *notice) mustTell(is bool, now uint64) bool {
 	if is == s.told || !s.afford(now) {
 		return false
@@ -155,8 +157,8 @@ func (n *Notices) Look(now uint64, nodes []Node, replicas iter.Seq[Replica]) {
 	n.tellOfLeadership(gained, lost, leads, count)
 }
 
-// Led reports whether a group has a leader that is not lost. The replica alone cannot know that: a
-// learner calls no election, and believes in its last leader for ever.
+// Led reports whether the replica knows a leader whose node has not gone silent. r.Led alone is not
+// enough, because a learner never starts an election and so never forgets a dead leader.
 func (n *Notices) Led(r Replica) bool {
 	if !r.Led {
 		return false
@@ -165,10 +167,10 @@ func (n *Notices) Led(r Replica) bool {
 	return p == nil || !p.lost
 }
 
-// lookAtNodes tells which nodes are lost and which are back.
+// lookAtNodes logs the nodes that have gone silent, and those that are heard again.
 func (n *Notices) lookAtNodes() {
 	before := n.peers
-	n.peers = make(map[api.NodeID]*peer) // without those that were removed
+	n.peers = make(map[api.NodeID]*peer) // rebuilt, to drop nodes that have left the cluster
 	for _, node := range n.nodes {
 		p := before[node.ID]
 		if p == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// If a node comes and goes, the operator is not told each time. But Led must always depend on
-// whether the node is there now, and not on the last notice.
+// A leader's node goes silent and returns 20 times. The rate limit suppresses most of the notices,
+// but Led must still follow every change.
 func TestLeaderThatComesAndGoes(t *testing.T) {
 	told := 0
 	n := Notices{Tick: 100 * env.Millisecond, Name: func(api.GroupID) string { return "t/0" }, Tell: func(e trace.Event) {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// Kinds of commands; the numbers stand in logs and never change.
+// Kinds of commands; the numbers are stored in logs and never change.
 const (
 	kindProduce  = 1
 	kindTrim     = 2
@@ -20,12 +20,12 @@ const (
 const toEnd api.Offset = -1
 
 // EncodeProduce makes the command that appends a batch. now is the leader's wall clock. age is the
-// age of the log, as the leader has measured it. Apply uses these two times, and reads no clock
-// itself.
+// time since the log began, by its leaders' monotonic clocks; retention uses it. Apply uses these
+// two times, and reads no clock itself.
 func EncodeProduce(tag Tag, now, age api.Milliseconds, batch []byte) []byte {
 	const headBytes = 2 + 5*10
-	// The slice has no room for the batch yet: append does not clear the memory that it is about to
-	// fill, but make would.
+	// The capacity leaves out the batch on purpose. make would zero that memory first, while append
+	// grows the slice without zeroing the bytes that it copies in.
 	b := make([]byte, 0, headBytes)
 	b = command.Append(b, command.Head{Kind: kindProduce, Tag: tag, Now: now})
 	b = codec.AppendUvarint(b, uint64(age))

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// example is a history that fills every part of a saved state.
+// example returns commands that together fill every part of a saved state.
 func example() [][]byte {
 	const now = 1_700_000_000_000
 	tag := Tag{Origin: 5, Number: 6}
@@ -55,12 +55,12 @@ func TestGolden(t *testing.T) {
 		{"state", apply(example()...).Save(),
 			"02" + "05c8010000" + // settings of version 5: segments of 200 bytes, and no limit
 				"04d301f8a895ffbc31e9d403" + // start 4, end 211, the clock
-				"c801" + "03" + // the log has lasted 200 ms, in three spans
-				"02" + "00" + "00" + "f401" + "00" + // to offset 6: four batches, 244 bytes
-				"04" + "00" + "00" + "f401" + "00" + // to 10: four more
-				"c901" + "64" + "c801" + "7a" + "e807" + // to 211, at ages of 100 to 200, a time stamp of 1000
+				"c801" + "03" + // log age 200 ms; three spans (units of retention) follow
+				"02" + "00" + "00" + "f401" + "00" + // span up to offset 6: four batches, 244 bytes
+				"04" + "00" + "00" + "f401" + "00" + // span up to offset 10: four more batches
+				"c901" + "64" + "c801" + "7a" + "e807" + // up to 211: ages 100-200, time stamp 1000
 				"02" + // two producers
-				"01e9d403000001c8010a" + // producer 1 was used last but one
+				"01e9d403000001c8010a" + // producer 1 comes first: it has been idle longest
 				"ac02e9d403020305010601070108010901d201"}, // producer 300, epoch 2, from sequence 3
 	} {
 		if got := hex.EncodeToString(test.got); got != test.want {
@@ -82,7 +82,8 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// A proposer gets its answer even if only the head of the command can be read.
+// The outcome of a truncated command still carries the tag from the command's head, so that the
+// proposing node can answer the waiting request with an error.
 func TestMalformedCommandKeepsItsTag(t *testing.T) {
 	tag := Tag{Origin: 1, Number: 2}
 	whole := EncodeProduce(tag, 3, 0, headerOnlyBatch(0, 0, 0, 1))

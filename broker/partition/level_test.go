@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// An entry raises a log to the level of its cluster (see api.Level). From then on saved states
-// contain the level. At level 0 they have the format of older releases.
+// At cluster level 0, Save writes the old format, which has no level. After a level command, the
+// level survives Save and Restore. A newer format version is refused with ErrNewer.
 func TestLevel(t *testing.T) {
 	s := New(0, 1<<20)
 	if v := s.Save()[0]; v != versionWithoutLevel {

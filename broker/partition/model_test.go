@@ -22,7 +22,7 @@ type model struct {
 
 type modelProducer struct {
 	epoch, used int64
-	batches     []modelBatch // of this epoch, all of them
+	batches     []modelBatch // every batch appended in this epoch
 }
 
 type modelBatch struct{ sequence, count, base int64 }
@@ -61,8 +61,8 @@ func (m *model) produce(id, epoch int64, b modelBatch) (code api.Code, base int6
 	return api.Code_OK, b.base, false
 }
 
-// known looks for a batch among all batches of the producer's epoch. If the batch is the next new
-// one, known returns OK and -1.
+// known checks a batch against the producer's earlier ones. It returns OK and the base offset for a
+// duplicate of one of the last five, OK and -1 for the next batch in sequence, or else an error.
 func (p *modelProducer) known(b modelBatch) (api.Code, int64) {
 	for i, old := range p.batches {
 		if old.sequence == b.sequence && old.count == b.count && i >= len(p.batches)-5 {
@@ -109,7 +109,7 @@ type machine struct {
 }
 
 const (
-	modelProducers = 3 // below what one command expires, so that the model can be exact
+	modelProducers = 3 // few enough for one command to expire them all, as the model does
 	wrap           = 1 << 31
 )
 
@@ -141,8 +141,8 @@ func (m *machine) draw(t *rapid.T, p *modelProducer, b modelBatch) modelBatch {
 	case "first":
 		b.sequence = 0
 	}
-	// The state cannot tell an old sequence number from a new one if they are more than half of the
-	// range apart.
+	// Go back by at most half the sequence range. Sequence numbers wrap, so the partition would
+	// take an older one for a future one.
 	b.sequence = max(b.sequence, p.next()-wrap/2)
 	return b
 }
@@ -209,7 +209,8 @@ func (m *machine) Restart(t *rapid.T) {
 	m.saved = restarted
 }
 
-// Age records the age of the log. It may be more or less than the age in the state.
+// Age applies a command that records the log's age. Sometimes the age is 700 ms behind; the state's
+// age must never decrease.
 func (m *machine) Age(t *rapid.T) {
 	age := max(0, m.age-rapid.SampledFrom([]int64{0, 0, 0, 700}).Draw(t, "behind"))
 	out := m.apply(t, EncodeAge(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(age)))
@@ -218,7 +219,8 @@ func (m *machine) Age(t *rapid.T) {
 	m.model.checkLogStart(t, out.LogStart, 0)
 }
 
-// Settings changes the settings, or tries to go back to older ones.
+// Settings applies random retention settings. They must take effect only if their version is higher
+// than the current one.
 func (m *machine) Settings(t *rapid.T) {
 	now := m.live.Settings()
 	next := Settings{
@@ -234,7 +236,7 @@ func (m *machine) Settings(t *rapid.T) {
 	m.model.checkLogStart(t, out.LogStart, 0)
 }
 
-// Seek looks for a time stamp.
+// Seek searches for a random time stamp from a random offset, and compares with the model.
 func (m *machine) Seek(t *rapid.T) {
 	from := rapid.Int64Range(0, m.model.end).Draw(t, "from")
 	time := rapid.Int64Range(-21, 21).Draw(t, "time")
@@ -284,11 +286,11 @@ func (m *machine) produce(t *rapid.T, id, epoch int64, b modelBatch) {
 	}
 	m.model.kept.time = rapid.Int64Range(-20, 20).Draw(t, "time")
 	wrapped := stamped(headerOnlyBatch(id, epoch, b.sequence%wrap, b.count), m.model.kept.time)
-	info, _ := batch.Parse(wrapped) // the zero Info of a bad batch is never past
+	info, _ := batch.Parse(wrapped) // on an error info is zero, for which Past returns false
 	early, certain := m.live.Past(info)
 	out := m.apply(t, EncodeProduce(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(m.age), wrapped))
 	m.model.advance(m.wall)
-	known := m.model.producers[id] != nil // and has not been forgotten since the call of Past
+	known := m.model.producers[id] != nil // false also if this command expired the producer
 	m.model.kept.age = m.age
 	code, base, duplicate := m.model.produce(id, epoch, b)
 	m.model.checkLogStart(t, out.LogStart, 0)

@@ -84,7 +84,7 @@ func New(level api.Level, segmentBytes uint64) *State {
 	}
 }
 
-// Level is the highest level of commands that may be appended.
+// Level is the log's cluster level: the newest command format that may be appended.
 func (s *State) Level() api.Level { return s.level }
 
 // LogStart is the first offset that can be read.
@@ -188,7 +188,7 @@ func (s *State) produce(data []byte, out *Outcome) {
 // Past returns the outcome of a batch that will never be appended: the batch is a duplicate, or its
 // producer has a newer epoch. For any other batch, certain is false.
 //
-// The leader answers a past batch without a log entry. Otherwise a client could fill the disk by
+// The leader answers such a batch without a log entry. Otherwise a client could fill the disk by
 // repeating a batch, because retention does not count the bytes of entries that append no records.
 //
 // A leader may call Past only after it has applied everything that was acknowledged before its
@@ -202,8 +202,9 @@ func (s *State) Past(info batch.Info) (out Outcome, certain bool) {
 	return out, p != nil && p.hasPassed(info, &out)
 }
 
-// maxRecords limits the records of a batch: each record takes at least a byte. So a producer's
-// known batches cover less than half of the sequence numbers.
+// maxRecords limits the records of a batch: each record takes at least a byte. The limit keeps a
+// producer's five remembered batches within half the sequence range, which hasPassed needs to
+// compare sequence numbers that wrap.
 const maxRecords = batch.MaxBytes
 
 func codeOf(err error) api.Code {

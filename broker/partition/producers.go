@@ -120,8 +120,8 @@ func (t *producers) admit(info batch.Info, now api.Milliseconds, out *Outcome) b
 // other batches. A batch that begins after the next sequence number leaves a gap. The gap may still
 // be filled.
 //
-// Sequence numbers wrap. So a batch counts as "before" the next number if that is the shorter way
-// round, and otherwise as "after" it.
+// Sequence numbers wrap. So a batch counts as "after" the next number if it is less than half the
+// range ahead, and otherwise as "before" it.
 func (p *producer) hasPassed(info batch.Info, out *Outcome) bool {
 	const half = math.MaxInt32/2 + 1
 	ahead := (info.Sequence - p.next()) & math.MaxInt32

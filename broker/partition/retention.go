@@ -21,8 +21,8 @@ type Settings struct {
 	SegmentBytes uint64
 	// RetentionTime is the age at which records are dropped. It is NoLimit, or at least 0.
 	RetentionTime api.Milliseconds
-	// RetentionBytes is the size that the log keeps when old records are dropped to save space. It
-	// is NoLimit, or at least 0.
+	// RetentionBytes is the least number of bytes that retention by size leaves in the log. It is
+	// NoLimit, or at least 0.
 	RetentionBytes int64
 }
 
@@ -87,9 +87,9 @@ func (s *State) Settings() Settings { return s.settings }
 // Age returns the time since the log began, by the monotonic clocks of its leaders.
 func (s *State) Age() api.Milliseconds { return s.age }
 
-// Due reports whether the leader should write the log's age to the log. It should if a span is too
-// old by now. It should also do so from time to time, so that not much of the age is lost if all
-// replicas restart.
+// Due reports whether the leader should propose a command with the log's current age (EncodeAge).
+// That is so if the oldest records have passed the retention time, because applying the command
+// drops them. It is also so periodically, because a restart of all replicas loses unrecorded age.
 func (s *State) Due(age api.Milliseconds) bool {
 	keep := s.settings.RetentionTime
 	if keep == NoLimit || len(s.spans.list) == 0 {
@@ -98,8 +98,7 @@ func (s *State) Due(age api.Milliseconds) bool {
 	return s.exceedsTime(&s.spans.list[0], age) || age-s.age >= max(keep/spansPerRetention, minWritten)
 }
 
-// While no span is too old, the leader writes the log's age only when it has grown by at least
-// minWritten.
+// minWritten is the shortest interval between two periodic commands that record the log's age.
 const minWritten api.Milliseconds = 1000
 
 // Seek helps to find the first record, from an offset on, that has the given time stamp or a later
@@ -116,8 +115,8 @@ func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) 
 	return at, false
 }
 
-// extend adds the batch that was just appended to the last span. If this span is full, extend
-// begins a new one.
+// extend adds the batch that was just appended to the last span (the unit that retention drops). If
+// this span is full, extend begins a new one.
 func (s *State) extend(info batch.Info) {
 	list := s.spans.list
 	if n := len(list); n == 0 || s.spansFull(&list[n-1]) {
@@ -131,7 +130,8 @@ func (s *State) extend(info batch.Info) {
 	s.spans.bytes += n
 }
 
-// spansFull reports whether a span must not grow any more.
+// spansFull reports whether a new span must begin: p has reached the segment size, or has been open
+// for 1/spansPerRetention of the retention time.
 func (s *State) spansFull(p *span) bool {
 	keep := s.settings.RetentionTime
 	return uint64(p.bytes) >= s.settings.SegmentBytes || keep != NoLimit && s.age-p.first >= max(keep/spansPerRetention, 1)

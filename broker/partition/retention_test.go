@@ -17,7 +17,7 @@ const (
 type modelLog struct {
 	batches  []modelAppended
 	age      int64
-	time     int64 // of the next batch
+	time     int64 // time stamp of the next batch
 	settings Settings
 	// since is how many batches there were when the settings changed.
 	since int
@@ -25,9 +25,9 @@ type modelLog struct {
 
 type modelAppended struct{ end, age, time int64 }
 
-// checkLogStart checks the log start after a command. Retention must have dropped every record that
-// it must drop, and no record that it must keep. got is the log start. If the command was a trim,
-// before is its argument: an offset, or -1 for the end of the log. Otherwise before is 0.
+// checkLogStart checks the log start after a command. Retention must have dropped every overdue
+// batch (mustGo), and only batches beyond a limit (mayGo). got is the log start. If the command was
+// a trim, before is its argument: an offset, or -1 for the end of the log. Otherwise before is 0.
 func (m *model) checkLogStart(t *rapid.T, got api.Offset, before int64) {
 	start := m.start
 	if before == -1 {
@@ -67,8 +67,8 @@ func (m *model) mustGo(i int) bool {
 	keep := int64(k.settings.RetentionTime)
 	old := keep != NoLimit && k.age-k.batches[i].age >= keep+max(keep/spansPerRetention, 1)
 	much := k.settings.RetentionBytes != NoLimit && m.bytesAfter(i) >= k.settings.RetentionBytes+modelSegment+modelBytes
-	// The settings may have changed since the batch was appended. Its span may then be longer than
-	// the new settings allow, so the batch may stay although it is too old.
+	// The time limit is enforced only for batches appended after the last change of settings. An
+	// earlier batch may share its span (the unit that retention drops) with much newer ones.
 	return i > k.since && old || much
 }
 
@@ -89,7 +89,8 @@ func (m *model) checkSeek(t *rapid.T, from, time, at int64, found bool) {
 	}
 }
 
-// The number of spans is bounded: the smallest ones are merged, and nothing is lost.
+// With a segment size of 1, each batch begins a new span (the unit that retention drops). Beyond
+// maxSpans, spans are merged; the byte total and the search by time stamp must stay correct.
 func TestSpansAreBounded(t *testing.T) {
 	s := New(0, 1)
 	for n := range int64(maxSpans + 100) {

@@ -48,7 +48,7 @@ func (st *Stream) Uint64() uint64 {
 	return result
 }
 
-// Below draws from 0 to n-1, without bias beyond 2^-64·n. n must be above 0.
+// Below draws a number from 0 to n-1, with a bias of at most n/2^64. n must be above 0.
 func (st *Stream) Below(n int64) int64 {
 	if n <= 0 {
 		panic("prng: Below needs a bound above 0")
@@ -81,13 +81,13 @@ func (st *Stream) Read(p []byte) (int, error) {
 }
 
 // Hash returns a random number that depends only on the seed and the parts, in their order. A
-// number drawn from a Stream would depend on earlier draws, too. So a fault drawn with Hash stays
-// the same when another fault is removed.
+// number drawn from a Stream would depend on earlier draws, too. The simulator draws faults with
+// Hash, so that removing one fault from a run does not change the others.
 func Hash(seed uint64, parts ...uint64) uint64 {
 	h := mix(seed + golden)
 	for _, p := range parts {
-		// Without the addition, exchanging the hash so far and the next part would give the same
-		// hash, and equal values would cancel out.
+		// Adding golden to h breaks the symmetry of the XOR. Otherwise Hash(a, b) would equal
+		// Hash(b, a), and Hash(a, a) would be the same for every a.
 		h = mix((h + golden) ^ mix(p+golden))
 	}
 	return h

@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// These numbers must never change, because seeds must keep their meaning.
+// These numbers must never change, because a saved seed must replay the same simulation.
 func TestGolden(t *testing.T) {
 	st := New(1)
 	got := []uint64{st.Uint64(), st.Uint64(), st.Split("a").Uint64(), Hash(1, 2, 3), HashString("reprise")}

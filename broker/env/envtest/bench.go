@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// bench is a running test with one node.
+// bench is the fixture of a test: one node, whose process (the probe) records its events.
 type bench struct {
 	t     *testing.T
 	world World
@@ -26,7 +26,7 @@ func (b *bench) ticket() env.Ticket {
 	return b.last
 }
 
-// callDisk makes calls on the disk in one burst.
+// callDisk runs f with the node's disk, between two events of the node's process.
 func (b *bench) callDisk(f func(d env.Disk)) {
 	b.t.Helper()
 	b.host.Do(func() { f(b.disk) })
@@ -76,7 +76,7 @@ func (b *bench) list(folder string) ([]env.FileInfo, error) {
 	return l.entries, l.err
 }
 
-// wantSync syncs and expects the error.
+// wantSync syncs a file or folder and expects the error want, or success if want is nil.
 func (b *bench) wantSync(name string, want error) {
 	b.t.Helper()
 	if err := b.sync(name); !errors.Is(err, want) {

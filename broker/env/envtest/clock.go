@@ -71,7 +71,7 @@ func testWakeReplaced(t *testing.T, w World) {
 	b.wantWake(at)
 	at = b.wakeIn(100*env.Second, 2*env.Millisecond) + 2*env.Millisecond
 	b.wantWake(at)
-	// A request also replaces one that was made in an earlier burst.
+	// WakeAt also replaces a wake-up that was requested before the last Flush.
 	b.wakeIn(30 * env.Millisecond)
 	at = b.wakeIn(60*env.Millisecond) + 60*env.Millisecond
 	b.wantWake(at)

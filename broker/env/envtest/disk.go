@@ -104,7 +104,7 @@ func testMissing(t *testing.T, w World) {
 		func(d env.Disk) { d.WriteAt("folder/f", 0, []byte("x")) },
 		func(d env.Disk) { d.Truncate("folder/f", 1) },
 		func(d env.Disk) { d.Remove("folder/f") },
-		func(env.Disk) {}, // the sync alone
+		func(env.Disk) {}, // no write: Sync itself must report the missing file
 	}
 	for _, write := range writes {
 		b.callDisk(write)

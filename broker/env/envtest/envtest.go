@@ -12,11 +12,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Start builds a process that acts through the three interfaces. A client's disk is nil.
+// Start builds a process from its clock, disk and network. A client's disk is nil.
 type Start func(env.Clock, env.Disk, env.Network) env.Process
 
 // World is a place where processes run. Its disks have room and do not fail. Its links do not break
-// by themselves, and do not lose messages for ever.
+// by themselves, and a message that is sent often enough arrives.
 type World interface {
 	// Node starts a process with a disk and an address of its own.
 	Node(start Start) Host
@@ -36,7 +36,7 @@ type Host interface {
 	// Do calls f between two events of the process, and then Flush. It returns when both have
 	// returned.
 	Do(f func())
-	// Stop ends the process as suddenly as the world can.
+	// Stop ends the process abruptly, as much like a crash as the implementation allows.
 	Stop()
 	// Restart stops the process as Stop does. Then it starts another one with the same address and
 	// what is left on the disk. Only nodes restart.

@@ -23,7 +23,7 @@ func (m *model) fail(name string, err error) {
 	}
 }
 
-// change makes one random call on both disks.
+// change applies one random write operation to the disk under test and to the model.
 func (m *model) change(r *prng.Stream, d env.Disk, name string) {
 	old, there := m.files[name]
 	data := bytes.Repeat([]byte{byte(r.Below(256))}, int(r.Below(2000)))
@@ -63,8 +63,8 @@ func (m *model) change(r *prng.Stream, d env.Disk, name string) {
 	}
 }
 
-// testModel makes bursts of random calls. Each answer must match what a model of the disk contained
-// when the call was made.
+// testModel makes bursts of random disk calls. Each result must match what a model of the disk
+// contained when the call was made.
 func testModel(t *testing.T, w World) {
 	const bursts, calls = 60, 30
 	b := newBench(t, w)

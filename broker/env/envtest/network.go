@@ -22,13 +22,13 @@ var networkTests = []test{
 	{"a restarted node is reached again", testReached},
 }
 
-// client starts a client's probe.
+// client starts a client process, and returns its host and the probe that records its events.
 func (b *bench) client() (Host, *probe) {
 	p := newProbe(b.t)
 	return b.world.Client(p.start), p
 }
 
-// peer starts another node's probe.
+// peer starts another node, and returns its host and the probe that records its events.
 func (b *bench) peer() (Host, *probe) {
 	p := newProbe(b.t)
 	return b.world.Node(p.start), p
@@ -194,7 +194,8 @@ func testClientGone(t *testing.T, w World) {
 	from := b.messages()[0].from
 	client.Stop()
 	b.await("the node's loss", b.loses(from))
-	// An answer that comes too late does no harm.
+	// Sending a response to the stopped client is harmless: the sync shows that the node still
+	// runs.
 	b.host.Do(func() { b.network.Send(from, response(1)) })
 	b.wantSync("", nil)
 }

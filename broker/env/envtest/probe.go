@@ -17,7 +17,7 @@ type probe struct {
 	disk    env.Disk
 	network env.Network
 
-	inside atomic.Bool // a method runs
+	inside atomic.Bool // set while an env.Process method is running
 
 	mu        sync.Mutex
 	synced    map[env.Ticket]error
@@ -27,8 +27,8 @@ type probe struct {
 	lost      []env.Endpoint
 	woken     []env.Time // the time at each Wake
 	unflushed int        // events since the last Flush
-	echo      bool       // requests are answered
-	rearm     int        // Wakes that ask for another one a millisecond later
+	echo      bool       // if set, Receive answers each request
+	rearm     int        // how many more times Wake schedules a wake-up 1 ms later
 }
 
 type loaded struct {
@@ -60,7 +60,8 @@ func (p *probe) start(c env.Clock, d env.Disk, n env.Network) env.Process {
 	return p
 }
 
-// recordEvent records what happens in a method, and reports two methods that run at the same time.
+// recordEvent runs f, the body of an env.Process method, under the lock. It fails the test if
+// another such method is running.
 func (p *probe) recordEvent(f func()) {
 	if !p.inside.CompareAndSwap(false, true) {
 		p.t.Error("two methods of a process run at the same time")
@@ -140,8 +141,7 @@ func (p *probe) Flush() {
 	p.inside.Store(false)
 }
 
-// withLock returns a function that locks the recorded events and then calls question, which reads
-// them.
+// withLock wraps a condition on the recorded events so that it is evaluated with p.mu held.
 func (p *probe) withLock(question func() bool) func() bool {
 	return func() bool {
 		p.mu.Lock()
