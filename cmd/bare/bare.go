@@ -1,6 +1,6 @@
 // Package bare measures the machine's speed without a broker, for comparison. It sends batches over
-// loopback to three copies, which write and sync them. A batch counts when two copies have synced
-// it. There is no raft, no offset and no recovery.
+// loopback to three receivers ("copies"), each of which writes them to a file and syncs it. A batch
+// counts when two copies have synced it. There is no raft, no offset and no recovery.
 package bare
 
 import (
@@ -18,7 +18,7 @@ import (
 const (
 	copies      = 3
 	window      = 64      // batches in flight
-	groupBytes  = 8 << 20 // that one sync covers at most
+	groupBytes  = 8 << 20 // the most bytes that one sync covers
 	fileBytes   = 64 << 20
 	sectorBytes = 4096
 )
@@ -39,7 +39,7 @@ func SyncRate(folder *osenv.Folder, d time.Duration) (float64, error) {
 	return float64(n) / time.Since(begun).Seconds(), nil
 }
 
-// Stream is three copies and the connections to them.
+// Stream sends batches to three receivers ("copies"), each of which syncs them to its own file.
 type Stream struct {
 	batch   []byte
 	links   []net.Conn
@@ -57,7 +57,7 @@ type ack struct {
 func Open(folder *osenv.Folder, batchBytes int) (*Stream, error) {
 	s := &Stream{batch: make([]byte, batchBytes), acks: make(chan ack, copies*(window+1))}
 	for i := range s.batch {
-		s.batch[i] = byte(i) // because a virtual disk may skip zeros
+		s.batch[i] = byte(i) // not all zeros, which a virtual disk may skip writing
 	}
 	for i := range copies {
 		if err := s.startCopy(folder, i); err != nil {
@@ -90,7 +90,7 @@ func (s *Stream) Run(d time.Duration) (float64, error) {
 	}
 }
 
-// Close ends the copies.
+// Close closes the connections, and waits for the receiving goroutines to exit.
 func (s *Stream) Close() {
 	for _, link := range s.links {
 		link.Close()
@@ -121,7 +121,8 @@ func (s *Stream) startCopy(folder *osenv.Folder, i int) error {
 		defer file.Close()
 		defer in.Close()
 		s.acks <- ack{i, s.groupCommit(i, in, file)}
-		_, _ = io.Copy(io.Discard, in) // so that the sender gets to the error
+		// Keep reading, or the sender could block in a write and never see the error.
+		_, _ = io.Copy(io.Discard, in)
 	})
 	return nil
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 )
 
-// clusters owns the servers of a session and their data. A cluster stays up during the turns of the
-// others, because a restart would undo its warm-up.
+// clusters owns the servers of a benchmark run and their data. A cluster stays up while the other
+// clusters are measured, because a restart would undo its warm-up.
 type clusters struct {
 	folder  string
 	running map[string]*cluster.Cluster // by column.clusterName

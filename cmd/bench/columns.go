@@ -22,11 +22,11 @@ const (
 
 var allSystems = []system{reprise, kafka, kafkaSynced, nats, floor}
 
-// column is a system, or one of several binaries of Reprise.
+// column is a column of the result table: a system to measure, or an extra Reprise binary.
 type column struct {
 	name   string
 	system system
-	binary string // of the servers of Reprise and NATS
+	binary string // path of the server program; only for Reprise and NATS
 }
 
 // chooseColumns returns the columns of --systems, and then those of --reprise.
@@ -75,8 +75,8 @@ func names(columns []column) (names []string) {
 
 func (c column) isKafka() bool { return c.system == kafka || c.system == kafkaSynced }
 
-// clusterName is the same for both columns of Kafka. Syncing is a setting of the topic, so they
-// share their servers and one warm-up.
+// clusterName names the cluster on which the column is measured. The columns kafka and kafka-synced
+// share one cluster and one warm-up, because they differ only in a topic setting.
 func (c column) clusterName() string {
 	if c.isKafka() {
 		return string(kafka)

@@ -26,7 +26,7 @@ floor is three synced copies without a broker. Kafka needs Java 17 and Maven.
 
 Rows, with records of 1 KiB and one partition unless they say otherwise:`
 
-// quickDefaults are what --quick makes of the flags that are not given.
+// quickDefaults are the flag values that --quick implies. Flags given explicitly override them.
 var quickDefaults = map[string]string{"rows": "callers-1,callers-64,stream-1", "each": "2s", "warm-up": "30s"}
 
 type flags struct {
@@ -53,7 +53,8 @@ func newRoot() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cli.OutliveReaders() // so that the servers' data is removed at the end
+			// Ignore SIGPIPE, so that the servers' data is removed even if stdout is closed early.
+			cli.OutliveReaders()
 			return s.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
@@ -96,7 +97,7 @@ func (f *flags) check() error {
 	return nil
 }
 
-// checkDisk refuses a folder in memory.
+// checkDisk returns an error if the folder is on an in-memory file system.
 func checkDisk(folder string) error {
 	fs, err := osenv.FileSystem(folder)
 	if fs == "tmpfs" || fs == "ramfs" {

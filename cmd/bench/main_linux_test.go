@@ -88,7 +88,7 @@ func dataFolder(t *testing.T) string {
 	return folder
 }
 
-// trigger is a log that calls fire when a line has the text.
+// trigger is a log writer that calls fire when a line contains text.
 type trigger struct {
 	text string
 	fire func()

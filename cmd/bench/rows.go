@@ -10,18 +10,18 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// row is a load, and the systems that it is for.
+// row is a row of the result table: a load, and the systems to run it on.
 type row struct {
 	name, about string
 	load        load.Load
 	systems     []system
 }
 
-// Rows that the session treats specially.
+// Names of the rows that get special treatment.
 const (
-	fullLoadRow = "stream-1" // latencyRow offers half of its rate
+	fullLoadRow = "stream-1" // latencyRow produces at half the rate that this row measures
 	latencyRow  = "latency"
-	idleRow     = "idle" // is the last, because it replaces all clusters by one with untouched memory
+	idleRow     = "idle" // runs last: it kills all clusters, to measure memory on a fresh one
 )
 
 var (
@@ -29,8 +29,8 @@ var (
 	installed = []system{reprise, kafka, nats}
 )
 
-// allRows are in the order in which they run. Faults come last, because a JVM that was killed has
-// lost its warm-up.
+// allRows lists the rows in the order in which they run. Rows that inject faults come last, because
+// killing a Kafka node discards the warm-up of its JVM.
 var allRows = []row{
 	{"callers-1", "1 caller that waits for each record", load.Callers(1), brokers},
 	{"callers-16", "16 such callers", load.Callers(16), brokers},
@@ -49,7 +49,8 @@ var allRows = []row{
 	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
 }
 
-// chooseRows returns the rows that the flags ask for, and those that these depend on.
+// chooseRows returns the rows that --rows selects. It adds fullLoadRow if latencyRow needs that
+// row's result to choose its rate.
 func (f *flags) chooseRows() ([]row, error) {
 	chosen := make(map[string]bool)
 	for _, pattern := range f.rows {

@@ -43,8 +43,8 @@ func newSession(f *flags, log io.Writer) (s *session, err error) {
 	return s, checkDisk(f.data)
 }
 
-// run measures all rows and prints the table. It goes on after a measurement has failed, because
-// the others have taken minutes.
+// run measures all rows and prints the table. A failed measurement does not abort the run, because
+// that would throw away the other results, which take minutes to get.
 func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 	folder, err := os.MkdirTemp(s.flags.data, "reprise-bench-")
 	if err != nil {
@@ -88,8 +88,8 @@ func (s *session) prepare(ctx context.Context) error {
 	return nil
 }
 
-// runRow lets the columns take turns, because a machine's speed drifts. Each round begins with
-// another column.
+// runRow measures a row on each system (column) once per round. The systems alternate, and each
+// round starts with a different one, so that drift in the machine's speed affects them equally.
 func (s *session) runRow(ctx context.Context, r row) {
 	columns := slices.DeleteFunc(slices.Clone(s.columns), func(c column) bool { return !slices.Contains(r.systems, c.system) })
 	for round := range s.flags.rounds {
@@ -130,7 +130,9 @@ func (s *session) measure(ctx context.Context, r row, c column) ([]table.Figure,
 	})
 }
 
-// latencyRate is 0 until the column's full load is known, unless the flag gives a rate.
+// latencyRate returns the produce rate for the latency row: --latency-rate if given, or else half
+// of the column's throughput in fullLoadRow, so that the system is busy but not saturated. It
+// returns 0 if that throughput has not been measured.
 func (s *session) latencyRate(c column) float64 {
 	if s.flags.latencyRate > 0 {
 		return float64(s.flags.latencyRate)

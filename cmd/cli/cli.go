@@ -22,8 +22,9 @@ const (
 	Failed = 1
 	// Usage: the command line is invalid.
 	Usage = 2
-	// killed: the program exited after a second signal. The signal itself could not kill it, because
-	// the program was started with this signal ignored. Shells use 130 for SIGINT.
+	// killed: a second SIGINT or SIGTERM ended the program. Normally the program then dies of the
+	// signal; it uses this code if it was started with the signal ignored. Shells use 130 for
+	// SIGINT.
 	killed = 130
 	// unread: the program that read the output has ended. The value is the one that shells use for
 	// SIGPIPE.
@@ -96,7 +97,8 @@ func Run(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetUsageFunc(printUsage)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
-			return unknownCommand(cmd, words[0]) // which is why its flags are unknown
+			// A mistyped subcommand makes its flags unknown. Report the subcommand instead.
+			return unknownCommand(cmd, words[0])
 		}
 		return usageError{err}
 	})

@@ -67,7 +67,7 @@ func TestHangUp(t *testing.T) {
 	in, said := startStubborn(t, program)
 	wantSaid(t, said, "ready")
 	for range 3 {
-		_ = program.Process.Signal(syscall.SIGHUP) // the next output shows whether it arrived
+		_ = program.Process.Signal(syscall.SIGHUP) // wantSaid below checks that it arrived
 	}
 	wantSaid(t, said, "asked")
 	_ = program.Process.Signal(syscall.SIGHUP)
@@ -119,13 +119,13 @@ func wantSaid(t *testing.T, said *bufio.Scanner, want string) {
 func interruptTwice(t *testing.T, program *exec.Cmd) *os.ProcessState {
 	in, said := startStubborn(t, program)
 	wantSaid(t, said, "ready")
-	_ = program.Process.Signal(os.Interrupt) // the next output shows whether it arrived
+	_ = program.Process.Signal(os.Interrupt) // wantSaid below checks that it arrived
 	wantSaid(t, said, "asked")
 	// Two signals that arrive together count as one, so the second one is sent repeatedly.
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = program.Wait() // the state has the outcome
+		_ = program.Wait() // ProcessState has the exit status
 	}()
 	const tries = 200
 	for range tries {

@@ -39,7 +39,7 @@ func unknownCommand(cmd *cobra.Command, word string) error {
 	for _, c := range cmd.Commands() {
 		c.SuggestFor = synonyms[c.Name()]
 	}
-	cmd.SuggestionsMinimumDistance = 2 // typing errors
+	cmd.SuggestionsMinimumDistance = 2 // suggest names within an edit distance of 2
 	if meant := cmd.SuggestionsFor(word); len(meant) > 0 {
 		return Usagef("%q is no command of %s; did you mean %s?", word, cmd.CommandPath(), strings.Join(slices.Compact(meant), " or "))
 	}

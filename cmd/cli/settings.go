@@ -41,7 +41,8 @@ func applySettings(flags *pflag.FlagSet, prefix string, notes io.Writer) error {
 		if f.Changed {
 			return
 		}
-		whole := string(textfile.WholeNumbers([]byte(value))) // such as 1000000 for 1e6
+		// If the flag rejects the value, retry with numbers as plain integers: 1000000 for 1e6.
+		whole := string(textfile.WholeNumbers([]byte(value)))
 		if err := flags.Set(f.Name, value); err != nil && flags.Set(f.Name, whole) != nil {
 			errs = append(errs, Usagef("%s: %v", from, err))
 		}
@@ -106,9 +107,9 @@ func valueOf(n yaml.Node) (value string, ok bool) {
 	return strings.Join(list, ","), ok
 }
 
-// findSimilarFlag returns the flag that the user probably meant by an unknown name, or "".
-// Such a name is an error, while other unknown names are ignored. For example, if a file says
-// "authentication" instead of "auth", the node must not start without authentication.
+// findSimilarFlag returns the flag that the user probably meant by an unknown name, or "". The
+// caller ignores unknown names in a settings file, but treats such a near miss as an error: if a
+// file says "authentication" instead of "auth", the node must not start without authentication.
 func findSimilarFlag(flags *pflag.FlagSet, name string) (meant string) {
 	// Cobra suggests similar names only for commands, so make a command for each flag.
 	commands := &cobra.Command{SuggestionsMinimumDistance: 2}

@@ -16,13 +16,13 @@ import (
 func TestTimes(t *testing.T) {
 	of := loadTimes(t)
 	var (
-		// A lost leader is noticed after one to two election timeouts.
+		// missed is the longest time to notice a lost leader: two election timeouts.
 		tick     = of("broker.Tick")
 		missed   = 2 * tick * of("replica.electionTicks")
 		silent   = tick * of("broker.silentTicks")
 		handover = tick * of("broker.shutdownTicks")
-		// forgotten is the time after which a node notices that a connection was lost silently. The
-		// node probes first on this connection, and then on a new one.
+		// forgotten is the time that a node needs to notice a silently dropped connection. It
+		// probes after quietTime, and waits headStart before and after trying a new connection.
 		forgotten = of("rpc.quietTime") + 2*of("rpc.headStart")
 		dial      = of("rpc.dialTimeout")
 		keepalive = of("rpc.aliveTime") + of("rpc.aliveTimeout")

@@ -34,7 +34,8 @@ func TestTree(t *testing.T) {
 		t.Fatal(err)
 	}
 	all = slices.DeleteFunc(all, func(p *packages.Package) bool {
-		// A package that imports a broken one is ill-typed too, but not the cause.
+		// Skip all ill-typed packages, but report only those with errors of their own. The others
+		// merely import a broken package.
 		if len(p.Errors) > 0 {
 			t.Errorf("%s does not build: %v", p.PkgPath, p.Errors)
 		}
@@ -105,8 +106,8 @@ func files(t *testing.T, suffix string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, suffix) })
 }
 
-// watch calls Stat for every file of the project and returns the names. "go test" reuses a cached
-// result until a file changes that the test has looked at, so the test must look at all of them.
+// watch stats every file of the project and returns the names. "go test" caches a result until one
+// of the files that the test accessed changes, so this makes any change rerun the test.
 func watch(t *testing.T) []string {
 	t.Helper()
 	var names []string

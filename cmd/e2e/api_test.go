@@ -46,8 +46,8 @@ func TestProgramsCompile(t *testing.T) {
 	}
 }
 
-// Some types have moved to another package since the first release. This replaces the old package
-// name by the new one. Programs can still use the old name, because the old package has aliases.
+// moved maps the old path of each package whose types have moved since the first release to the new
+// path. A move breaks no program, because the old package keeps aliases.
 var moved = strings.NewReplacer(module+"/sim/prng.", module+"/broker/prng.")
 
 // isMove reports whether a message is only about a type that has moved to another package.

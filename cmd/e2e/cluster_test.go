@@ -98,7 +98,7 @@ func (c *cluster) await(what string, done func() error) {
 	})
 }
 
-// c.explain() logs the last lines of each node's output if the test failed.
+// explain logs the last lines of each node's output if the test failed.
 func (c *cluster) explain() {
 	const lines = 25
 	for _, n := range c.nodes {
@@ -115,7 +115,8 @@ func (c *cluster) serve(n *node, r *release, flags ...string) {
 	n.process = launch(c.t, n.data+".log", r.reprise, args...)
 }
 
-// c.replace(n, r, how) ends the node n with the signal how, and starts the release r on its data.
+// replace stops node n with the given signal, restarts it on the same data with release r, and
+// waits until it has caught up.
 func (c *cluster) replace(n *node, r *release, how syscall.Signal) {
 	c.t.Helper()
 	c.t.Logf("%v is ended by %v; the %s release goes on", n, how, r)

@@ -49,10 +49,10 @@ func newLoad(c *cluster, topic string, partitions int) *load {
 	}}
 }
 
-// l.begin(r) starts a worker of the release r.
+// begin starts a worker process that is built with the client of release r.
 func (l *load) begin(r *release) {
 	l.t.Helper()
-	const values = 1 << 32 // for each worker
+	const values = 1 << 32 // size of each worker's own range of record values
 	p, number := l.plan, len(l.workers)+1
 	p.First = histories.Value(number * values)
 	p.Events = filepath.Join(l.folder, fmt.Sprintf("worker%d.jsonl", number))
@@ -98,8 +98,8 @@ func (l *load) goesOn() {
 	}
 }
 
-// l.stop() ends the workers and reads all partitions. Then the checker judges the histories of the
-// workers, together with the history of this read.
+// stop ends the workers and reads all partitions. Then it runs the checker on the workers'
+// histories, merged with the history of that final read.
 func (l *load) stop() {
 	l.t.Helper()
 	for _, w := range l.workers {

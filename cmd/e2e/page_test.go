@@ -111,7 +111,7 @@ func (b *browser) number(expression string) float64 {
 	return n
 }
 
-// b.open(p) writes the page p to a file and opens the file in the browser.
+// open writes p to a file and opens the file in the browser.
 func (b *browser) open(p page.Page) {
 	b.t.Helper()
 	name := filepath.Join(b.t.TempDir(), "report.html")
@@ -150,8 +150,9 @@ func (b *browser) checkSilent() {
 	}
 }
 
-// simulatePage simulates a run, and returns its page and the name of the first acknowledged record.
-// The page tells an invented story, in which this record was lost.
+// simulatePage runs a simulation, and returns its HTML report and the name of the first
+// acknowledged record. So that there is a failure to show, the report pretends that this record was
+// lost.
 func simulatePage(t *testing.T) (page.Page, string) {
 	t.Helper()
 	p := simplan.Generate(7)
@@ -174,8 +175,8 @@ func simulatePage(t *testing.T) (page.Page, string) {
 	return page.Page{}, ""
 }
 
-// A reader of a run's page sees the verdict, finds a record, clicks, uses the keys, zooms, and gets
-// the same view again from a link.
+// The HTML report of a simulated run works in a browser: it shows the verdict, a search finds a
+// record, keys and clicks select events, "+" zooms in, and reloading the URL restores the view.
 func TestPageOfRun(t *testing.T) {
 	b := newBrowser(t)
 	p, record := simulatePage(t)
@@ -206,7 +207,7 @@ func TestPageOfRun(t *testing.T) {
 		t.Errorf("zooming in shows %v us instead of %v", after, before)
 	}
 
-	// A click on the last mark that was drawn.
+	// Click the last event marker in the diagram. place evaluates to [event, x, y] of that marker.
 	place := "(() => { const d = page.drawing, m = d.marks.at(-1), box = d.root.getBoundingClientRect(); return [m.event, box.x + m.x * box.width / d.width, box.y + m.y * box.width / d.width]; })()"
 	mark := []float64{b.number(place + "[0]"), b.number(place + "[1]"), b.number(place + "[2]")}
 	b.do(chromedp.MouseClickXY(mark[1], mark[2]))
@@ -224,7 +225,7 @@ func TestPageOfRun(t *testing.T) {
 	b.checkSilent()
 }
 
-// A run in which nothing happened has a page that says so.
+// An empty report opens and handles keys without errors, and a search in it finds nothing.
 func TestPageOfNothing(t *testing.T) {
 	b := newBrowser(t)
 	b.open(page.Page{})
@@ -235,7 +236,8 @@ func TestPageOfNothing(t *testing.T) {
 	b.checkSilent()
 }
 
-// The history of a real cluster has a page, too.
+// A report can be made from a client history alone, as recorded on a real cluster. It shows the
+// checker's anomaly and the operations.
 func TestPageOfHistory(t *testing.T) {
 	b := newBrowser(t)
 	f, err := os.Open(filepath.Join(root, "checker", "testdata", "duplicate-after-retry.jsonl"))

@@ -42,15 +42,15 @@ func launch(t *testing.T, log, binary string, args ...string) *process {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.command.Wait() // the state has the outcome
+		_ = p.command.Wait() // ProcessState has the exit status
 		close(p.exited)
 	}()
 	t.Cleanup(func() { p.end(syscall.SIGKILL) })
 	return p
 }
 
-// p.end(s) sends the signal s, waits until the process has ended, and returns its exit code. The
-// code is -1 if the signal killed the process.
+// end sends the signal s, waits until the process has ended, and returns its exit code. The code is
+// -1 if the signal killed the process.
 func (p *process) end(s syscall.Signal) int {
 	p.t.Helper()
 	if err := p.command.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {

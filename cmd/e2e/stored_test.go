@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// All nodes of a cluster are upgraded at once: the current release opens the data that the first
-// release stored. Two of the nodes were killed, and an application runs throughout. Topics,
-// records, groups, users, ACLs and producers are still there.
+// All nodes of a cluster are upgraded at once, so the current release opens the data that the first
+// release stored. Two nodes are stopped by SIGKILL and one by SIGTERM, while clients keep running.
+// Topics, records, consumer groups, users, ACLs and producers must all survive.
 func TestStoredData(t *testing.T) {
 	first, today := releases(t)
 	c := newCluster(t, first, passwordSetup(t))
@@ -100,7 +100,8 @@ func fill(c *cluster, r *release) {
 	c.run(r, "consume", "--topic", "trimmed", "--group", "billing-2", "--from", "earliest", "--max", "10")
 }
 
-// look(c, r) queries everything that fill has created, with commands of the release r.
+// look reads the cluster's topics, records, consumer groups, users, ACLs and producers with the
+// commands of release r. It returns their decoded JSON output.
 func look(c *cluster, r *release) map[string]any {
 	c.t.Helper()
 	views := map[string]any{}
@@ -130,8 +131,8 @@ func look(c *cluster, r *release) map[string]any {
 	return views
 }
 
-// fields(v) returns the JSON value v with the names of its fields, but without their values. Of
-// each list, it keeps only the first element.
+// fields returns the structure of the JSON value v: its field names without their values. Of each
+// list, it keeps only the first element.
 func fields(v any) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -11,9 +11,9 @@ import (
 )
 
 // Three nodes of the first release are upgraded one by one, downgraded, and upgraded again. Some
-// are stopped by SIGTERM, others by kill -9. Applications and commands of both releases run
-// throughout. In the end the cluster's level rises, which allows new kinds of commands in the logs.
-// No record is lost, duplicated or out of order, and every replica has the same bytes.
+// are stopped by SIGTERM, others by kill -9. Clients of both releases run throughout. In the end
+// the cluster's feature level rises, which allows new kinds of log entries. No record is lost,
+// duplicated or out of order, and every replica has the same bytes.
 func TestRollingUpgrade(t *testing.T) {
 	const topic, partitions = "orders", 3
 	first, today := releases(t)
@@ -106,7 +106,7 @@ func (c *cluster) refusesOld(first, today *release) {
 	}
 }
 
-// lineUsers writes and reads the lines of a topic with the commands of several releases.
+// lineUsers produces and consumes lines of text with the command-line tools of several releases.
 type lineUsers struct {
 	c        *cluster
 	releases []*release
@@ -115,7 +115,7 @@ type lineUsers struct {
 	read    int
 }
 
-// u.use() appends one line with each release. Then each release reads all lines. Each release also
+// use appends one line with each release. Then each release reads all lines. Each release also
 // reads one line as a member of a consumer group: the first line that the group has not read.
 func (u *lineUsers) use() {
 	t := u.c.t

@@ -26,7 +26,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// maxPipeline bounds the records in flight. The client's own bound is lower.
+// maxPipeline is the largest value of --pipeline. More would have no effect, because the client
+// itself allows fewer records in flight.
 const maxPipeline = 1 << 16
 
 type benchFlags struct {
@@ -64,7 +65,9 @@ makes a topic of its own and deletes it at the end.`,
 			if f.pipeline < 1 || f.pipeline > maxPipeline {
 				return cli.Usagef("--pipeline %d: it is 1 to %d records; a client has no more under way", f.pipeline, maxPipeline)
 			}
-			cli.OutliveReaders() // so that the topic, and the cluster of --dev, are removed at the end
+			// Ignore SIGPIPE, so that the topic and the --dev cluster are removed even if stdout is
+			// closed early.
+			cli.OutliveReaders()
 			return f.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
@@ -122,7 +125,8 @@ func (b *bench) startDev() error {
 	if err != nil {
 		return err
 	}
-	b.bootstrap, b.security = b.cluster.Bootstrap(), security{} // it has no TLS, whatever the environment says
+	// Clear the security settings from the environment: the --dev cluster has no TLS or users.
+	b.bootstrap, b.security = b.cluster.Bootstrap(), security{}
 	fmt.Fprintf(b.out, "%d nodes in this process, data in %s on %s\n", b.nodes, b.cluster.Data(), fs)
 	return nil
 }
@@ -195,7 +199,7 @@ func (r *results) fail(err error) { r.failed.CompareAndSwap(nil, &err) }
 
 type row struct {
 	rate, mib, perBatch float64
-	syncs               string // a second; "-" if the nodes run elsewhere
+	syncs               string // syncs per second; "-" without --dev
 	latencies           []time.Duration
 }
 
@@ -269,7 +273,8 @@ func (b *bench) runPipelined(ctx context.Context, r *results) {
 	wg.Wait()
 }
 
-// entries counts the log entries of the topic's partitions. Nearly all of them are batches.
+// entries counts the raft entries of the topic's partitions. Nearly every entry is a record batch,
+// so the result serves as the number of batches.
 func (b *bench) entries(ctx context.Context) (float64, error) {
 	m, err := b.client.Metadata(ctx, b.topic)
 	if err != nil {

@@ -68,7 +68,7 @@ func (c *connection) confirm(cmd *cobra.Command, what string) error {
 func readAnswer(ctx context.Context, in io.Reader) string {
 	answer := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n') // an error is no answer
+		line, _ := bufio.NewReader(in).ReadString('\n') // a read error just ends the line
 		answer <- strings.TrimSpace(line)
 	}()
 	select {

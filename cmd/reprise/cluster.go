@@ -84,8 +84,8 @@ With --nobody, who leads is the cluster's affair again, which evens out what nod
 	return cmd
 }
 
-// If t is the meta group, nameMetaGroup changes an error of ElectLeader so that it names the meta
-// group.
+// nameMetaGroup rewrites an error of ElectLeader to name the meta group instead of a partition, if
+// t is the meta group.
 func (t *target) nameMetaGroup(node uint64, err error) error {
 	var failed *client.Error
 	if t.topic != "" || !errors.As(err, &failed) {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// The error of a wait for the cluster says why the wait ended.
+// The error from target.wait says why it gave up: a timeout, a cancellation, or a deleted topic.
 func TestWaitEnds(t *testing.T) {
 	_, cl, _ := oneTopic(t)
 	wait := func(ctx context.Context, looked func()) error {

@@ -15,10 +15,10 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// completionTime bounds each request of a completion, because a person waits at the keyboard.
+// completionTime limits each request made for shell completion, because the user is waiting.
 const completionTime = 500 * time.Millisecond
 
-// listNames asks a cluster for names.
+// listNames fetches the candidates for shell completion from a cluster, such as its topic names.
 type listNames func(context.Context, *client.Client) ([]string, error)
 
 // completedArguments maps commands to the functions that complete the arguments of their

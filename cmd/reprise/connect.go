@@ -28,9 +28,9 @@ type connection struct {
 	security security
 	// says returns where to write messages to the user. If says is nil, there are no messages.
 	says    func() io.Writer
-	outlook *explanation // set while withClient() runs
+	outlook *explanation // why the command is slow; set by withClient
 	flags   *pflag.FlagSet
-	yes     bool // see confirm
+	yes     bool // --yes: do not ask for confirmation
 }
 
 func (c *connection) register(cmd *cobra.Command) {
@@ -46,7 +46,7 @@ func (c *connection) register(cmd *cobra.Command) {
 // security holds the flags for TLS and authentication.
 type security struct {
 	files rpc.TLS
-	tls   bool // with the system's CAs
+	tls   bool // --tls: use TLS even without files, trusting the system's CAs
 	// user authenticates with the password in passwordFile.
 	user, passwordFile string
 }

@@ -108,7 +108,7 @@ func (f *consumeFlags) check(fromGiven bool) (o client.ReadOptions, err error) {
 		return o, cli.Usagef("--from %q is none of earliest, latest, an offset, or -N for the last N records", f.from)
 	}
 	if n < 0 {
-		o.Last = max(-n, 1) // the lowest number has no opposite
+		o.Last = max(-n, 1) // -n overflows if n is math.MinInt64
 	}
 	o.From = max(n, 0)
 	return o, nil
@@ -188,7 +188,8 @@ type watcher struct {
 	isWaiting  atomic.Bool
 }
 
-// await reports an outage, and its end when all partitions answer again.
+// await tells the user that an outage has begun. It then polls in the background until all
+// partitions answer, and tells the user that the outage is over.
 func (w *watcher) await(ctx context.Context, err error) {
 	if w.isWaiting.Swap(true) {
 		return

@@ -29,7 +29,8 @@ func TestConsumeJSON(t *testing.T) {
 	at := func(time int64) client.Message {
 		return client.Message{Offset: 7, Record: client.Record{Timestamp: api.Milliseconds(time), Value: []byte{}}}
 	}
-	const first, last = -62_167_219_200_000, 253_402_300_799_999 // of the years 0 to 9999
+	// The first millisecond of the year 0 and the last of 9999: the range of RFC 3339.
+	const first, last = -62_167_219_200_000, 253_402_300_799_999
 	for time, want := range map[int64]string{
 		0:             `"1970-01-01T00:00:00Z","time_ms":0`,
 		first:         `"0000-01-01T00:00:00Z","time_ms":-62167219200000`,

@@ -131,14 +131,15 @@ func (g *groupConsumer) follow() error {
 			if err := g.printer.print(r); err != nil {
 				return err
 			}
-			// A partition may be lost while a poll waits for another partition's commit.
+			// Poll can return records of a partition that the member lost during that same call.
+			// Leave such a partition out of the next commit, which would otherwise fail.
 			if g.owned[r.TopicPartition] {
 				g.printed[r.TopicPartition] = r.Offset + 1
 			}
 		}
 		g.member.Done()
 		if g.ctx.Err() != nil {
-			return nil // the records are committed when the partitions are given up
+			return nil // Close revokes the partitions, which commits the printed records
 		}
 		if time.Since(g.lastTime) >= commitEvery {
 			g.commit(func(core.TopicPartition) bool { return true })
@@ -146,9 +147,9 @@ func (g *groupConsumer) follow() error {
 	}
 }
 
-// checkOutage tells the user when the member starts to wait for the cluster, and when the wait is
-// over. It is for a member without partitions. Such a member has to ask the cluster for the reason:
-// an outage, a missing topic, or other members that own all partitions.
+// checkOutage probes the cluster, and tells the user when an outage begins or ends. A member that
+// owns no partitions needs the probe to tell an outage or a missing topic from the normal case that
+// other members own all partitions.
 func (g *groupConsumer) checkOutage() {
 	began := time.Now()
 	err := g.ask(g.ctx)

@@ -56,8 +56,8 @@ func recordsAt(offset api.Offset, partitions ...int) (list []client.GroupRecord)
 	return list
 }
 
-// scriptedConsumer returns a consumer that owns partitions 0 and 1. The consumer commits after
-// every poll, and gives up its partitions when it closes.
+// scriptedConsumer returns a consumer that owns partitions 0 and 1. The consumer commits after its
+// first poll, because lastTime is zero, and gives up its partitions when it closes.
 func scriptedConsumer(t *testing.T) (*groupConsumer, *scripted, func()) {
 	ctx, stop := context.WithCancel(t.Context())
 	m := &scripted{}
@@ -136,7 +136,8 @@ func TestGroupConsumerFailsToCommit(t *testing.T) {
 	}
 }
 
-// A member without partitions says once what it waits for, and once that it continues.
+// A member without partitions probes the cluster before each poll. When two probes in a row fail,
+// it prints the error only once, and prints "going on" once when a probe succeeds again.
 func TestGroupConsumerSaysThatItWaits(t *testing.T) {
 	for _, code := range []api.Code{api.Code_TIMED_OUT, api.Code_UNKNOWN_TOPIC_OR_PARTITION} {
 		g, m, stop := scriptedConsumer(t)

@@ -81,7 +81,7 @@ func defaultPort() int {
 // ports from the given port on; 0 means any free ports. Their data goes into a new folder inside
 // the given folder.
 func startCluster(nodes int, log *slog.Logger, below string, port int) (*embed.Cluster, error) {
-	if nodes == 0 { // embed would take its default for 0
+	if nodes == 0 { // embed.Start would use its default instead of refusing 0
 		return nil, cli.Usagef("--nodes: %v: 0", embed.ErrNodes)
 	}
 	c, err := embed.Start(embed.Config{Nodes: nodes, Port: port, Dir: below, Log: log, Node: func(_ int, c *broker.Config) {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// If a flag's value is an unset shell variable, the command fails. Otherwise it would apply to
-// everything.
+// An empty flag value, as from an unset shell variable, is a usage error. Otherwise --topic ""
+// would make a command apply to all topics.
 func TestEmptyFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"acl", "remove", "--principal", "User:a", "--topic", ""},

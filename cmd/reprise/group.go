@@ -85,8 +85,9 @@ type groupOffsetView struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	// Offset is null if the group has committed none. End is null if the leader does not answer or
-	// the topic is deleted. Lag counts the existing records that the group has yet to read. It is
-	// null if End is null, or if the group's start depends on the reset policy of its members.
+	// the topic is deleted. Lag counts the existing records that the group has yet to read. Lag is
+	// null if the leader does not answer, or if nothing is committed and the members' reset policy
+	// (earliest or latest) decides where the group starts.
 	Offset *int64 `json:"offset"`
 	End    *int64 `json:"end"`
 	Lag    *int64 `json:"lag"`
@@ -95,7 +96,7 @@ type groupOffsetView struct {
 
 	id      uint64 // of the topic
 	deleted bool   // the topic is deleted
-	added   bool   // the group starts at the log start
+	added   bool   // a partition added later, which the group reads from its log start
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -186,7 +187,9 @@ func (p *groupOffsetView) measure(start, end int64) {
 	case p.Offset != nil:
 		next = max(start, *p.Offset)
 	case start < end && !p.added:
-		return // earliest or latest: only the members know the policy
+		// No committed offset, so the lag is unknown: only the members know whether they start at
+		// the earliest or the latest offset.
+		return
 	}
 	lag := max(0, end-next)
 	p.Lag = &lag

@@ -62,8 +62,8 @@ orders             1          7       ?    ?    4
 	}
 }
 
-// The lag of a group does not count deleted records. It is unknown if the group's start depends on
-// the reset policy of its members.
+// A consumer group's lag does not count deleted records. Without a committed offset the lag is
+// unknown, unless the log is empty or the partition was added later, and so is read from its start.
 func TestGroupLag(t *testing.T) {
 	at := func(offset int64) *int64 { return &offset }
 	for _, c := range []struct {

@@ -23,7 +23,7 @@ const (
 	noMajority health = "no majority"
 )
 
-// serves reports whether a group in this state has a leader.
+// serves reports whether a raft group in this state has a leader.
 func (h health) serves() bool { return h == healthy || h == degraded }
 
 // nodeReports holds the answers of nodes. heard has all answers. nodes and groups have only the
@@ -126,8 +126,8 @@ type quorum struct {
 	// voters counts all voters. answer counts the voters that answer.
 	voters, answer int
 	majority       bool
-	// whole: every voter that answers has the whole log.
-	// missing: a node answers, but does not have its replica.
+	// whole: none of the answering voters is still copying its log from another node.
+	// missing: a voter's node answers, but does not have the replica.
 	whole, missing bool
 }
 
@@ -143,8 +143,9 @@ func (q quorum) health() health {
 	return noMajority
 }
 
-// group examines a raft group. nodeOf maps its replicas to nodes, as in the metadata. The list of
-// voters comes from the replicas themselves, because the metadata may be older.
+// group works out a raft group's leader, and whether a majority of its voters answers. nodeOf maps
+// replicas to nodes, as in the metadata. The voters are taken from the replicas' own reports,
+// because the metadata may be stale. A joint configuration needs a majority in both halves.
 func (w *nodeReports) group(id uint64, nodeOf map[uint64]uint64) quorum {
 	q := quorum{whole: true}
 	halves := [][]uint64{nil}
@@ -214,7 +215,7 @@ func (w *nodeReports) leader(id uint64, claim *api.GroupStatus, nodeOf map[uint6
 
 // viewMeta describes the meta group. Confirmed metadata proves that the group has a majority.
 func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView {
-	nodeOf := make(map[uint64]uint64) // a replica of the meta group has the number of its node
+	nodeOf := make(map[uint64]uint64) // in the meta group, replica ids equal node ids
 	for _, node := range m.Nodes {
 		nodeOf[node.Id] = node.Id
 	}

@@ -55,7 +55,7 @@ type pendingCall struct {
 	answer chan<- *api.Response
 }
 
-// callProcess is the process that receives the answers.
+// callProcess is the env.Process of directCalls. It matches responses to the pending requests.
 type callProcess struct {
 	last    uint64
 	waiting map[uint64]pendingCall

@@ -55,7 +55,7 @@ const (
 	trialBytes = 1 << 20
 )
 
-// pauses grow from roomPause to longestPause.
+// pauses is an exponential backoff from roomPause to longestPause.
 type pauses struct{ last time.Duration }
 
 func (p *pauses) next() time.Duration {

@@ -11,7 +11,7 @@ import (
 // goroutine at a time may use it.
 type outage struct {
 	says io.Writer
-	// lacks describes what the cluster lacks, "" if unknown.
+	// lacks returns the cause of the outage, such as a lost majority, or "" if it is unknown.
 	lacks func(context.Context) string
 	since time.Time // zero while the cluster answers
 }

@@ -139,8 +139,8 @@ func TestProduceSaysThatItWaits(t *testing.T) {
 	awaitEnd(t, cl, 3)
 }
 
-// If some nodes are lost, a command that waits for them says so. It stops waiting if it can do
-// without their answers.
+// Partition t/1 has lost its only replica. 'topic describe' says that t/1 has no majority, and
+// succeeds without waiting for the 10-minute timeout.
 func TestWaitingIsExplained(t *testing.T) {
 	nodes := startWithoutLeader(t, func(*client.Client) {})
 	got := call(t.Context(), nil, "topic", "describe", "t", "--timeout", "10m", "--bootstrap", nodes)

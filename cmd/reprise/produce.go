@@ -54,7 +54,7 @@ Records wait in order for the end of an outage, but not longer than --timeout.`,
 			}
 			says := cmd.ErrOrStderr()
 			if len(args) == 0 {
-				f.says = nil // lines reports outages itself
+				f.says = nil // produceLines reports outages itself
 			}
 			err = f.withClient(cmd.Context(), compression, func(cl *client.Client) error {
 				p := producer{produceFlags: f, input: input, client: cl, mode: mode, outage: outage{says: says, lacks: f.describeMissing}}

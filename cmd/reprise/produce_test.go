@@ -102,7 +102,8 @@ func TestProduceIsStopped(t *testing.T) {
 	fmt.Fprintln(lines, "one")
 	awaitEnd(t, cl, 1)
 	c.Node(1).Unplug()
-	// The command reads "begun" only after it has started to send the record "two".
+	// A write to the pipe blocks until the command reads it. The command reads the unfinished line
+	// "begun" only after it has accepted "two" for sending, so the interrupt finds "two" in flight.
 	for _, line := range []string{"two\n", "three\n", "begun"} {
 		io.WriteString(lines, line)
 	}
@@ -162,7 +163,7 @@ func TestProduceGoesOnAfterALargeRecord(t *testing.T) {
 	if err := cl.AlterTopic(t.Context(), "t", client.TopicChange{Set: map[string]string{"max.message.bytes": "1024"}}); err != nil {
 		t.Fatal(err)
 	}
-	// The limit applies within seconds; until then any size is accepted.
+	// The new limit takes effect after a delay, so produce large records until one is refused.
 	var end int64
 	for begun := time.Now(); ; end++ {
 		_, err := cl.Produce(t.Context(), "t", 0, client.Record{Value: make([]byte, 4096)})

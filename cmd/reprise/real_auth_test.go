@@ -52,8 +52,8 @@ func (g *guarded) serve(name, address, secret string, more ...string) *process {
 	return p
 }
 
-// flags returns the flags to log in as a user. By default the password is in the file that is named
-// after the user.
+// flags returns the flags to log in as a user. The optional argument names the password file; by
+// default the file is named after the user.
 func (g *guarded) flags(user string, password ...string) []string {
 	return []string{"--bootstrap", strings.Join(g.bootstrap, ","), "--timeout", "60s",
 		"--user", user, "--password-file", g.file(append(password, user)[0])}

@@ -87,7 +87,7 @@ func TestRealBadCommands(t *testing.T) {
 	for _, test := range badCommands {
 		args := append(strings.Fields(test.args), "--bootstrap", c.bootstrap())
 		if test.args == "topic" {
-			args = strings.Fields(test.args) // a group of commands has no flags
+			args = strings.Fields(test.args) // "topic" without a subcommand has no --bootstrap flag
 		}
 		wantRefused(t, run(t, "", args...), test.args, test.code, test.says)
 	}
@@ -267,7 +267,8 @@ func TestRealReserve(t *testing.T) {
 	n.process.kill()
 	c.serve(n, "--reserve-bytes", strconv.FormatInt(1<<60, 10))
 	produce := "produce --topic t --partition 0 --timeout 2s x --bootstrap " + c.bootstrap()
-	await(t, settleTime, "a refusal", func() error { // before it serves, a node refuses for another reason
+	// Retry, because a node that is still starting refuses with an error other than STORAGE_FULL.
+	await(t, settleTime, "a refusal", func() error {
 		if out := run(t, "", strings.Fields(produce)...); out.code != failed || !strings.Contains(out.errors, "STORAGE_FULL") {
 			return fmt.Errorf("exit code %d: %s", out.code, out.errors)
 		}

@@ -130,7 +130,7 @@ func (c *cluster) newClient(config client.Config) *client.Client {
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = cl.Close(ctx) // the test judges operations still in flight
+		_ = cl.Close(ctx) // operations still in flight are for the test itself to check
 	})
 	return cl
 }
@@ -276,8 +276,8 @@ func (c *cluster) segments(n *node, group uint64) map[string]string {
 	return files
 }
 
-// awaitSameSegments waits until two nodes have identical segment files of a raft group. There must
-// be at least a given number of files.
+// awaitSameSegments waits until the segment files of a raft group that both nodes have are
+// identical. least is the minimum number of such files.
 func (c *cluster) awaitSameSegments(a, b *node, group uint64, least int) {
 	c.t.Helper()
 	await(c.t, settleTime, fmt.Sprintf("nodes %d and %d hold the same bytes of group %d", a.id, b.id, group), func() error {

@@ -23,7 +23,8 @@ func TestRealCoordinatorKilled(t *testing.T) {
 	)
 	c := newCluster(t, 3)
 	c.command("topic", "create", topic, "--partitions", "2")
-	c.command("topic", "create", api.GroupsTopic, "--partitions", "2") // any number of shards works
+	// Create the consumer groups' internal topic by hand: any number of partitions must work.
+	c.command("topic", "create", api.GroupsTopic, "--partitions", "2")
 	g := &groupRun{chaos: &chaos{cluster: c, topic: topic}, group: group, topicID: c.metadata(topic).Topics[0].Id, partitions: 2}
 	cl := c.newClient(client.Config{})
 	g.onlooker = cl
@@ -56,7 +57,7 @@ func TestRealCoordinatorKilled(t *testing.T) {
 		g.wantCommitted(committed + 1)
 		newcomer := g.comeIn()
 		entered := time.Since(killed)
-		read.poll() // this gives up the partitions for the new member
+		read.poll() // polling lets the first member release partitions to the newcomer
 		t.Logf("kill -9 of coordinator %d: offsets are told after %d ms, a commit is acknowledged after %d ms, and a new member is one after %d ms",
 			victim.id, told.Milliseconds(), acked.Milliseconds(), entered.Milliseconds())
 		if err := newcomer.Close(t.Context()); err != nil {

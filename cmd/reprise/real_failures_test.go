@@ -39,7 +39,7 @@ func TestRealFailures(t *testing.T) {
 		{"a produce before the node is ready is refused for good", produceTooEarly},
 	} {
 		t.Run(f.name, func(t *testing.T) {
-			t.Parallel() // they wait more than they work
+			t.Parallel() // the subtests mostly wait, and use little CPU
 			f.test(t)
 		})
 	}

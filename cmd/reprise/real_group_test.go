@@ -104,7 +104,8 @@ func (g *groupRun) explainMembers() {
 	}
 }
 
-// begin starts a member, and stores it as members[place]. The last of the members is static.
+// begin starts a member process, and stores it as members[place]. The member in the last place is
+// static: it has an instance id, like Kafka's group.instance.id.
 func (g *groupRun) begin(place int) {
 	g.t.Helper()
 	plan := memberPlan{Bootstrap: g.addresses(), Group: g.group, Topic: g.topic, Session: memberSession, Begun: g.recording.begun}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// stint is a period in which one process of a member read a partition.
+// stint is a period during which one consumer process owned one partition.
 type stint struct {
 	life *life
 	// ended is the event that ended the stint: Revoked or Lost. If neither was recorded, ended is
@@ -27,7 +27,8 @@ func (s *stint) String() string {
 	return fmt.Sprintf("the stint of %s ended: %v, committed up to %d (failed: %t)", filepath.Base(s.life.plan.Events), s.ended, s.committed, s.failed)
 }
 
-// excuse returns why a record of this stint may be delivered again, or "" if it may not.
+// excuse returns why a record that was delivered during this period of ownership may be delivered
+// again, or "" if it may not.
 func (s *stint) excuse(offset int64) string {
 	switch {
 	case s.ended == histories.Lost:
@@ -57,7 +58,7 @@ func newHandings() *handings {
 	return &handings{of: map[recordAt][]handing{}, twice: map[string]int{}}
 }
 
-// add adds the history of one process.
+// add records the deliveries, commits and ownership changes in one consumer process's history.
 func (h *handings) add(l *life, history *histories.History) {
 	now, calls := map[int]*stint{}, map[histories.Process]*histories.Call{}
 	commits := map[histories.Process][]*stint{}
@@ -82,7 +83,9 @@ func (h *handings) add(l *life, history *histories.History) {
 		case e.Op == histories.Commit:
 			for i, s := range commits[e.Process] {
 				if s == nil {
-					continue // this is the start offset, which a member commits before Assigned is called
+					// The partition is not assigned yet: a member commits its starting offset
+					// before the Assigned event.
+					continue
 				}
 				if s.failed = e.Kind != histories.Ok; !s.failed {
 					s.committed = max(s.committed, int64(calls[e.Process].Offsets[i].Offset))

@@ -78,8 +78,8 @@ func TestRealKubernetes(t *testing.T) {
 		t.Fatalf("the set is %+v", set)
 	}
 	folder := t.TempDir()
-	// names has pairs of addresses: a pod's address in docs/kubernetes.md, and the local address
-	// that replaces it.
+	// names has four strings for each pod: its long address in docs/kubernetes.md, the local
+	// address that replaces it, its short address, and the local address again.
 	var names []string
 	monitors := make([]string, set.Replicas)
 	for i := range set.Replicas {
@@ -92,7 +92,8 @@ func TestRealKubernetes(t *testing.T) {
 			"/data", filepath.Join(folder, fmt.Sprint(i)))...)
 		c := set.Template.Spec.Containers[0]
 		command := exec.Command(binary(t, product), c.Command[1:]...)
-		command.Env = append(os.Environ(), "REPRISE_PORT=tcp://10.0.0.1:9001", "REPRISE_SERVICE_HOST=10.0.0.1") // as of every service
+		// Kubernetes sets such variables for a service named reprise. The node must tolerate them.
+		command.Env = append(os.Environ(), "REPRISE_PORT=tcp://10.0.0.1:9001", "REPRISE_SERVICE_HOST=10.0.0.1")
 		fields := map[string]string{"metadata.name": fmt.Sprintf("reprise-%d", i), "metadata.namespace": "test"}
 		var known []string
 		for _, e := range c.Env {

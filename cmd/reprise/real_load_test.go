@@ -202,7 +202,7 @@ func (l *load) produce(ctx context.Context, cl *client.Client, producer int) {
 		case err == nil:
 			l.acked[producer] = append(l.acked[producer], ack{partition, offset, value})
 		case errors.Is(err, client.ErrClosed):
-			return // the test has failed
+			return // clients are closed under load only if the test has already failed
 		case errors.As(err, &e) && e.Definite:
 			l.t.Errorf("producer %d: refused: %v", producer, err)
 		default:
@@ -254,7 +254,7 @@ func (l *load) inFlight(partition int) int {
 	return 0
 }
 
-// mark restarts the measurement of gaps. gaps returns the longest gap since then, by partition.
+// mark resets each partition's record of its longest time without an acknowledgement.
 func (l *load) mark() {
 	for _, p := range l.pulses {
 		p.mark()

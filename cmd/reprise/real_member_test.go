@@ -151,7 +151,7 @@ func keepLines(to io.Writer, begun histories.Time) func(histories.Event) {
 	}
 }
 
-// life is one process of a member.
+// life is one process that runs a consumer group member, from its start to its exit.
 type life struct {
 	*process
 	plan memberPlan
@@ -159,7 +159,7 @@ type life struct {
 	crashed bool
 }
 
-// beginLife starts a process of a member.
+// beginLife starts this test binary as a consumer group member that follows plan.
 func beginLife(t *testing.T, folder string, number int, plan memberPlan) *life {
 	t.Helper()
 	self, err := os.Executable()

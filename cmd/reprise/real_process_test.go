@@ -97,7 +97,7 @@ func launch(t *testing.T, log string, command *exec.Cmd) *process {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.command.Wait() // the state has the outcome
+		_ = p.command.Wait() // ProcessState has the exit status
 		close(p.exited)
 	}()
 	t.Cleanup(p.kill)
@@ -184,7 +184,7 @@ func runTo(t *testing.T, command *exec.Cmd, input string) outcome {
 		t.Fatal(err)
 	}
 	late := time.AfterFunc(patience, func() { _ = command.Process.Kill() })
-	_ = command.Wait() // the state has the outcome
+	_ = command.Wait() // ProcessState has the exit status
 	if !late.Stop() {
 		t.Fatalf("%q did not end in %v; it printed:\n%s%s", command.Args, patience, out.String(), errs.String())
 	}

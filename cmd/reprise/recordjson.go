@@ -84,7 +84,8 @@ func parseJSON(line []byte) (client.Record, error) {
 	}
 	if v.Value == nil && v.ValueBase64 == nil {
 		var given map[string]json.RawMessage
-		if _ = json.Unmarshal(line, &given); given["value"] == nil { // it was read before, so it is valid
+		// Decode again to tell "value": null from a missing field. The line is known to be valid.
+		if _ = json.Unmarshal(line, &given); given["value"] == nil {
 			return client.Record{}, errors.New(`"value" is missing; a record without one has null there`)
 		}
 	}

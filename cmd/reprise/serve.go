@@ -23,7 +23,8 @@ import (
 // told not to restart a node that exits with this code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
-// minMemoryBytes is the least --memory-bytes. With less, nearly every batch would cost a checkpoint.
+// minMemoryBytes is the smallest --memory-bytes. A node frees memory by syncing its segments (a
+// checkpoint); with less memory it would have to do so after nearly every batch.
 const minMemoryBytes = 8 << 20
 
 type serveFlags struct {

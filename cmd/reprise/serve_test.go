@@ -22,7 +22,7 @@ import (
 // room is the free space that a fullDisk reports. It is more than any real disk has.
 const room = 1 << 60
 
-// fullDisk accepts no byte while it is full.
+// fullDisk is a file system whose writes fail with ENOSPC while full is true.
 type fullDisk struct {
 	osenv.FS
 	full *atomic.Bool
@@ -48,7 +48,7 @@ func (f fullFile) WriteAt(data []byte, at int64) (int, error) {
 	return f.File.WriteAt(data, at)
 }
 
-// hears closes a channel when the log contains a text.
+// hears is a log writer. It closes the channel said at the first line that contains a given text.
 type hears struct {
 	what string
 	said chan struct{}
@@ -118,7 +118,8 @@ func (r *trial) fill(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.full.Store(true)
-	go cl.CreateTopic(t.Context(), "u", client.TopicOptions{Partitions: 1}) // it needs space
+	// Make the node write something, so that it runs into the full disk.
+	go cl.CreateTopic(t.Context(), "u", client.TopicOptions{Partitions: 1})
 	r.waits.await(t)
 }
 
@@ -156,8 +157,8 @@ func TestServeOutlivesAFullDisk(t *testing.T) {
 	}
 }
 
-// While a node's disk is full, the pauses grow up to a limit. They are short again after the node
-// has run for a while.
+// The pauses between attempts to restart a node on a full disk grow up to longestPause. They are
+// reset once the node has run for that long.
 func TestPausesGrow(t *testing.T) {
 	var p pauses
 	last := p.next()

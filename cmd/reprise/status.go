@@ -32,9 +32,9 @@ type clusterView struct {
 	// cluster.
 	Strangers []strangerView `json:"strangers,omitempty"`
 
-	// blocking lists the problems that may explain to the user why a command waits. It contains all
-	// problems that stop producers or consumers. It also contains the first of all problems, which
-	// usually names the nodes that do not answer.
+	// blocking is the subset of Problems that a slow command prints to explain its wait: every
+	// missing majority or leader, plus Problems[0], which usually names the nodes that do not
+	// answer.
 	blocking []string
 }
 
@@ -57,7 +57,7 @@ type nodeView struct {
 	// AnswersAt is the address at which the node answers, if that is not Address.
 	AnswersAt string `json:"answers_at,omitempty"`
 	Version   string `json:"version,omitempty"`
-	// HighestLevel is the highest level that the node's release supports.
+	// HighestLevel is the highest feature level that the node's release supports.
 	HighestLevel uint64 `json:"highest_level"`
 	Replicas     int    `json:"replicas"`
 	Leads        int    `json:"leads"`
@@ -233,7 +233,7 @@ func isTerminal(stream any) bool {
 	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
 		return false
 	}
-	null, err := os.Stat(os.DevNull) // a character device too
+	null, err := os.Stat(os.DevNull) // /dev/null is a character device too, but not a terminal
 	return err == nil && !os.SameFile(info, null)
 }
 

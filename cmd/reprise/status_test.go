@@ -121,7 +121,8 @@ func TestStatusIsWatched(t *testing.T) {
 		t.Errorf("it goes on with the topics %v", got)
 	}
 	stop()
-	go func() { _, _ = io.Copy(io.Discard, in) }() // it may be in the middle of its output
+	// Drain the pipe, because the command may be blocked in a write.
+	go func() { _, _ = io.Copy(io.Discard, in) }()
 	if err := <-done; err != nil {
 		t.Errorf("stopped, it says %v", err)
 	}

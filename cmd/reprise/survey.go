@@ -16,7 +16,7 @@ import (
 const (
 	// surveyTime is how long a survey waits for nodes that do not answer.
 	surveyTime = 1500 * time.Millisecond
-	// surveyPause is the pause between two looks at a cluster whose state may change in a moment.
+	// surveyPause is the pause before the nodes are asked again, for example during an election.
 	surveyPause = 200 * time.Millisecond
 )
 
@@ -26,7 +26,7 @@ type survey struct {
 	bootstrap []string
 	// timeout is how long to wait for the first answer.
 	timeout time.Duration
-	// earlier has the answers of the previous look.
+	// earlier has the nodes' answers from the previous round of requests.
 	earlier []*nodeReport
 }
 
@@ -93,7 +93,8 @@ func (s *survey) errorIfNoAnswer(heard []*nodeReport) error {
 		if t.node != nil {
 			return nil
 		}
-		// This is no outage: the node answered, and rejected the caller.
+		// An error that is not retriable means misconfiguration, such as a wrong password, rather
+		// than an outage.
 		if t.err != nil && !t.err.Code.Retriable() {
 			return &client.Error{Op: "describe the node at " + t.address, Code: t.err.Code, Definite: true, Message: t.err.Message}
 		}
@@ -158,7 +159,8 @@ func (s *survey) collect(ctx context.Context, begun time.Time) []*nodeReport {
 			}
 		case <-late.C:
 			if left := time.Until(begun.Add(s.timeout)); !answered && left > 0 {
-				late.Reset(min(left, surveyPause)) // on a slow link the first answer takes long
+				// No node has answered yet. The link may be slow, so wait on, up to s.timeout.
+				late.Reset(min(left, surveyPause))
 				continue
 			}
 			return heard

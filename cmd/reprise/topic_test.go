@@ -36,7 +36,8 @@ func startWithoutLeader(t *testing.T, before func(*client.Client)) string {
 		t.Fatal(err)
 	}
 	leader.Kill()
-	if _, err := cl.Metadata(t.Context(), "t"); err != nil { // this needs a leader of the meta group
+	// Wait until the meta group has a leader, in case the killed node led it too.
+	if _, err := cl.Metadata(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
 	return strings.Join(c.Bootstrap(), ",")
@@ -74,7 +75,7 @@ func TestGroupWithoutALeader(t *testing.T) {
 			n += len(records)
 		}
 		consumer.Done()
-		if err := consumer.Close(t.Context()); err != nil { // which commits
+		if err := consumer.Close(t.Context()); err != nil { // Close commits the offsets
 			t.Fatal(err)
 		}
 	})

@@ -28,7 +28,8 @@ func viewConfigs(t *api.TopicInfo) []configView {
 	return list
 }
 
-// setConfigs lists the configs that differ from their defaults.
+// setConfigs lists the configs that differ from their defaults. It omits segment.bytes, which
+// 'topic describe' always prints.
 func (t *topicView) setConfigs() string {
 	var b strings.Builder
 	for _, c := range t.Configs {

@@ -9,11 +9,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// explainAfter is the time after which a command reports what the cluster lacks.
+// explainAfter is how long a command waits before it looks for an outage to tell the user about.
 const explainAfter = 2 * time.Second
 
-// explanation tells a slow command which parts of the cluster have no majority. If every part has a
-// majority, view stays nil. Functions also accept a nil explanation, which explains nothing.
+// explanation holds the cluster's state, which is fetched in the background when a command is slow.
+// view is set only if some raft group has no majority or no leader. A nil *explanation is valid.
 type explanation struct {
 	known chan struct{} // closed when view is set
 	view  *clusterView
@@ -61,7 +61,8 @@ func (c *connection) missingMajority(ctx context.Context, credentials rpc.Creden
 	return v, strings.Join(v.blocking, "; ")
 }
 
-// describeMissing returns only the text of missingMajority.
+// describeMissing describes an outage for the user: no node answers, or raft groups have no
+// majority. It returns "" if it finds neither.
 func (c *connection) describeMissing(ctx context.Context) string {
 	credentials, err := c.check()
 	if err != nil {

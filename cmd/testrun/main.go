@@ -34,8 +34,8 @@ func main() {
 
 // run runs "go test" with some arguments and returns its exit code.
 func run(args []string, out io.Writer) (int, error) {
-	// The terminal also sends the signal to "go test". Ignore it here, to print the summary
-	// afterwards.
+	// Ctrl-C also reaches "go test", and stops it. Ignore the signal in this process, so that the
+	// summary is still printed.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGTERM)
 	command := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	command.Stderr = os.Stderr

@@ -35,7 +35,7 @@ type Cluster struct {
 
 // system is the part of a cluster that differs between brokers.
 type system interface {
-	// ready returns nil if all nodes take replicas.
+	// ready returns nil if every node has joined the cluster and can host replicas.
 	ready(ctx context.Context, addresses []string) error
 	createTopic(ctx context.Context, addresses []string, name string, options TopicOptions) (Topic, error)
 }
@@ -50,7 +50,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return c.await(ctx, listening)
 }
 
-// AwaitReady waits until all nodes take replicas.
+// AwaitReady waits until every node has joined the cluster and can host replicas.
 func (c *Cluster) AwaitReady(ctx context.Context) error { return c.await(ctx, c.system.ready) }
 
 // Kill ends all nodes.

@@ -18,7 +18,7 @@ import (
 //go:embed kafka.pom.xml
 var kafkaPOM []byte
 
-// kafkaJVM has the heap and the collector that Kafka's start script chooses.
+// kafkaJVM runs Java with the heap size and garbage collector that Kafka's start script chooses.
 var kafkaJVM = []string{"java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}
 
 const kafkaProperties = `

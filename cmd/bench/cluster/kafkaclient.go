@@ -11,7 +11,8 @@ import (
 type kafkaSystem struct{}
 
 func (kafkaSystem) ready(ctx context.Context, addresses []string) error {
-	// Each broker is asked, because one that was frozen does not know yet that it is fenced.
+	// Ask every broker: one that was just resumed after SIGSTOP may not know yet that the
+	// controller has fenced it, and would list all brokers as alive.
 	for _, address := range addresses {
 		c, err := kgo.NewClient(kgo.SeedBrokers(address))
 		if err != nil {
@@ -45,7 +46,8 @@ func (kafkaSystem) createTopic(ctx context.Context, addresses []string, name str
 	return &kafkaTopic{client: c, name: name, addresses: addresses}, nil
 }
 
-// kafkaOptions keep franz-go's idempotent producer, which waits for all replicas in sync.
+// kafkaOptions returns the client's options. They leave franz-go's default of an idempotent
+// producer with acks=all unchanged.
 func kafkaOptions(addresses []string, options TopicOptions) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(addresses...),
@@ -74,7 +76,8 @@ type kafkaTopic struct {
 }
 
 func (t *kafkaTopic) Produce(ctx context.Context, partition int32, value []byte) error {
-	// ProduceSync would outlast ctx, because an idempotent producer never gives up what it has sent.
+	// Not ProduceSync, which can block after ctx has ended: an idempotent producer never abandons a
+	// record that it has sent.
 	done := make(chan error, 1)
 	t.client.Produce(ctx, t.record(partition, value), func(_ *kgo.Record, err error) { done <- err })
 	select {
@@ -104,13 +107,15 @@ func (t *kafkaTopic) Stream(ctx context.Context, records Records) error {
 }
 
 func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error {
-	// A broker holds a fetch back while its partitions are at their end, and the client asks for no
-	// others meanwhile. The wait is the one of Kafka's own client; franz-go's is 5 s.
+	// A broker delays a fetch whose partitions have no new records, and meanwhile the client
+	// fetches no other partitions from that broker. So limit the delay to 500 ms, the default of
+	// Kafka's Java client. franz-go's default is 5 s.
 	c, err := kgo.NewClient(kgo.SeedBrokers(t.addresses...), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500*time.Millisecond))
 	if err != nil {
 		return err
 	}
-	defer func() { go c.Close() }() // Close waits for the brokers, which is not part of consuming
+	// Close in the background, so that its wait for the brokers is not timed as consuming.
+	defer func() { go c.Close() }()
 	for {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -137,7 +142,7 @@ func (t *kafkaTopic) Leader(ctx context.Context) (int, error) {
 
 func (t *kafkaTopic) Delete(ctx context.Context) error {
 	defer t.client.Close()
-	// The topic's own client may have time-outs that are too short for this.
+	// Use a new client, because t.client may have timeouts that are too short for a deletion.
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(t.addresses...))
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func StartNATS(ctx context.Context, binary, folder string) (*Cluster, error) {
 	servers, routes := addresses[:Size], addresses[Size:]
 	c := &Cluster{Folder: folder, addresses: servers, system: natsSystem{}}
 	for i, address := range servers {
-		name := fmt.Sprint(i) // natsTopic.Leader relies on it
+		name := fmt.Sprint(i) // natsTopic.Leader parses the name as the node's index
 		data := filepath.Join(folder, name)
 		host, port, _ := strings.Cut(address, ":")
 		c.Nodes = append(c.Nodes, machine.NewProcess(data+".log", binary,

@@ -46,7 +46,8 @@ func (natsSystem) createTopic(ctx context.Context, addresses []string, name stri
 	if err != nil {
 		return nil, err
 	}
-	// A client of NATS talks to one server. Choosing the leader saves the records a hop.
+	// A NATS client sends everything through one server. Put the leader of partition 0 first in the
+	// list, so that records need not be forwarded to it.
 	t.client, err = connectNATS(slices.Concat(addresses[leader:], addresses[:leader]), options.Goal)
 	return t, err
 }
@@ -65,8 +66,8 @@ func connectNATS(addresses []string, goal Goal) (jetstream.JetStream, error) {
 	return jetstream.New(conn, jetstream.WithPublishAsyncMaxPending(2*maxWindowRecords))
 }
 
-// awaitLeader makes a publish wait a minute for its stream to have a leader, not half a second.
-// The other clients outlast an election by default.
+// awaitLeader makes a publish wait up to a minute for its stream to have a leader, instead of half
+// a second. The Kafka and Reprise clients wait out an election by default.
 var awaitLeader = jetstream.WithRetryAttempts(int(time.Minute / jetstream.DefaultPubRetryWait))
 
 // natsTopic has a stream for each partition, because a stream is one log with one leader.
@@ -175,7 +176,8 @@ func (t *natsTopic) subscribe(ctx context.Context, partition int32, handle jetst
 	if err != nil {
 		return err
 	}
-	// The partitions share the window, because a server drops a client that has too much pending.
+	// Divide the limit on records in flight among the partitions, because a server disconnects a
+	// client that has too much data pending.
 	subscription, err := consumer.Consume(handle, jetstream.PullMaxMessages(max(t.options.window()/len(t.streams), 1)))
 	if err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Topic is a topic with three copies, and a client of its own.
+// Topic is a topic with three replicas, together with a client that uses only this topic.
 type Topic interface {
-	// Produce appends a record, and waits until it is acknowledged. Goroutines may share it.
+	// Produce appends a record, and waits until it is acknowledged. It is safe for concurrent use.
 	Produce(ctx context.Context, partition int32, value []byte) error
 	// Stream appends records without waiting for each, and returns when all are acknowledged.
 	Stream(ctx context.Context, records Records) error
@@ -34,8 +34,8 @@ type TopicOptions struct {
 	Synced bool
 }
 
-// Goal is what a client is tuned for, so that no system loses by a default that its users would
-// change. The client of Reprise always has its defaults.
+// Goal says what to tune the Kafka and NATS clients for, so that they are not held back by defaults
+// that real users would change. The Reprise client always runs with its defaults.
 type Goal int
 
 const (
@@ -43,24 +43,25 @@ const (
 	Latency Goal = iota
 	// Throughput lets records wait for a fuller batch.
 	Throughput
-	// Failover gives an attempt up after attemptTimeout.
+	// Failover abandons a request after attemptTimeout, and retries it.
 	Failover
 )
 
-// attemptTimeout is the default of the client of Reprise.
+// attemptTimeout limits one attempt at a request. The value is the Reprise client's default.
 const attemptTimeout = 2 * time.Second
 
-// A stream has at most so much in flight.
+// Limits on the unacknowledged bytes and records that Topic.Stream has in flight.
 const maxWindowBytes, maxWindowRecords = 16 << 20, 1 << 15
 
 var errNoLeader = errors.New("the partition has no leader")
 
-// window returns how many records a stream has in flight. It is the same for all systems.
+// window returns how many records Topic.Stream keeps in flight. It is the same for all systems.
 func (o TopicOptions) window() int {
 	return min(maxWindowBytes/o.RecordBytes, maxWindowRecords)
 }
 
-// pipeline streams records with a client that returns a future for each.
+// pipeline sends all records, with at most window of them unacknowledged. It is for clients whose
+// send returns a future.
 func pipeline[Future any](records Records, window int, send func(int32, []byte) (Future, error), wait func(Future) error) error {
 	inFlight := make(chan Future, window)
 	for partition, value := range records {

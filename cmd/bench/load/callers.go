@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Callers has goroutines share one client and one partition. Each waits for every record.
+// Callers returns a load in which the given number of goroutines produce to one partition through
+// one client. Each goroutine waits for an acknowledgment before it sends its next record.
 func Callers(callers int) Load {
 	return Load{run: func(t *trial, ctx context.Context) error { return t.callers(ctx, callers) }}
 }
@@ -32,7 +33,8 @@ func (t *trial) callers(ctx context.Context, callers int) error {
 	return err
 }
 
-// callUntil is one caller. All callers count their records together.
+// callUntil produces one record at a time, until end or until the topic holds maxTopicBytes.
+// records is a counter that all producing goroutines share.
 func (t *trial) callUntil(ctx context.Context, end time.Time, records *atomic.Int64) error {
 	for {
 		n := int(records.Add(1))

@@ -15,11 +15,11 @@ const (
 	maxQuietWait = 5 * time.Second
 )
 
-// cost is what a piece of work took.
+// cost is the time, CPU and memory that a piece of work used.
 type cost struct {
 	elapsed   time.Duration
 	clientCPU time.Duration
-	servers   machine.Usage // the CPU of all nodes, and the memory of the largest
+	servers   machine.Usage // CPU summed over the nodes; memory of the node that uses most
 }
 
 // cores returns how many cores the servers kept busy.
@@ -43,7 +43,7 @@ func (t *trial) costOf(work func() error) (cost, error) {
 	return c, errors.Join(failure, err)
 }
 
-// usage returns the CPU of all nodes, and the memory of the largest.
+// usage returns the nodes' total CPU time, and the highest memory use of any one node.
 func (t *trial) usage() (all machine.Usage, err error) {
 	for _, node := range t.Cluster.Nodes {
 		u, err := node.Usage()

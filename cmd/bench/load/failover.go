@@ -14,11 +14,12 @@ import (
 const (
 	// leadIn is how long the caller produces before the fault, so that the partition is busy.
 	leadIn = time.Second
-	// recordsAfterFault is more than one, because a signal takes a moment to stop all threads.
+	// recordsAfterFault is how many records are timed after the fault. One is not enough: a signal
+	// takes a moment to stop all threads, so the old leader may still acknowledge the first few.
 	recordsAfterFault = 100
 )
 
-// fault is something that happens to a node, and its end.
+// fault is a pair of functions: inject takes a node down, and heal brings it back.
 type fault struct{ inject, heal func(*machine.Process) error }
 
 // KilledLeader measures the longest time that one caller waits for an acknowledgment after kill -9

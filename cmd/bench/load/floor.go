@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/table"
 )
 
-// Floor measures what three synced copies of a stream cost without a broker. It leaves its files in
-// the folder at path.
+// Floor measures the baseline without a broker: the rate and CPU cost of sending records over
+// loopback and syncing them to three files. It leaves these files in the folder at path.
 func Floor(path string, d time.Duration) ([]table.Figure, error) {
 	const batchRecords = 256
 	folder, err := osenv.OpenFolder(path)

@@ -10,8 +10,8 @@ import (
 // idleAfter is how long partitions are left alone before they count as idle.
 const idleAfter = 3 * time.Second
 
-// Idle measures what partitions with one record each cost while nobody uses them. Then it does what
-// Restart does.
+// Idle measures the CPU and memory that the servers use for idle partitions, which hold one record
+// each. Then it measures a restart, as Restart does.
 func Idle(partitions int32) Load {
 	return Load{cluster.TopicOptions{Partitions: partitions}, (*trial).idle}
 }

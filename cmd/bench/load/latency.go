@@ -23,7 +23,8 @@ func (t *trial) latency(ctx context.Context) error {
 	records := min(int(t.LatencyRate*t.Duration.Seconds())+1, maxTopicBytes/t.options.RecordBytes)
 	latencies, epoch := make([]time.Duration, 0, records), time.Now()
 	both, ctx := errgroup.WithContext(ctx)
-	// The producer starts when the consumer has the start mark, and so is connected.
+	// Start the producer only when the consumer has read startMark, the record that the topic
+	// already holds. So the time that the consumer takes to connect does not count as latency.
 	startProducer := sync.OnceFunc(func() {
 		both.Go(func() error { return t.producePaced(ctx, records, epoch) })
 	})
@@ -49,8 +50,8 @@ func (t *trial) latency(ctx context.Context) error {
 	return nil
 }
 
-// producePaced produces records at even intervals, and then the end mark. Each value begins with
-// the time since epoch at which it was due.
+// producePaced produces records at even intervals, and then endMark, which stops the consumer. Each
+// value begins with the record's scheduled send time, as a duration since epoch.
 func (t *trial) producePaced(ctx context.Context, records int, epoch time.Time) error {
 	begun := time.Since(epoch)
 	err := t.topic.Stream(ctx, func(yield func(int32, []byte) bool) {

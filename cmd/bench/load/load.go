@@ -22,7 +22,7 @@ const (
 const (
 	// defaultRecordBytes is the size of records, unless a load is about their size.
 	defaultRecordBytes = 1 << 10
-	// maxTopicBytes ends a load early, which bounds the use of the disk.
+	// maxTopicBytes bounds disk use: a load ends early once it has produced this many bytes.
 	maxTopicBytes = 2 << 30
 	// patience is how much longer than planned a measurement may take before it fails.
 	patience = 3 * time.Minute
@@ -35,7 +35,7 @@ type Target struct {
 	Synced bool
 	// Duration is how long the load lasts.
 	Duration time.Duration
-	// LatencyRate is how many records a second the load Latency offers.
+	// LatencyRate is the produce rate while latency is measured, in records per second.
 	LatencyRate float64
 }
 
@@ -67,7 +67,8 @@ func (l Load) Measure(ctx context.Context, target Target) (_ []table.Figure, err
 		return nil, fmt.Errorf("create the topic: %w", err)
 	}
 	defer func() { err = cmp.Or(err, t.cleanUp(ctx)) }()
-	// Elections and connections are over once each partition has taken a record.
+	// Produce one record to each partition first, so that leader elections and connection setup are
+	// over before the measurement starts.
 	if err := t.mark(limited, startMark); err != nil {
 		return nil, err
 	}

@@ -8,25 +8,28 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Marks are records before and after a load in each partition. A consumer reads up to the end marks
-// instead of up to a count, so it notices doubled records as well as lost ones.
+// startMark and endMark are the values of the first and last record of each partition. A consumer
+// reads up to endMark rather than up to an expected count, so it notices duplicates as well as
+// losses.
 const startMark, endMark = "start", "end"
 
-// noise is larger than a batch, so the values of one batch differ and do not compress.
+// noise is the random data from which record values are sliced. It is larger than a batch, so the
+// values in one batch differ and do not compress.
 var noise = func() []byte {
 	b := make([]byte, 4<<20)
 	_, _ = rand.Read(b) // never fails
 	return b
 }()
 
-// record returns the partition and the value of record i. The value is shared.
+// record returns the partition and the value of record i. The value is a slice of noise, and must
+// not be modified.
 func (t *trial) record(i int) (int32, []byte) {
 	size, partitions := t.options.RecordBytes, int(t.options.Partitions)
 	at := i * size % (len(noise) - size)
 	return int32(i % partitions), noise[at : at+size]
 }
 
-// mark appends a mark to each partition.
+// mark appends a record with the value mark (startMark or endMark) to each partition.
 func (t *trial) mark(ctx context.Context, mark string) error {
 	var all errgroup.Group
 	for p := range t.options.Partitions {
@@ -38,8 +41,8 @@ func (t *trial) mark(ctx context.Context, mark string) error {
 	return nil
 }
 
-// consume reads all partitions up to their end marks. It passes each record to visit, marks
-// included, and returns the number of records that have the load's size.
+// consume reads each partition up to its endMark record, and passes every record to visit. It
+// returns the number of records, not counting startMark and endMark.
 func (t *trial) consume(ctx context.Context, visit func(value []byte)) (records int, err error) {
 	unfinished := t.options.Partitions
 	err = t.topic.Consume(ctx, func(value []byte) bool {
@@ -64,7 +67,8 @@ func checkCount(acknowledged, consumed int) error {
 	return nil
 }
 
-// readBack ends the load, consumes the topic, and checks that it has the acknowledged records.
+// readBack appends endMark to each partition, consumes the topic, and checks that it holds as many
+// records as were acknowledged. It returns the cost of consuming.
 func (t *trial) readBack(ctx context.Context, acknowledged int) (cost, error) {
 	if err := t.mark(ctx, endMark); err != nil {
 		return cost{}, err

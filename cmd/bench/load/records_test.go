@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/cluster"
 )
 
-// memoryTopic is one partition. It can only produce and consume.
+// memoryTopic is an in-memory topic with one partition. It implements only Produce and Consume.
 type memoryTopic struct {
 	cluster.Topic
 	values [][]byte

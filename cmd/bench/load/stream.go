@@ -7,13 +7,14 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
 )
 
-// Stream has one goroutine produce to the partitions in turn, without waiting for each record. Then
-// it consumes the topic from the start, which is mostly in the page cache.
+// Stream returns a load in which one goroutine produces to the partitions in turn, without waiting
+// for each record. The load then consumes the whole topic, mostly from the page cache.
 func Stream(partitions int32, recordBytes int) Load {
 	return Load{cluster.TopicOptions{Partitions: partitions, RecordBytes: recordBytes, Goal: cluster.Throughput}, (*trial).stream}
 }
 
-// Fill streams so many bytes, unless the time is over before. It reports nothing.
+// Fill returns a load that produces the given number of bytes, or fewer if Target.Duration ends
+// first. It reports no figures.
 func Fill(bytes int) Load {
 	return Load{cluster.TopicOptions{RecordBytes: 16 << 10, Goal: cluster.Throughput}, func(t *trial, ctx context.Context) error {
 		_, err := t.streamUpTo(ctx, bytes)
@@ -32,7 +33,8 @@ func (t *trial) stream(ctx context.Context) error {
 		return err
 	}
 	t.reportProduced(records, producing)
-	// The third copy may lag, because two are enough for an acknowledgment.
+	// Let the third replica catch up before counting the bytes written. It may lag, because two
+	// replicas are enough for an acknowledgment.
 	if err := t.awaitQuiet(ctx); err != nil {
 		return err
 	}
@@ -50,7 +52,7 @@ func (t *trial) stream(ctx context.Context) error {
 
 // streamUpTo streams until the time is over or maxBytes are sent.
 func (t *trial) streamUpTo(ctx context.Context, maxBytes int) (records int, err error) {
-	// Asking a context costs less than reading the clock for each record.
+	// The deadline is checked after every record, and Context.Err is cheaper than time.Now.
 	sending, cancel := context.WithTimeout(ctx, t.Duration)
 	defer cancel()
 	err = t.topic.Stream(ctx, func(yield func(int32, []byte) bool) {
@@ -63,8 +65,8 @@ func (t *trial) streamUpTo(ctx context.Context, maxBytes int) (records int, err 
 	return records, err
 }
 
-// writtenBytes flushes before it asks the disk, because a system that does not sync has only put
-// its writes off.
+// writtenBytes returns the disk's count of bytes written. It flushes the page cache first, so that
+// the count includes the writes of brokers that do not sync.
 func (t *trial) writtenBytes() (int64, bool) {
 	machine.Flush()
 	return machine.WrittenBytes(t.Cluster.Folder)

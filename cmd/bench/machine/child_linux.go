@@ -2,8 +2,9 @@ package machine
 
 import "syscall"
 
-// childAttributes have the kernel kill a child when this program ends, even by kill -9. The child
-// has a process group of its own, so that Ctrl-C does not look like a server's failure.
+// childAttributes tells the kernel to kill a child when this program ends, even by kill -9. The
+// child gets its own process group, because otherwise Ctrl-C would kill it too, which would look
+// like a server failure.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

@@ -4,5 +4,5 @@ package machine
 
 import "syscall"
 
-// childAttributes lets the module be built and linted on systems where it cannot measure.
+// childAttributes is a stub, so that the module builds everywhere. The benchmark needs Linux.
 func childAttributes() *syscall.SysProcAttr { return nil }

@@ -13,8 +13,8 @@ func Flush() { unix.Sync() }
 // WrittenBytes returns how much all programs have written to the device that holds a folder. It
 // reports false if the file system has no single device.
 //
-// The device is asked because the count of a process is too high: it has whole blocks of the page
-// cache, each time that they become dirty.
+// It reads the device's counter because the per-process counter is too high: that one adds a whole
+// block of the page cache each time the block becomes dirty.
 func WrittenBytes(folder string) (int64, bool) {
 	const sectorsWritten, sectorBytes = 6, 512
 	var info unix.Stat_t

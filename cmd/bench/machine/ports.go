@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// These ports are below the range from which Linux serves outgoing connections. So no client takes
-// the port of a server that is down for a moment.
+// Servers get ports below Linux's ephemeral range. So no outgoing connection takes the port of a
+// server that is down for a moment.
 const firstPort, ports = 12000, 20000
 
 // FreeAddresses returns n different loopback addresses at which nobody listens.

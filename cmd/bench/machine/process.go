@@ -36,7 +36,8 @@ func (p *Process) Start() error {
 	defer log.Close()
 	cmd := exec.Command(p.command[0], p.command[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, childAttributes()
-	// A node takes settings from the environment, where they are meant for the user's own cluster.
+	// Drop the REPRISE_ variables. They are meant for the user's own cluster, and would change the
+	// settings of the node under test.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REPRISE_") })
 	if err := cmd.Start(); err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 type Usage struct {
 	// CPU is user and system time since the start.
 	CPU time.Duration
-	// MemoryBytes are resident now, and PeakBytes were at most since ResetPeak. Neither counts the
-	// page cache.
+	// MemoryBytes is the current resident set size, and PeakBytes is its maximum since ResetPeak.
+	// Neither counts the page cache.
 	MemoryBytes, PeakBytes int64
 }
 
@@ -62,7 +62,8 @@ func parseUsage(stat, status string) Usage {
 	}
 }
 
-// number returns field i of a text of the kernel, or 0 if there is no such number.
+// number parses the i-th whitespace-separated field of text. It returns 0 if the field is missing
+// or not a number.
 func number(text string, i int) (n int64) {
 	if fields := strings.Fields(text); i < len(fields) {
 		n, _ = strconv.ParseInt(fields[i], 10, 64)

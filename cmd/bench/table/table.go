@@ -25,12 +25,13 @@ func Line(figures []Figure) string {
 	return strings.Join(texts, "; ")
 }
 
-// Table has a column for each system, and a line for each figure of each row.
+// Table has a column for each system. A "row" is one benchmark, such as stream-1, and takes one
+// printed line for each figure that it reports.
 type Table struct {
 	columns []string
 	lines   []line // in the order in which they were first added
 	samples map[cell][]float64
-	notes   map[cell]string // the figure of each key is empty
+	notes   map[cell]string // by row and column; the key's figure is always ""
 }
 
 type line struct{ row, figure string }
@@ -54,7 +55,7 @@ func (t *Table) Add(row, column string, figures ...Figure) {
 	}
 }
 
-// Note says why a column lacks some or all rounds of a row.
+// Note records why a system (column) lacks results for a row, such as "failed" or "needs Java".
 func (t *Table) Note(row, column, note string) {
 	c := cell{line{row: row}, column}
 	t.notes[c] = note
@@ -82,7 +83,8 @@ func (t *Table) Print(out io.Writer) error {
 	return err
 }
 
-// addLine adds a line unless it is there. A figure takes over a line that had only notes.
+// addLine adds l unless the table already has it. If Note has added a placeholder line without a
+// figure for the same row, l replaces the placeholder.
 func (t *Table) addLine(l line) {
 	if i := slices.Index(t.lines, line{row: l.row}); i >= 0 {
 		t.lines[i] = l

@@ -98,7 +98,7 @@ func (found *findings) report(at ast.Node, format string, args ...any) {
 	}
 }
 
-// close reports the allowances that allowed nothing.
+// close reports each //detvet:allow comment that suppressed no finding.
 func (found *findings) close() {
 	for _, a := range found.allowed {
 		if a.reason != "" && !a.used {

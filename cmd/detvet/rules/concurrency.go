@@ -37,8 +37,9 @@ func findConcurrency(found *findings, f *ast.File) {
 				found.report(n, "the core receives from a channel: let the event be a method that the driver calls")
 			}
 		case *ast.SelectorExpr:
-			// The core must not call functions of package context. It may use the types, because
-			// porcupine's callbacks take a Context.
+			// The deterministic core must not call functions of package context. It may use the
+			// types, because the callbacks of porcupine, the linearizability checker, take a
+			// Context.
 			if object, ok := found.pass.TypesInfo.Uses[n.Sel].(*types.Func); ok && isIn(object, "context") {
 				found.report(n, "the core uses context's %s: end what is under way by an event, or by a bound counted in steps", object.Name())
 			}

@@ -133,7 +133,8 @@ var only = map[string][]string{
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
-	// Only tests and test suites may import these. The rule does not check test files.
+	// Libraries for tests. The rule skips _test.go files, so any test may import them. "tests" is a
+	// placeholder that matches no package.
 	"pgregory.net/rapid":                {"broker/env/envtest"},
 	"github.com/cockroachdb/datadriven": {"tests"},
 }

@@ -41,7 +41,8 @@ func findMapOrder(found *findings, f *ast.File) {
 				found.report(n, "the core ranges over a map, whose order is random: %s", sortedWalk)
 			}
 		case *ast.CallExpr:
-			// Inspect visits the call of slices.Sorted first, and its argument later.
+			// Inspect visits slices.Sorted(...) before its argument, so the argument is already in
+			// sorted when the case below checks it.
 			if argument := sortedBy(found.pass, n); argument != nil {
 				sorted[argument] = true
 			}

@@ -30,7 +30,8 @@ func All() []*analysis.Analyzer {
 // packages are core.
 var shells = []string{"cmd", "broker/rpc", "broker/osenv", "broker/server", "broker/client/clientprom", "broker/embed", "sim/planted"}
 
-// clientShell is a shell, too. It is not in shells, because its subfolder core is no shell.
+// clientShell may access the real world, too. It is not listed in shells, because entries there
+// include their subpackages, and broker/client/core must be deterministic.
 const clientShell = "broker/client"
 
 // isCore reports whether a package must be deterministic.
@@ -99,7 +100,7 @@ func onCore(run func(*findings, *ast.File)) func(*analysis.Pass) (any, error) {
 	}
 }
 
-// runOnFiles runs a rule on files, and reports unused allowances.
+// runOnFiles runs a rule on files, and reports unused //detvet:allow comments.
 func runOnFiles(pass *analysis.Pass, files []*ast.File, run func(*findings, *ast.File)) error {
 	for _, f := range files {
 		found := newFindings(pass, f)

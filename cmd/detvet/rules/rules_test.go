@@ -7,9 +7,9 @@ import (
 	"golang.org/x/tools/go/analysis/analysistest"
 )
 
-// TestRules runs the rules over packages that break them. Comments in these packages name the
-// expected findings. Any other finding is an error. Packages that are not core also break the rules
-// of the core, which is allowed.
+// TestRules runs the rules over packages in testdata that break them. Comments there name the
+// expected findings, and any other finding is an error. The packages outside the deterministic
+// core, such as broker/rpc, break the determinism rules too, and must get no findings.
 func TestRules(t *testing.T) {
 	run(t, []*analysis.Analyzer{Concurrency, World, MapOrder, Floats, Texts, Sizes, Docs, Allowances},
 		"core/concurrency", "core/world", "core/maporder", "core/floats", "core/texts", "core/sizes",

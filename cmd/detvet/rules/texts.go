@@ -85,8 +85,8 @@ func whyTextDiffers(t types.Type, depth int, seen map[types.Type]bool) string {
 	case isRaftStatus(t):
 		return saysStatus
 	case hasMethod(t, "Error"), hasMethod(t, "Format"):
-		// If a type has one of these methods, fmt calls this method instead of String. Then even a
-		// protobuf message may be printed.
+		// fmt calls Error or Format in preference to String. So even a protobuf message, whose
+		// generated String is unstable, is safe to print if it has one of these methods.
 		return ""
 	case isMessage(t):
 		return saysMessage
@@ -129,7 +129,7 @@ func hasMethod(t types.Type, name string) bool {
 		return false
 	}
 	if _, ok := t.Underlying().(*types.Interface); ok && name == "ProtoReflect" {
-		// An interface that may hold a message is checked where the message is assigned.
+		// Only concrete types count as protobuf messages; interface types do not.
 		return false
 	}
 	object, _, _ := types.LookupFieldOrMethod(t, true, nil, name)

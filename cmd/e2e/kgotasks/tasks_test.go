@@ -70,7 +70,7 @@ func produceWithCallback(ctx context.Context, brokers []string) error {
 			fmt.Println("safe:", order)
 		})
 	}
-	return c.Flush(ctx) // after the last callback
+	return c.Flush(ctx) // returns after the last callback has run
 }
 
 func readTopic(ctx context.Context, brokers []string) error {

@@ -112,7 +112,7 @@ func read(ctx context.Context, consumer *client.Consumer) {
 	}
 }
 
-// p.member(ctx, cl) joins the consumer group, and reads until ctx ends.
+// member joins the consumer group, and polls and commits until ctx ends.
 func (p *plan) member(ctx context.Context, cl *client.Client) error {
 	var s *client.Subscription
 	s, err := cl.Subscribe(ctx, client.SubscribeOptions{
