@@ -115,7 +115,7 @@ func TestRestoreRefuses(t *testing.T) {
 		t.Error("a refused state left a trace")
 	}
 	// state encodes a state with no settings and an age of 0.
-	state := func(start, end byte) []byte { return []byte{stateVersion, 0, 0, 0, 0, start, end, 0, 0, 0} }
+	state := func(start, end byte) []byte { return []byte{versionWithoutLevel, 0, 0, 0, 0, start, end, 0, 0, 0} }
 	producers := func(list ...uint64) []byte {
 		b := append(state(0, 10), 1, 10, 0, 0, 1, 0)
 		for _, n := range list {
@@ -124,6 +124,12 @@ func TestRestoreRefuses(t *testing.T) {
 		return b
 	}
 	spans := func(list ...byte) []byte { return append(append(state(0, 10), list...), 0) }
+	// Valid states of the same make show that each case below fails for the reason that it names.
+	for _, data := range [][]byte{spans(1, 10, 0, 0, 1, 0), producers(1, 1, 0, 0, 0, 1, 1, 0)} {
+		if err := New(0, 0).Restore(data); err != nil {
+			t.Fatalf("%x is refused: %v", data, err)
+		}
+	}
 	for name, data := range map[string][]byte{
 		"another version":          append([]byte{1}, saved[1:]...),
 		"no span":                  spans(0),
@@ -133,10 +139,10 @@ func TestRestoreRefuses(t *testing.T) {
 		"a span of the future":     spans(1, 10, 0, 1, 1, 0),
 		"a span that ages back":    append(append(state(0, 10)[:9], 5, 1, 10, 3, 2, 1, 0), 0),
 		"spans that age back":      append(append(state(0, 10)[:9], 5, 2, 4, 1, 3, 1, 0, 6, 2, 4, 1, 0), 0),
-		"a retention below none":   append([]byte{stateVersion, 0, 0}, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1, 0),
+		"a retention below none":   append([]byte{versionWithoutLevel, 0, 0}, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1, 0),
 		"bytes left over":          append(bytes.Clone(saved), 0),
 		"start beyond the end":     append(state(2, 1), 0, 0),
-		"an overlong number":       {stateVersion, 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"an overlong number":       {versionWithoutLevel, 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0},
 		"more producers than fit":  producers(1 << 40),
 		"producer 0":               producers(1, 0, 0, 0, 0, 1, 1, 0),
 		"a producer without batch": producers(1, 1, 0, 0, 0, 0),
@@ -212,8 +218,8 @@ func FuzzApply(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 0).Save())
 	f.Add(apply(example()...).Save())
-	f.Add([]byte{stateVersion, 0, 9, 0, 0, 0, 10, 0, 5, 3, 1, 10, 1, 2, 5, 0, 1, 1, 5, 0, 0, 1, 1, 9})
-	f.Add([]byte{stateVersion, 1, 9, 3, 9, 0, 10, 0, 5, 3, 2, 7, 1, 2, 5, 0, 3, 2, 3, 1, 9, 0})
+	f.Add([]byte{versionWithoutLevel, 0, 9, 0, 0, 0, 10, 0, 5, 3, 1, 10, 1, 2, 5, 0, 1, 1, 5, 0, 0, 1, 1, 9})
+	f.Add([]byte{versionWithoutLevel, 1, 9, 3, 9, 0, 10, 0, 5, 3, 2, 7, 1, 2, 5, 0, 3, 2, 3, 1, 9, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := New(0, 0)
 		if s.Restore(data) != nil {

@@ -85,7 +85,7 @@ func TestLimit(t *testing.T) {
 			t.Errorf("below %d, %d bytes: %d entries, want %d", test.hi, test.bytes, len(got), test.want)
 		}
 		_ = append(got, nil)
-		if entries[4] == nil {
+		if test.want < len(entries) && entries[test.want] == nil {
 			t.Fatal("appending to the answer changes the log")
 		}
 	}

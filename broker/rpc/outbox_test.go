@@ -73,3 +73,10 @@ func TestOutboxEnds(t *testing.T) {
 		t.Fatal("gave out a message after the end")
 	}
 }
+
+func TestEmptyOutboxRefusesATooLargeMessage(t *testing.T) {
+	o := newOutbox()
+	if o.put(sliceOf(make([]byte, MaxMessage+1))); o.hadRoom() {
+		t.Fatal("the message is queued")
+	}
+}
