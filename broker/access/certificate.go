@@ -101,7 +101,11 @@ type attributeSET []attribute
 // them in hexadecimal, because Java's "?" could make different subjects look equal.
 func Subject(der []byte) (string, error) {
 	var parts []attributeSET
-	if rest, err := asn1.Unmarshal(der, &parts); err != nil || len(rest) > 0 {
+	rest, err := asn1.Unmarshal(der, &parts)
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d bytes follow it", len(rest))
+	}
+	if err != nil {
 		return "", fmt.Errorf("the subject of a certificate cannot be read: %w", err)
 	}
 	texts := make([]string, 0, len(parts))

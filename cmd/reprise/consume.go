@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -108,7 +109,7 @@ func (f *consumeFlags) check(fromGiven bool) (o client.ReadOptions, err error) {
 		return o, cli.Usagef("--from %q is none of earliest, latest, an offset, or -N for the last N records", f.from)
 	}
 	if n < 0 {
-		o.Last = max(-n, 1) // -n overflows if n is math.MinInt64
+		o.Last = -max(n, -math.MaxInt64) // math.MinInt64 has no positive counterpart
 	}
 	o.From = max(n, 0)
 	return o, nil

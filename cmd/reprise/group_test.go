@@ -13,6 +13,7 @@ import (
 func TestGroupFlags(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"group reset g", "needs one of"},
+		{"group reset g --to-latest=false --execute", "needs one of"},
 		{"group reset g --to-latest --to-earliest", "give one"},
 		{"group reset g --to-offset -1", "negative"},
 		{"group reset g --to-time soon", "--to-time"},

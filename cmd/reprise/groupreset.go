@@ -64,6 +64,8 @@ given, or else wherever it has committed. Without --execute it only shows what i
 func (f *resetFlags) check(given func(string) bool) error {
 	for _, name := range []string{"to-earliest", "to-latest", "to-offset", "to-time", "shift-by"} {
 		switch {
+		case name == "to-earliest" && !f.toEarliest, name == "to-latest" && !f.toLatest:
+			// A flag that is set to false asks for nothing.
 		case given(name) && f.what != "":
 			return cli.Usagef("--%s and --%s both say where to; give one", f.what, name)
 		case given(name):
