@@ -46,7 +46,8 @@ type Config struct {
 	// Linger is how long a record may wait for others to share its batch (default 0). Even at 0,
 	// records that are produced while batches are in flight share the next batch.
 	Linger time.Duration
-	// BatchBytes bounds a batch before compression (default 256 KiB).
+	// BatchBytes bounds a batch before compression. The default is 256 KiB, and grows to 1 MB while
+	// answers come fast. A topic's max.message.bytes bounds a batch, too.
 	BatchBytes int
 	// Timeout of an operation whose context has no deadline (default 30 s).
 	Timeout time.Duration

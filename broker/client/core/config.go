@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -17,11 +18,11 @@ type Config struct {
 	// Codecs are used to decompress fetched batches.
 	Codecs batch.Codecs
 	// Linger is how long a record may wait for others to share its batch. Even at the default of 0,
-	// the records of one burst of calls share a batch. So do records that wait because the
-	// partition can have no more batches in flight.
+	// the records of one burst of calls share a batch. So do records that are produced while
+	// larger batches of their partition are in flight.
 	Linger env.Time
-	// BatchBytes limits the records of a batch before compression, in bytes (default 256 KiB). Only
-	// the records of a single call may exceed it.
+	// BatchBytes limits the records of a batch before compression, in bytes. Only the records of a
+	// single call may exceed it. The default is 256 KiB, and grows to 1 MB while answers come fast.
 	BatchBytes int
 	// AttemptTimeout is how long one attempt waits for its answer (default 2 s).
 	AttemptTimeout env.Time
@@ -41,6 +42,9 @@ type Config struct {
 	Trace trace.Sink
 	// Observer receives what the client does; its zero value ignores it.
 	Observer Observer
+
+	// maxBatchBytes is the size to which a writer may raise BatchBytes.
+	maxBatchBytes int
 }
 
 const (
@@ -79,8 +83,9 @@ func (config Config) withDefaults() Config {
 	set(&config.Codec, batch.Codec(batch.Plain{}))
 	// Without arguments, NewCodecs accepts only uncompressed batches.
 	set(&config.Codecs, batch.NewCodecs())
-	set(&config.BatchBytes, 256<<10)
 	config.BatchBytes = min(config.BatchBytes, maxProduceBytes)
+	config.maxBatchBytes = cmp.Or(config.BatchBytes, grownBatchBytes)
+	set(&config.BatchBytes, 256<<10)
 	set(&config.AttemptTimeout, 2*env.Second)
 	config.AttemptTimeout = maxTime(config.AttemptTimeout)
 	set(&config.OperationTimeout, 30*env.Second)

@@ -14,6 +14,8 @@ import (
 type inflightBatch struct {
 	calls   []*produceCall
 	request *api.ProduceRequest
+	// bytes is the size of the calls.
+	bytes int
 	// number is 1 for the writer's first batch, 2 for the next, and so on. sequence is the sequence
 	// of the first record.
 	number   uint64
@@ -102,17 +104,7 @@ func (w *partitionWriter) readyToSend(now env.Time) bool {
 	if w.broken || len(w.queue) == 0 || !w.hasRoom() {
 		return false
 	}
-	return w.queuedBytes >= w.batchBytes() || now >= w.queue[0].queuedAt+w.client.config.Linger
-}
-
-// batchBytes is the size up to which calls share a batch: the client's setting, or the topic's
-// limit if that is lower.
-func (w *partitionWriter) batchBytes() int {
-	most := w.client.config.BatchBytes
-	if t := w.client.cluster.topics[w.key.topic]; t != nil && t.batchBytes > 0 {
-		most = min(most, t.batchBytes)
-	}
-	return most
+	return w.queuedBytes >= w.batchBytes() || now >= w.dueAt()
 }
 
 // hasRoom reports whether one more batch may be in flight. The broker remembers only a producer's
@@ -130,10 +122,10 @@ func (w *partitionWriter) hasRoom() bool {
 
 // nextBatch makes the next batch from the head of the queue.
 func (w *partitionWriter) nextBatch() *inflightBatch {
-	calls := w.takeCalls(w.batchBytes())
+	calls, bytes := w.takeCalls(w.batchBytes())
 	data, count := w.client.producer.encode(calls, w.producer)
 	w.batches++
-	b := &inflightBatch{calls: calls, number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
+	b := &inflightBatch{calls: calls, bytes: bytes, number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
 		Topic:     &api.TopicRef{Name: w.key.topic, Id: uint64(w.topic)},
 		Partition: int32(w.key.partition),
 		Batch:     data,
@@ -142,24 +134,6 @@ func (w *partitionWriter) nextBatch() *inflightBatch {
 		w.producer.Sequence = sequenceAfter(w.producer.Sequence, count)
 	}
 	return b
-}
-
-// takeCalls removes calls from the head of the queue: as many as fit into maxBytes, but at least
-// one.
-func (w *partitionWriter) takeCalls(maxBytes int) []*produceCall {
-	n, bytes := 1, w.queue[0].bytes
-	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBytes; n++ {
-		bytes += w.queue[n].bytes
-	}
-	calls := slices.Clone(w.queue[:n])
-	clear(w.queue[:n]) // otherwise the queue's array would keep answered records in memory
-	if n == len(w.queue) {
-		w.queue = w.queue[:0]
-	} else {
-		w.queue = w.queue[n:]
-	}
-	w.queuedBytes -= bytes
-	return calls
 }
 
 // sequenceAfter returns the sequence n records later. After 2^31-1 comes 0.
@@ -208,6 +182,7 @@ func (w *partitionWriter) sendUnacknowledged(to env.Endpoint, now env.Time) bool
 func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r *api.Response) {
 	b.attempt = nil
 	w.schedule()
+	w.adjustLimit(b, r)
 	if r.Error == nil {
 		w.completeBatch(b, r)
 		w.client.metadata.refreshIfStale(w.key.topic, from)
@@ -234,6 +209,8 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		// In any case this batch is sent again after them.
 	case gap:
 		w.handleGap(b)
+	case code == api.Code_BATCH_TOO_LARGE && b.canSplit():
+		w.split(b)
 	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode == Plain:
 		w.failBatch(b, r.Error)
 	}

@@ -44,6 +44,8 @@ type partitionWriter struct {
 	// queuedBytes is the size of the queue. lastCall is the number of the latest call.
 	queuedBytes int
 	lastCall    uint64
+	// limit is the size of a full batch, unless the topic takes less; see adjustLimit.
+	limit int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
 	// lookingUp: a look-up of the topic is in flight. If a look-up does not find the partition, it
@@ -267,7 +269,7 @@ func (w *partitionWriter) setTimer(now env.Time) {
 		at = min(at, w.retryAt)
 	}
 	if len(w.queue) > 0 {
-		if due := w.queue[0].queuedAt + w.client.config.Linger; due > now {
+		if due := w.dueAt(); due > now {
 			at = min(at, due)
 		}
 	}

@@ -16,6 +16,8 @@ type produceCall struct {
 	writer *partitionWriter
 	// anywhere: while the partition is not available, the records may go to another partition.
 	anywhere bool
+	// wasSplit: a batch with these records was too large, and returned to the queue.
+	wasSplit bool
 	ended    bool
 	done     func(Result)
 }

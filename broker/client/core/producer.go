@@ -39,7 +39,7 @@ func (p *producer) writer(key writerKey) *partitionWriter {
 }
 
 func (p *producer) newWriter(key writerKey) *partitionWriter {
-	w := &partitionWriter{client: p.client, key: key, expireAt: never}
+	w := &partitionWriter{client: p.client, key: key, expireAt: never, limit: p.client.config.BatchBytes}
 	w.schedule = func() { p.schedule(w) }
 	w.remove = func() { delete(p.writers, key) }
 	w.writerTo = func(other api.Partition) *partitionWriter { return p.writer(writerKey{key.topic, other, key.mode}) }
