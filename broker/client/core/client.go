@@ -51,6 +51,7 @@ type Client struct {
 	cluster  *cluster
 	network  networkClient
 	metadata metadata
+	silence  silence
 	producer producer
 
 	timers timers.Queue
@@ -87,6 +88,8 @@ func New(config Config, clock env.Clock, network env.Network, random *prng.Strea
 		// a restart matches no request.
 		lastRequest: random.Uint64() >> 16,
 	}
+	c.silence = silence{clock: clock, timers: &c.timers, cluster: c.cluster, network: &c.network, checkAt: never}
+	c.silence.timer.Do = c.silence.check
 	c.metadata = metadata{clock: clock, timers: &c.timers, cluster: c.cluster, run: c.run, writtenTopics: c.producer.topics}
 	c.metadata.refreshTimer.Do = c.metadata.refreshNodes
 	c.timers.Set(&c.metadata.refreshTimer, clock.Now()+idleMetadataAge)

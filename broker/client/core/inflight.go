@@ -150,6 +150,7 @@ func (w *partitionWriter) sendBatch(b *inflightBatch, to env.Endpoint, now env.T
 	request := api.NewRequest(b.request)
 	b.attempt = w.client.network.sendChange(to, request, timeout, func(r *api.Response) { w.handleResponse(b, to, r) })
 	b.attempt.retry = b.attempts > 1
+	w.client.silence.watch(b.attempt, leaderWatch{topic: b.request.Topic, partition: w.key.partition, repeatable: w.key.mode == Idempotent})
 }
 
 // sendUnacknowledged sends a batch that gets no answer. No answer can name a new leader either, so

@@ -34,6 +34,8 @@ type attempt struct {
 	timer   timers.Timer
 	// held: the request is not sent yet, because it waits for its link to open; see link.
 	held bool
+	// watch is set if the request is for a partition's leader; see silence.
+	watch leaderWatch
 	// begunAt, retry and answered are for the observer; see EndedAttempt.
 	begunAt         env.Time
 	retry, answered bool
@@ -52,6 +54,8 @@ type attempt struct {
 // answer it immediately, and it has no effect.
 type link struct {
 	open bool
+	// heardAt is the time of the node's last answer.
+	heardAt env.Time
 	// held are the waiting attempts, in the order in which they will be sent.
 	held []*attempt
 	// pinging: a ping is in flight.
@@ -169,7 +173,7 @@ func (n *networkClient) linkOpened(node env.Endpoint) {
 		l = &link{}
 		n.links[node] = l
 	}
-	l.open = true
+	l.open, l.heardAt = true, n.clock.Now()
 	held := l.held
 	l.held = nil
 	for _, a := range held {

@@ -185,6 +185,9 @@ func (o *operation) sendNow() {
 	}
 	o.attempt = send(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
 	o.attempt.retry = o.attempts > 1
+	if o.target == targetPartition {
+		c.silence.watch(o.attempt, leaderWatch{topic: o.topicRef, partition: o.partition, maxWait: o.maxWait, repeatable: o.effect != notRepeatable})
+	}
 }
 
 // serverWait returns how long a node may wait before it answers an attempt. left is the time until

@@ -99,9 +99,10 @@ func TestReaderOfPartitions(t *testing.T) {
 	s.put(1, "b")
 	r := s.client.Read(core.ReadRequest{Topic: "t", Partitions: []api.Partition{1}})
 	s.expectRead(r, "b")
-	r = s.client.Read(core.ReadRequest{Topic: "t", Partitions: []api.Partition{1, 3}})
+	// This reader stops at the end, because its next look-up, after 30 s, reports the error again.
+	r = s.client.Read(core.ReadRequest{Topic: "t", Partitions: []api.Partition{1, 3}, UntilEnd: true})
 	s.expectRead(r, "UNKNOWN_TOPIC_OR_PARTITION")
-	s.expectRead(r, "b")
+	s.expectRead(r, "b END")
 }
 
 // A reader that began at the end of the topic still reads an added partition from its start, and so

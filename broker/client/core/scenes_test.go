@@ -20,6 +20,19 @@ type scene struct {
 	marks  map[string]int
 	// requests has the requests that arrived at nodes, in order.
 	requests []*api.Request
+	network  leakyNetwork
+}
+
+// leakyNetwork loses all messages to one node. Unlike a script, it loses pings too.
+type leakyNetwork struct {
+	env.Network
+	cutOff env.Endpoint
+}
+
+func (n *leakyNetwork) Send(to env.Endpoint, m *api.Message) {
+	if to != n.cutOff {
+		n.Network.Send(to, m)
+	}
 }
 
 func newScene(t *testing.T, config core.Config) *scene {
@@ -29,7 +42,8 @@ func newScene(t *testing.T, config core.Config) *scene {
 	host := s.world.NewHost("client")
 	config.Bootstrap = s.world.Endpoints()
 	config.Trace = func(e trace.Event) { s.marks[e.Name]++ }
-	s.client = core.New(config, host, host, prng.New(1))
+	s.network.Network = host
+	s.client = core.New(config, host, &s.network, prng.New(1))
 	host.Attach(s.client)
 	return s
 }

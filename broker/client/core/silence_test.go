@@ -1,0 +1,102 @@
+package core_test
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// newSilentScene returns a scene whose client has written "a" to node 1. Node 3 takes the partition
+// over after 700 ms.
+func newSilentScene(t *testing.T, mode core.Mode) *scene {
+	s := newScene(t, core.Config{BatchBytes: 1})
+	s.produce(mode, "a")
+	s.world.At(s.world.Now()+700*env.Millisecond, func() { s.world.Topic("t").Partitions[0].Lead(3) })
+	return s
+}
+
+// muteUpTo makes the first nodes carry requests out without answering them.
+func (s *scene) muteUpTo(last api.NodeID) {
+	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+		if id <= last {
+			s.world.Answer(id, q)
+		}
+		return nil, id <= last
+	})
+}
+
+func (s *scene) succeeds(r core.Result) { s.expect(r, api.Code_OK, true) }
+
+// expectLog expects that all operations end within a time, and leave a log.
+func (s *scene) expectLog(within env.Time, want string) {
+	s.Helper()
+	if s.run(within); s.log() != want || s.client.Pending() != 0 {
+		s.Errorf("log %q, %d pending", s.log(), s.client.Pending())
+	}
+}
+
+func TestSilentLeaderIsLeft(t *testing.T) {
+	for _, silent := range []api.NodeID{1, 2} {
+		s := newSilentScene(t, core.Idempotent)
+		s.muteUpTo(silent)
+		for _, value := range "bcdefgh" {
+			s.send(core.Idempotent, string(value), s.succeeds)
+		}
+		s.client.Fetch("t", 0, 0, core.FetchOptions{MaxWait: 5 * env.Second}, s.succeeds)
+		s.expectLog(950*env.Millisecond, "a b c d e f g h ")
+	}
+}
+
+func TestReaderLeavesSilentLeader(t *testing.T) {
+	s := newSilentScene(t, core.Idempotent)
+	s.muteUpTo(1)
+	s.client.ListOffsets("t", 0, api.OffsetSpec_LATEST, 0, s.succeeds)
+	s.expectLog(850*env.Millisecond, "a ")
+}
+
+func TestSlowLeaderKeepsItsAttempt(t *testing.T) {
+	s := newScene(t, core.Config{})
+	s.answerAfter(1800 * env.Millisecond)
+	if r := s.produce(core.Idempotent, "a"); r.Err != nil || r.Attempts != 1 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestPlainBatchWaitsForTheFormerLeader(t *testing.T) {
+	s := newSilentScene(t, core.Plain)
+	s.answerAfter(1800 * env.Millisecond)
+	s.send(core.Plain, "b", s.succeeds)
+	s.expectLog(2*env.Second, "a b ")
+}
+
+func TestSilenceRepeatsNothingUnsafe(t *testing.T) {
+	s := newSilentScene(t, core.Plain)
+	s.muteUpTo(1)
+	inDoubt := func(r core.Result) { s.expect(r, api.Code_TIMED_OUT, false) }
+	s.send(core.Plain, "b", inDoubt)
+	s.client.DeleteRecords("t", 0, -1, 0, inDoubt)
+	s.expectLog(3*env.Second, "a b ")
+}
+
+// A batch that waits for its link was not sent, so it may go to the new leader in any mode.
+func TestUnsentPlainBatchLeavesSilentLeader(t *testing.T) {
+	s := newSilentScene(t, core.Plain)
+	s.network.cutOff = s.world.Endpoints()[0]
+	s.client.Lost(s.network.cutOff)
+	s.send(core.Plain, "b", s.succeeds)
+	s.expectLog(850*env.Millisecond, "a b ")
+}
+
+func TestWaitOfFetchIsNoSilence(t *testing.T) {
+	s := newScene(t, core.Config{})
+	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+		if isLookUp(q) {
+			t.Errorf("asked who leads after %d ms", s.world.Now()/env.Millisecond)
+		}
+		return nil, q.GetFetch() != nil
+	})
+	s.client.Fetch("t", 0, 0, core.FetchOptions{MaxWait: 5 * env.Second}, func(core.Result) {})
+	s.run(5400 * env.Millisecond)
+}
