@@ -1,6 +1,7 @@
 package client
 
 import (
+	"runtime"
 	"sync"
 	"time"
 
@@ -12,10 +13,11 @@ import (
 // share one event of the driver and one reading of the clock.
 type intake struct {
 	driver *osenv.Driver
-	// clock is the core's clock. spare is empty, and swaps places with queue. Only the driver's
-	// goroutine may use these two.
-	clock heldClock
-	spare []*Produced
+	// clock is the core's clock. spare is empty, and swaps places with queue. answered counts the
+	// results since the last startAll. Only the driver's goroutine may use these three.
+	clock    heldClock
+	spare    []*Produced
+	answered int
 
 	mu sync.Mutex
 	// queue is bounded by the budget. While it is not empty, a call of startAll is posted.
@@ -37,6 +39,7 @@ func (n *intake) add(p *Produced) bool {
 
 // startAll begins the queued produces in the core, in their order.
 func (n *intake) startAll() {
+	n.gather()
 	n.mu.Lock()
 	queue := n.queue
 	n.queue = n.spare
@@ -48,6 +51,15 @@ func (n *intake) startAll() {
 	n.clock.release()
 	clear(queue)
 	n.spare = queue[:0]
+}
+
+// gather lets callers that were just answered queue their next records. Otherwise the first of them
+// would get a batch of its own, because Go runs the driver right after the goroutine that woke it.
+func (n *intake) gather() {
+	if n.answered > 1 {
+		runtime.Gosched()
+	}
+	n.answered = 0
 }
 
 // heldClock is a clock that stands still between hold and release.

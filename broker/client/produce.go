@@ -211,6 +211,7 @@ func (p *Produced) finish(r core.Result) {
 		p.client.checkPartitionCount(p.topic, r)
 	}
 	p.event.end(r)
+	p.client.intake.answered++
 	switch {
 	case r.Err != nil:
 		p.failure = new(r)
