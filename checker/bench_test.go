@@ -97,8 +97,9 @@ func BenchmarkTimes(b *testing.B) {
 	}
 }
 
-// BenchmarkOneOffset judges the history of a client that records the offset 0 for each of its
-// records. The time must grow linearly with the history.
+// BenchmarkOneOffset judges an illegal history in which every produce is acknowledged at offset 0,
+// while fetches find the records at their real offsets. The time must grow linearly with the
+// history.
 func BenchmarkOneOffset(b *testing.B) {
 	for _, n := range []int{2_000, 20_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -27,8 +27,8 @@ func Biography(h *histories.History, key Key, offset api.Offset, value histories
 	return shorten(newPast(h).life(key, offset, value), mostLife)
 }
 
-// past is a history sorted by partition. It is made once, and then serves for the lives of many
-// records.
+// past indexes a history by partition, so that many biographies can be built from one pass over the
+// history.
 type past struct {
 	events []histories.Event
 	// operations[k] has the operations on partition k, in order of invocation.
@@ -80,10 +80,10 @@ func (p *past) life(key Key, offset api.Offset, value histories.Value) []string 
 // only the first and the last, and says how many lie between them.
 type chronicle struct {
 	lines []string
-	// The latest events in a row have the same summary, what. If it is "", the latest event stands
-	// alone.
+	// The field what is the summary that the current run of events shares. An event whose summary
+	// is "" is never merged into a run.
 	what string
-	// more is the number of events in this row after the first one. last is the last of them.
+	// The field more counts the events of the run after the first one, and last is the latest.
 	more int
 	last *histories.Event
 }
@@ -132,9 +132,9 @@ type biography struct {
 	value  histories.Value
 }
 
-// events finds the events that concern the record. The map told has a summary for each of them. A
-// chronicle merges events with the same summary, but not those whose summary is "". born is the
-// event at which the record was first sent or seen.
+// events finds the events that concern the record. The map told has a summary for each of them:
+// chronicle.add merges consecutive events with the same non-empty summary. born is the event at
+// which the record was first sent or seen.
 func (b *biography) events(operations []*histories.Operation) (told map[histories.Index]string, born histories.Index) {
 	told, born = make(map[histories.Index]string), histories.Never
 	for _, o := range operations {

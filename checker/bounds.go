@@ -52,8 +52,9 @@ func (p *partition) readBounds() []bound {
 	return bounds
 }
 
-// listBound adds what the answer to a ListOffsets says about the end. If the answer is the record
-// found for a time stamp, the end lies above that record. Otherwise the answer is the end itself.
+// listBound narrows the bounds of the log's end by the answer to a ListOffsets. If a search by time
+// stamp found a record, the end lies above that record. Any other answer, except to EARLIEST, is
+// the end itself.
 func listBound(b *bound) {
 	o := b.Operation
 	switch {
@@ -128,8 +129,8 @@ func (p *partition) outOfRange(o *histories.Operation) side {
 	return eitherEnd
 }
 
-// gatherAsked fills p.asked for startMayExceed. Failed deletes do not count, because they never
-// move the log start.
+// gatherAsked fills p.asked with the running maximum of the log starts that the DeleteRecords
+// operations asked for. Failed deletes do not count, because they never move the log start.
 func (p *partition) gatherAsked() {
 	highest := api.Offset(0)
 	for _, o := range p.deletes {
@@ -138,7 +139,7 @@ func (p *partition) gatherAsked() {
 		case o.Call.Offset >= 0:
 			highest = max(highest, o.Call.Offset)
 		case o.Outcome == histories.Ok && o.Answer.LogStart >= 0:
-			highest = max(highest, o.Answer.LogStart) // the end at the time of the deletion
+			highest = max(highest, o.Answer.LogStart) // "delete all" asked for the log's end
 		default:
 			highest = noMost
 		}

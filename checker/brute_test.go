@@ -11,8 +11,8 @@ import (
 
 // brute tries all orders of the operations of a history, and so finds out whether one of them is
 // legal. This is slow, but so simple that the checker can be compared with it. The history has only
-// one partition. Unlike the checker, brute needs no holes or ranks, because its log is a list of
-// values.
+// one partition. The log is modelled as a plain list of values, so brute shares none of the
+// checker's reasoning about offsets.
 type brute struct {
 	operations []histories.Operation
 	// dead: the states from which the search found no legal order.
@@ -36,8 +36,9 @@ func bruteLegal(h *histories.History) bool {
 	return b.search(make([]bool, len(b.operations)), nil)
 }
 
-// search gets the operations that are done, and the log that they left. It tries every operation
-// that can come next, and reports whether one of them leads to a legal order of all operations.
+// search extends a partial order: done marks the operations placed so far, and log is the log after
+// them. It tries every operation that can come next, and reports whether one of them leads to a
+// legal order of all operations.
 func (b *brute) search(done []bool, log []histories.Value) bool {
 	key := fmt.Sprint(done, log)
 	if b.dead[key] {

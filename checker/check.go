@@ -43,7 +43,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Check judges a history. The facts are nil if the history does not come from a simulation.
+// Check judges a history. The facts are the actual logs at the end of a simulation, or nil if the
+// history comes from elsewhere.
 func Check(h *histories.History, facts *Facts, options Options) Report {
 	report := Report{Partitions: []PartitionReport{}}
 	run, err := prepare(h, facts, options)
@@ -57,7 +58,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		p.judge()
 		report.Partitions = append(report.Partitions, p.report)
 		if len(run.groups) == 0 {
-			p.contents, p.sends = contents{}, nil // only groups need them, and they are large
+			p.contents, p.sends = contents{}, nil // large, and only consumer groups need them
 		}
 	}
 	for _, p := range run.groups {
@@ -336,7 +337,7 @@ type partition struct {
 	deletes []*histories.Operation
 	// asked[i] is the highest log start that one of the first i+1 deletes asked for.
 	asked []api.Offset
-	// The field disputed has the offsets at which the rank sweep found violations.
+	// The field disputed has the offsets at which sweepEnds found linearizability violations.
 	disputed []api.Offset
 	// The field values counts the values sent to the partition. The log cannot be longer than that.
 	values int
@@ -354,7 +355,8 @@ type send struct {
 	first int
 	// The field count is the number of values. It is kept here because it is needed often.
 	count int32
-	// disputed: its values or offsets contradict something, so it proves nothing about the order.
+	// disputed: clients disagree about the offsets of this batch's values, so the linearizability
+	// check leaves the batch out.
 	disputed bool
 }
 
@@ -400,8 +402,8 @@ func (p *partition) judge() {
 // add reports an anomaly of this partition.
 func (p *partition) add(a Anomaly) { p.findings.add(p.key, a) }
 
-// witness returns the indexes of the events that invoked the operations. Operations that are nil
-// are left out.
+// witness builds Anomaly.Witness, the evidence for an anomaly: the index of the invocation of each
+// operation. Operations that are nil are left out.
 func witness(operations ...*histories.Operation) []histories.Index {
 	list := []histories.Index{}
 	for _, o := range operations {

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/checker"
 )
 
-// shapes of the histories that tests generate.
+// shapes are the parameters of the histories that TestLegal generates.
 var shapes = []shape{
 	{clients: 3, steps: 60, partitions: 1, batch: 1, most: 4, final: true},
 	{clients: 5, steps: 400, partitions: 2, batch: 1, unknown: 10, failing: 10, most: 5, final: true},
@@ -15,7 +15,8 @@ var shapes = []shape{
 	{clients: 8, steps: 3000, partitions: 4, batch: 3, unknown: 5, failing: 5, deletes: 1, most: 20, final: true},
 }
 
-// A history of a correct log passes, with and without the simulation's facts.
+// A history of a correct log passes, whether or not the checker is also given the actual logs (the
+// facts).
 func TestLegal(t *testing.T) {
 	for i, s := range shapes {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

@@ -15,11 +15,12 @@ type contents struct {
 	beyond map[api.Offset]*slot
 	// places[i] is where the i-th value sent to the partition was first seen.
 	places []place
-	// contrary: the sightings that contradict an earlier one. known: the records of these sightings,
-	// so that none is added twice.
+	// contrary lists each sighting of a record that contradicts an earlier sighting: a second value
+	// at one offset, or a second offset for one value. known is the set of these records, so that
+	// none is listed twice.
 	contrary []sighting
 	known    map[histories.Record]bool
-	// broken: some offsets and values contradict each other. They do not help to judge the order.
+	// broken: some offsets and values contradict each other. The linearizability check skips them.
 	broken bool
 }
 
@@ -28,7 +29,7 @@ type slot struct {
 	seen  bool
 	value histories.Value
 	// The field by is the operation that saw the value first. It is nil if the value is known from
-	// the simulation's facts.
+	// the simulation's final log (Facts).
 	by *histories.Operation
 	// The field send is the index of the produce that sent the value, or noSend.
 	send int32
@@ -45,10 +46,12 @@ type place struct {
 	by     *histories.Operation
 }
 
-// mostOffset is the highest valid offset. A rank is twice an offset, and has to fit into 64 bits.
+// mostOffset is the highest valid offset. The linearizability check doubles offsets (see the type
+// rank), and the result has to fit into an int64.
 const mostOffset api.Offset = 1 << 60
 
-// source says how a value at an offset became known: from the facts, an acknowledgement or a fetch.
+// source says how a value at an offset became known: from the simulation's final log (Facts), an
+// acknowledgement or a fetch.
 type source uint8
 
 const (
@@ -57,8 +60,8 @@ const (
 	fetched
 )
 
-// readContents collects which value was seen at which offset: first in the facts, then in
-// acknowledgements, then in fetches of any outcome.
+// readContents collects which value was seen at which offset: first in the simulation's final log,
+// then in acknowledgements, then in fetches of any outcome.
 func (p *partition) readContents() {
 	p.slots = make([]slot, p.values)
 	for i := range p.slots {
@@ -91,7 +94,7 @@ func (p *partition) readContents() {
 	p.reportDisputes()
 }
 
-// at(o) returns the slot of offset o.
+// at returns the slot of an offset. A slot outside p.slots is created on first use.
 func (p *partition) at(offset api.Offset) *slot {
 	if offset >= 0 && offset < api.Offset(len(p.slots)) {
 		return &p.slots[offset]
@@ -102,7 +105,7 @@ func (p *partition) at(offset api.Offset) *slot {
 	return p.beyond[offset]
 }
 
-// isDisputed reports whether the slot of an offset is marked as disputed.
+// isDisputed reports whether the history contradicts itself about the value at an offset.
 func (p *partition) isDisputed(offset api.Offset) bool {
 	if offset >= 0 && offset < api.Offset(len(p.slots)) {
 		return p.slots[offset].disputed
@@ -111,13 +114,14 @@ func (p *partition) isDisputed(offset api.Offset) bool {
 	return slot != nil && slot.disputed
 }
 
-// placeOf returns the place of a value that was sent to this partition.
+// placeOf returns the entry that says at which offset a value was first seen. The value must have
+// been sent to this partition.
 func (p *partition) placeOf(from origin) *place {
 	return &p.places[from.sendOfValue().first+int(from.position)]
 }
 
 // noteRecord notes that an operation saw a record. If the operation is nil, the record is known
-// from the simulation's facts.
+// from the simulation's final log (Facts).
 func (p *partition) noteRecord(r histories.Record, by *histories.Operation, how source) {
 	if r.Corrupt {
 		p.add(Anomaly{

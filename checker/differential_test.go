@@ -14,8 +14,9 @@ import (
 const smallHistories = 100_000
 
 // On small histories, the checker agrees with a search through all orders. Some of the histories
-// have holes or batches, and some are altered, so that they may be illegal. Within the checker, the
-// rank sweep and porcupine must agree on each history too.
+// have batches, or offsets whose record no client saw (holes), and some are altered, so that they
+// may be illegal. The checker's two linearizability checks, sweep (sweep.go) and porcupine, must
+// agree on each history too.
 func TestAgainstBruteForce(t *testing.T) {
 	legal, holes := 0, 0
 	for seed := range uint64(smallHistories) {
@@ -29,8 +30,8 @@ func TestAgainstBruteForce(t *testing.T) {
 		}
 		h, _ := generate(seed, s)
 		for i := range h.Events {
-			// The brute-force search cannot judge whether a fetch goes on where the last one ended,
-			// so no fetch claims that here.
+			// Clear Continue, because the brute-force search does not check that a fetch begins
+			// where the previous fetch of its process ended.
 			if c := h.Events[i].Call; c != nil {
 				c.Continue = false
 			}
@@ -62,8 +63,9 @@ func TestAgainstBruteForce(t *testing.T) {
 // mediumHistories is the number of histories in TestJudgesAgree.
 const mediumHistories = 1_500
 
-// The rank sweep and porcupine agree on larger histories too. In these, porcupine searches the
-// whole log with tightened intervals, and some windows of the log with the original ones.
+// The checker's two linearizability checks, sweep (sweep.go) and porcupine, agree on histories that
+// are too large for porcupine to search as recorded. Porcupine then searches the whole log with
+// narrowed time intervals, and a few short ranges of offsets (windows) with the recorded intervals.
 func TestJudgesAgree(t *testing.T) {
 	legal := 0
 	for seed := range uint64(mediumHistories) {
@@ -117,7 +119,7 @@ func tamper(rng *prng.Stream, h *histories.History) {
 	}
 }
 
-// postpone moves an event behind up to eight of the events that follow it. It stops at an event of
+// postpone moves an event up to eight positions later in the history, but never past an event of
 // the same process.
 func postpone(rng *prng.Stream, h *histories.History, i histories.Index) {
 	for range rng.Between(1, 8) {

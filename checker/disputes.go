@@ -10,7 +10,7 @@ import (
 )
 
 // sighting is a record that was seen at an offset. The field by is the operation that saw it. It is
-// nil if the record is known from the simulation's facts.
+// nil if the record is known from the simulation's final log (Facts).
 type sighting struct {
 	histories.Record
 	by *histories.Operation
@@ -25,7 +25,8 @@ type disputes struct {
 	// sighting of value v at each offset where it was seen.
 	at map[api.Offset][]sighting
 	of map[histories.Value][]sighting
-	// last[o] is the record that the last fetch found at offset o, or that the facts have there.
+	// last[o] is the record at offset o in the simulation's final log or, failing that, in the last
+	// fetch that returned this offset.
 	last map[api.Offset]sighting
 }
 
@@ -62,7 +63,7 @@ func (p *partition) reportDisputes() {
 }
 
 // gather adds a sighting, and the earlier sightings that it contradicts. It marks the produces of
-// these values as disputed. A disputed produce proves nothing about the order of the log.
+// these values as disputed, so that the linearizability check leaves them out.
 func (d *disputes) gather(s sighting) {
 	slot := d.slotAt(s.Offset)
 	if slot.value != s.Value {
@@ -139,8 +140,9 @@ func (d *disputes) reportDisplaced(v histories.Value, told map[histories.Value]b
 	d.add(a)
 }
 
-// countStanding counts the given places at which a value still stood at the end. If the last value
-// at a place is not known, countStanding takes the first value seen there.
+// countStanding takes the sightings of one value, and counts the offsets among them that still held
+// the value when they were last read. An offset that was never read is taken to hold the first
+// value seen there.
 func (d *disputes) countStanding(places []sighting) (n int) {
 	for _, s := range places {
 		last, read := d.last[s.Offset]
@@ -154,12 +156,12 @@ func (d *disputes) countStanding(places []sighting) (n int) {
 	return n
 }
 
-// partner searches for another value that was seen at the same two offsets. If there is one, the
-// two values have changed places.
+// partner takes two sightings of one value, and searches for another value that was seen at the
+// same two offsets. If there is one, the two values have changed places.
 func (d *disputes) partner(first, second sighting) (histories.Value, bool) {
 	here, there := first.Offset, second.Offset
 	if len(d.at[here]) > len(d.at[there]) {
-		here, there = there, here // thousands of values may have been seen at one offset
+		here, there = there, here // scan the shorter list: the other may have thousands of values
 	}
 	for _, s := range d.at[here] {
 		if s.Value != first.Value && d.wasSeen(s.Value, there) {

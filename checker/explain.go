@@ -20,8 +20,8 @@ type limits struct {
 	//   - alike: in full, for the same name and partition
 	//   - listed: in one line, besides those in full
 	explained, alike, listed int
-	// How many lines there may be for the life of a record, for the partitions, for the reasons of
-	// the verdict, and for the notes.
+	// The maximum number of lines for a record's Biography (life), for the results of the
+	// partitions, for the reasons of the verdict, and for the faults and changes of leader (notes).
 	life, partitions, reasons, notes int
 }
 
@@ -30,10 +30,10 @@ var (
 	whole = limits{math.MaxInt, math.MaxInt, math.MaxInt, math.MaxInt, math.MaxInt, math.MaxInt, math.MaxInt}
 )
 
-// Explain writes a report in plain words, on two screens at most. It begins with the verdict.
-// Then comes the first anomaly, with the events that prove it and the life of its record. The other
-// anomalies follow, then what was judged. Last come the faults and changes of leader before the
-// first anomaly was seen.
+// Explain writes a report in plain words, on two screens at most. It begins with the verdict. Then
+// comes the first anomaly, with the events that prove it and the Biography of the record concerned.
+// The other anomalies follow, then the counts and the result of each partition. Last come the
+// faults and changes of leader before the first anomaly was seen.
 func Explain(w io.Writer, h *histories.History, r *Report) error { return explain(w, h, r, brief) }
 
 // ExplainAll writes a report like Explain, but leaves nothing out.
@@ -58,9 +58,9 @@ type account struct {
 	history *histories.History
 	report  *Report
 	most    limits
-	// lives: the records whose life is already in the text.
+	// lives is the set of records whose Biography has been written already.
 	lives map[string]bool
-	// past is made when it is first needed.
+	// past indexes the history by partition. It is built for the first Biography.
 	past *past
 }
 
@@ -119,7 +119,8 @@ func (a *account) describeHidden(hidden map[Name]int) string {
 	return "More that is not shown: " + strings.Join(list, ", ") + "."
 }
 
-// explain writes an anomaly, the operations that prove it, and the life of its record.
+// explain writes an anomaly, the operations that prove it, and the Biography of the record
+// concerned.
 func (a *account) explain(text string, x *Anomaly) {
 	fmt.Fprintln(a, text)
 	var proof []string
@@ -134,7 +135,8 @@ func (a *account) explain(text string, x *Anomaly) {
 	}
 }
 
-// writeLife writes the life of an anomaly's record, unless the proof has shown all of it already.
+// writeLife writes the Biography of the record that an anomaly concerns. It writes nothing if all
+// those lines are in proof, the lines already written for the anomaly.
 func (a *account) writeLife(x *Anomaly, proof []string) {
 	if a.past == nil {
 		a.past = newPast(a.history)

@@ -64,7 +64,7 @@ func TestAccountIsShort(t *testing.T) {
 }
 
 // A biography begins with the leader at the time when the record was sent. Reads in a row with the
-// same result are summed up.
+// same result are collapsed to the first, a count and the last.
 func TestBiography(t *testing.T) {
 	r := newReading()
 	for term := range api.Term(3) {

@@ -101,9 +101,9 @@ func (p finalCheck) readFinal() finalRead {
 	return f
 }
 
-// listedEnds looks at the ListOffsets operations of the final reader. It sets the start of the
-// final read to the log start that they found. An empty log needs this, because the reader does not
-// fetch from it. listedEnds returns the operation that found the highest end.
+// listedEnds goes through the ListOffsets operations of the final read, and returns the one that
+// found the highest end of the log. It also sets f.first and f.next to the listed log start,
+// because an empty log has no final fetch that would set them.
 func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 	for _, o := range p.lists {
 		switch {

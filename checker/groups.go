@@ -13,8 +13,8 @@ import (
 type progress struct {
 	group string
 	of    *partition
-	// These lists are in order of invocation. In commits are the commits of an offset in this
-	// partition, in reads the reads of the committed offset, and in handed the members' fetches.
+	// The group's operations on this partition, in order of invocation: offset commits (commits),
+	// reads of the committed offset (reads), and the members' fetches (handed).
 	commits []commit
 	reads   []*histories.Operation
 	handed  []*histories.Operation
@@ -24,8 +24,8 @@ type progress struct {
 	spellsOf map[uint64][]int
 	// The field processed has the members' notes of how far they have processed the partition.
 	processed []mark
-	// tells: the group has such notes. Without them, a record counts as processed when a member
-	// receives it.
+	// tells: the history has Processed notes for this group. Without them, a record counts as
+	// processed when a member receives it.
 	tells bool
 	// The field known has the offsets that were certainly committed. asked[o] is the event that
 	// invoked the first commit of offset o; failed commits do not count.
@@ -115,7 +115,8 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 	})
 }
 
-// begin starts a spell. If the last spell of the same member has not ended, it ends now, as lost.
+// begin starts a spell, a period in which a member owns the partition. If the last spell of the
+// same member has not ended, it ends now, as lost.
 func (p *progress) begin(n *histories.Note, at histories.Index) {
 	if s := p.open(n.Member); s != nil {
 		s.ended, s.lost = at, true
@@ -130,7 +131,7 @@ func (p *progress) end(n *histories.Note, at histories.Index) {
 	}
 }
 
-// open returns a member's last spell if that spell has not ended, and nil otherwise.
+// open returns the member's current period of ownership, or nil if it has none.
 func (p *progress) open(member uint64) *spell {
 	if i := p.latest(member, histories.Never); i >= 0 && p.spells[i].ended == histories.Never {
 		return &p.spells[i]
@@ -138,7 +139,8 @@ func (p *progress) open(member uint64) *spell {
 	return nil
 }
 
-// latest returns the index of the member's last spell that began before an event, or -1.
+// latest returns the index in p.spells of the member's last period of ownership that began before
+// an event, or -1.
 func (p *progress) latest(member uint64, event histories.Index) int {
 	own := p.spellsOf[member]
 	n, _ := slices.BinarySearchFunc(own, event, func(place int, i histories.Index) int { return cmp.Compare(p.spells[place].began, i) })
@@ -148,8 +150,8 @@ func (p *progress) latest(member uint64, event histories.Index) int {
 	return own[n-1]
 }
 
-// holder returns the spell in which a member invoked an operation, or nil if the member did not own
-// the partition then.
+// holder returns the period of ownership in which a member invoked an operation, or nil if the
+// member did not own the partition then.
 func (p *progress) holder(o *histories.Operation) *spell {
 	if i := p.latest(o.Call.Member, o.Invoked); i >= 0 && o.Invoked < p.spells[i].ended {
 		return &p.spells[i]
@@ -179,7 +181,7 @@ func (p *progress) gatherKnown() {
 	p.known = keepRising(known)
 }
 
-// judge runs all checks of a group on a partition.
+// judge runs all checks of a consumer group on a partition.
 func (p *progress) judge() {
 	p.checkOwners()
 	p.checkNeverEnded()
@@ -192,8 +194,8 @@ func (p *progress) judge() {
 
 // checkOwners: a member that gives a partition up stops reading before the next owner starts. After
 // that start, no commit of a former owner succeeds. A member whose session expired may read on
-// until it learns of that; no coordinator can prevent this. Such a spell ends as lost, and may
-// overlap with that of the next owner.
+// until it learns of that; no coordinator can prevent this. Such a member's period of ownership
+// (spell) ends as lost, and may overlap with that of the next owner.
 func (p *progress) checkOwners() {
 	for i := range p.spells {
 		a := &p.spells[i]
@@ -222,8 +224,9 @@ func (p *progress) checkOwners() {
 	}
 }
 
-// checkNeverEnded: if a spell has no end, its member died. So this member must get no records after
-// the next owner started.
+// checkNeverEnded checks the members whose ownership never ends in the history, with neither
+// Revoked nor Lost. If another member takes the partition over, the first must have died, so it
+// must receive no more records.
 func (p *progress) checkNeverEnded() {
 	reported := make(map[*spell]bool)
 	for _, o := range p.handed {
@@ -252,9 +255,9 @@ func (p *progress) setsMemberStart(c *commit) bool {
 	return false
 }
 
-// successor returns the spell that followed a member's last spell, or nil if there is none. Only
-// spells that began before the given event count. If none of them is the member's, successor
-// returns the first of them.
+// successor returns the period of ownership (spell) that followed the member's last one, or nil if
+// there is none. Only spells that began before the given event count. If the member had no spell by
+// then, the partition's first spell is the successor.
 func (p *progress) successor(member uint64, before histories.Index) *spell {
 	if next := p.latest(member, before) + 1; next < len(p.spells) && p.spells[next].began < before {
 		return &p.spells[next]
@@ -336,7 +339,7 @@ func explainMark(known mark) string {
 // offset may be deleted. The reset policy counts only for the first member: later members must not
 // start beyond the progress of earlier ones.
 func (p *progress) checkStarts() {
-	stood := histories.NoOffset // the highest offset at which an earlier member started, or up to which one processed
+	stood := histories.NoOffset // the highest start or processed offset of earlier members
 	for i := range p.spells {
 		s := &p.spells[i]
 		before := stood
@@ -379,7 +382,7 @@ func (p *progress) checkSteps() {
 			p.add(PollSkip, o, first, message+"; nothing between was deleted")
 		}
 		if stands[s] = records[len(records)-1].Offset + 1; o.Outcome != histories.Ok {
-			stands[s] = histories.NoOffset // a failed fetch may have returned records; the member may continue after them, or read them again
+			stands[s] = histories.NoOffset // the member may or may not reread these records
 		}
 	}
 }
@@ -436,7 +439,8 @@ func fetchedRecords(o *histories.Operation) []histories.Record {
 }
 
 // mayBeTrimmed returns the highest log start that is possible. It assumes that every delete of
-// unknown outcome took effect. If one of these deletes all records, the result is noMost.
+// unknown outcome took effect. If one of these deletes all records, the result is unbounded
+// (noMost).
 func (p *partition) mayBeTrimmed() api.Offset {
 	start := p.highestLogStart()
 	for _, o := range p.deletes {

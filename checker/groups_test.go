@@ -84,7 +84,8 @@ func (r *reading) takesAndFails(member uint64, n int) {
 	r.recorder.FailedFetch(0, r.reader[member], api.Code_NOT_LEADER, partial)
 }
 
-// jumps: a member goes on at another offset, in a new process.
+// jumps: a member seeks to another offset. It reads on as a new process of the history, so that
+// only the consumer group's checks see the jump.
 func (r *reading) jumps(member uint64, to api.Offset) {
 	r.reader[member], r.at[member] = r.recorder.NewProcess(), to
 }
@@ -486,8 +487,8 @@ func TestGroupsThatKeepToTheRules(t *testing.T) {
 	})
 }
 
-// If the outcome of a delete is unknown, the records that it may have deleted are not judged, and
-// the verdict is weak.
+// A member skips two records after a DeleteRecords of unknown outcome. They may have been deleted,
+// so the checker counts them as unjudged, and the verdict is Weak instead of Fail.
 func TestUnjudgedRecordsOfGroup(t *testing.T) {
 	r := newReading()
 	r.produce(6)

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// mostTilings is the highest number of steps in the search for batches that fill the holes.
+// mostTilings limits the steps of the search that assigns batches of unknown outcome to the offsets
+// whose records no client saw (see fillHoles).
 const mostTilings = 100_000
 
 // fillHoles looks for a produce that fits into each hole. A hole is an offset below the end of the
@@ -49,9 +50,9 @@ func (p *partition) isWild(s *send) bool {
 	return p.log == nil && s.base == histories.NoOffset && s.Outcome == histories.Info
 }
 
-// holes() returns the offsets below the end of the log whose records no client saw. If the end is
-// higher than all produces together can reach, the list stops at the first offset beyond their
-// reach. This offset is enough to show that the history is illegal.
+// holes returns the offsets below the end of the log whose records no client saw. The log cannot be
+// longer than len(p.slots), the number of values sent. If a client saw a higher end, the list stops
+// at offset len(p.slots), which is enough to show that the history is illegal.
 func (p *partition) holes() []api.Offset {
 	var holes []api.Offset
 	for o := api.Offset(0); o < min(p.report.End, api.Offset(len(p.slots))+1); o++ {
@@ -62,7 +63,7 @@ func (p *partition) holes() []api.Offset {
 	return holes
 }
 
-// fill() puts a produce that no client saw into the log, at the offset base.
+// fill puts a produce that no client saw into the log, at the offset base.
 func (p *partition) fill(number int, base api.Offset) {
 	s := &p.sends[number]
 	s.base = base
@@ -72,8 +73,8 @@ func (p *partition) fill(number int, base api.Offset) {
 	p.report.Filled += s.size()
 }
 
-// gap names the anomaly of a hole that no produce can fill. It is OffsetGap if a produce is known
-// to be above the hole, and FutureEnd otherwise.
+// gap names the anomaly for a hole (see fillHoles) that no produce can fill. It is OffsetGap if
+// some batch is known to have a higher offset, and FutureEnd otherwise.
 func (p *partition) gap(hole api.Offset) Name {
 	after := func(s send) bool { return s.base > hole }
 	if slices.ContainsFunc(p.sends, after) {
@@ -82,8 +83,8 @@ func (p *partition) gap(hole api.Offset) Name {
 	return FutureEnd
 }
 
-// noFiller reports a hole that no produce can fill. The witness is the first operation that proves
-// that a record must be there.
+// noFiller reports a hole: an offset below the log's end at which no produce can have put a record.
+// As evidence it cites the earliest operation that showed an end above this offset.
 func (p *partition) noFiller(hole api.Offset, name Name, bounds []bound) {
 	var by *histories.Operation
 	claim := func(o *histories.Operation, end api.Offset) {
@@ -105,8 +106,8 @@ func (p *partition) noFiller(hole api.Offset, name Name, bounds []bound) {
 	})
 }
 
-// tiler searches for a way to fill the holes with batches of several sizes. Batches of the same
-// size are used in order of invocation.
+// tiler searches for a way to fill the holes, the offsets whose records no client saw, with batches
+// of unknown outcome that differ in size. Batches of the same size are used in order of invocation.
 type tiler struct {
 	p   *partition
 	end api.Offset
@@ -129,7 +130,8 @@ type tiler struct {
 	farthest api.Offset
 }
 
-// tile fills the holes when the unseen batches differ in size.
+// tile does the work of fillHoles when the batches that no client saw differ in size. It searches
+// by backtracking for a placement of these batches that covers all holes.
 func (p *partition) tile(holes []api.Offset, unseen []int, bounds []bound) Judgement {
 	if p.report.End > api.Offset(len(p.slots)) {
 		last := holes[len(holes)-1]
@@ -149,7 +151,7 @@ func (p *partition) tile(holes []api.Offset, unseen []int, bounds []bound) Judge
 	return Illegal
 }
 
-// queue() sorts the unseen produces into queues, one for each size. A queue is in order of
+// queue sorts the unseen produces into queues, one for each size. A queue is in order of
 // invocation.
 func (t *tiler) queue(unseen []int) {
 	unseen = slices.Clone(unseen)
@@ -168,8 +170,8 @@ func (t *tiler) queue(unseen []int) {
 	t.used = make([]int, len(t.queues))
 }
 
-// learn sets t.above, t.below and t.most. It uses the bounds that reads show, and the produces
-// whose offsets are known.
+// learn indexes by offset what the history says about the log's end over time (t.above, t.below and
+// t.most), for use by fits. It draws on the reads, and on the produces whose offsets are known.
 func (t *tiler) learn(bounds []bound) {
 	n := len(t.p.slots) + 1
 	t.above, t.below, t.most = make([]histories.Index, n), make([]histories.Index, n), make([]api.Offset, n)
@@ -200,7 +202,8 @@ func (t *tiler) noteEnd(end api.Offset, deadline histories.Index) {
 	}
 }
 
-// fillFrom fills all holes at or after the offset o, and returns whether it succeeded.
+// fillFrom places unused batches on all unfilled offsets from the given one to the log's end, by
+// backtracking. It returns whether it succeeded.
 func (t *tiler) fillFrom(offset api.Offset) bool {
 	for offset < t.end && t.p.slots[offset].send != noSend {
 		offset++
@@ -233,8 +236,8 @@ func (t *tiler) fillFrom(offset api.Offset) bool {
 	return false
 }
 
-// choices() returns the queues that still have unused batches. The queue whose next batch was
-// invoked earliest comes first, because that batch usually fits.
+// choices returns the queues that still have unused batches. The queue whose next batch was invoked
+// earliest comes first, because that batch usually fits.
 func (t *tiler) choices() []int {
 	var list []int
 	for c := range t.queues {
@@ -247,8 +250,8 @@ func (t *tiler) choices() []int {
 	return list
 }
 
-// fits reports whether a batch can stand at an offset: the offsets are free, the batch was invoked
-// in time, and no read returned an end inside the batch.
+// fits reports whether a batch can stand at an offset: the offsets are free, the batch was sent
+// before any operation showed an end above base, and no read returned an end inside the batch.
 func (t *tiler) fits(base api.Offset, number int) bool {
 	s := &t.p.sends[number]
 	end := base + api.Offset(s.size())

@@ -13,7 +13,8 @@ import (
 type mark struct {
 	at     histories.Index
 	offset api.Offset
-	// The field by is the operation that showed the offset of the mark; nil if a note showed it.
+	// The field by is the operation that showed the offset. It is nil if the offset comes from a
+	// member's note in the history, such as Assigned or Processed.
 	by *histories.Operation
 }
 

@@ -10,9 +10,10 @@ import (
 )
 
 // The memory that the checker needs grows linearly with the length of the history, not with its
-// square.
+// square. Keeping a bit set of all 60,000 operations for each operation would cost 7,500 bytes per
+// operation, and so break the limit.
 func TestMemory(t *testing.T) {
-	const operations, each = 60_000, 4 << 10 // bytes for each operation; a set of all n operations for each would add n/8 = 7,500
+	const operations, each = 60_000, 4 << 10 // each: the bytes allowed per operation
 	r := newReading()
 	for range operations {
 		r.produce(1)
@@ -28,9 +29,10 @@ func TestMemory(t *testing.T) {
 	t.Logf("%d bytes for each operation", per)
 }
 
-// The checker can search a log in pieces even if there is no moment without an operation under way.
-// The test has four such cases: one operation lasts very long, operations overlap like the links of
-// a chain, many reads return the same end, or the outcome of an append is seen late.
+// Porcupine searches a long history in pieces, which must work even if some operation is under way
+// at every moment. The test has four such cases: one operation lasts very long, operations overlap
+// like the links of a chain, many reads return the same end, or the outcome of an append is seen
+// late.
 func TestSearchOfWhatIsNeverQuiet(t *testing.T) {
 	const n = 50_000
 	ends := func(r *reading) histories.Process {
@@ -84,8 +86,8 @@ func TestSearchOfWhatIsNeverQuiet(t *testing.T) {
 	}
 }
 
-// Operations that are all under way at the same time cannot be split into pieces. If they are too
-// many, the verdict is unknown, never pass.
+// Porcupine has to search operations that are all concurrent in one piece. Above 40,000 of them
+// (mostPiece) the checker skips the search, and the verdict must be Unknown, not Pass.
 func TestSearchOfWhatIsAtOnce(t *testing.T) {
 	for n, want := range map[int]checker.Verdict{1_000: checker.Pass, 41_000: checker.Unknown} {
 		r := newReading()

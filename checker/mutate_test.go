@@ -21,11 +21,11 @@ type mutation struct {
 	// want: the anomalies that the checker must report.
 	// also: further anomalies that it may report.
 	want, also []checker.Name
-	// facts: the checker gets not only the history, but also the facts of the simulation.
+	// facts: the checker gets not only the history, but also the actual logs (checker.Facts).
 	facts bool
 }
 
-// mutator changes a legal history, and the facts that belong to it.
+// mutator changes a legal history, and the actual logs that belong to it (facts).
 type mutator struct {
 	rng   *prng.Stream
 	h     *histories.History
@@ -35,7 +35,8 @@ type mutator struct {
 // mutationSeeds is the number of histories for each mutation.
 const mutationSeeds = 60
 
-// The checker reports every mutation under the right names, and under no wrong one.
+// Each mutation makes legal histories illegal in one way. The checker must report the anomalies
+// that the mutation expects, and no others except those that it allows.
 func TestMutations(t *testing.T) {
 	for _, m := range mutations {
 		t.Run(m.name, func(t *testing.T) {

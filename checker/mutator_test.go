@@ -80,7 +80,7 @@ func (m *mutator) acknowledged(v histories.Value) bool {
 	}) != nil
 }
 
-// drop removes certain records from the answers to all fetches.
+// drop removes the records that the function gone selects from the answers to all fetches.
 func (m *mutator) drop(gone func(histories.Record) bool) {
 	for i := range m.h.Events {
 		if e := &m.h.Events[i]; m.records(e) != nil {
@@ -106,7 +106,7 @@ func (m *mutator) cutFinalRead(end api.Offset) {
 	m.readAgain(start, end)
 }
 
-// readAgain appends a final read, which returns the facts' records in the range [from, end).
+// readAgain appends a final read, which returns the actual log's records in the range [from, end).
 func (m *mutator) readAgain(from, end api.Offset) {
 	records := append([]histories.Record{}, m.facts.Logs[0].Records[from:end]...)
 	if len(records) > 0 {
@@ -154,8 +154,8 @@ func (m *mutator) exchangeSends() bool {
 	return true
 }
 
-// If the event e acknowledges a produce, nextSend returns the event that acknowledges the next
-// produce of the same process. Otherwise it returns nil.
+// nextSend returns the next acknowledgement of a produce in the process of e. It returns nil if
+// there is none, or if e does not itself acknowledge a produce.
 func (m *mutator) nextSend(e *histories.Event) *histories.Event {
 	if e.Op != histories.Produce || e.Kind != histories.Ok {
 		return nil

@@ -21,7 +21,8 @@ type Log struct {
 	Records []histories.Record
 }
 
-// Run counts what happened in a simulation. Thresholds say how much of it must happen.
+// Run counts the faults that had an effect in a simulation. Thresholds sets a minimum for each
+// count.
 type Run struct {
 	// ProcessFaults and NetworkFaults say whether the plan had faults of processes and of the
 	// network.
@@ -35,7 +36,8 @@ type Run struct {
 	Cuts int `json:"cuts"`
 }
 
-// Thresholds are the counts that a run must reach to prove anything. Zero requires nothing.
+// Thresholds are the minimums that a run must reach to pass. Below them the run has tested too
+// little, and the verdict is Weak. A zero field requires nothing.
 type Thresholds struct {
 	Operations   int
 	Acknowledged int
@@ -78,7 +80,7 @@ type Options struct {
 	Retention bool
 }
 
-// shortfalls gives the reasons why a run proves too little.
+// shortfalls returns a message for each threshold that the run missed.
 func (t *Thresholds) shortfalls(r *Report, run *Run) []string {
 	var reasons []string
 	ask := func(what string, have, want int) {

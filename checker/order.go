@@ -8,9 +8,10 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// judgeOrder runs both judges of linearizability, the sweep and porcupine. If some offsets and
-// values contradict each other, only the sweep runs, without the operations concerned. The sweep
-// can leave out operations because it compares them in pairs. Porcupine needs the whole log.
+// judgeOrder checks linearizability in two ways: with the sweep (sweep.go) and with porcupine. If
+// some offsets and values contradict each other, only the sweep runs, without the operations
+// concerned. The sweep can leave out operations because it compares them in pairs. Porcupine needs
+// the whole log.
 func (p *partition) judgeOrder() {
 	bounds := p.readBounds()
 	p.measure(bounds)
@@ -33,8 +34,8 @@ func (p *partition) judgeOrder() {
 	p.checkJudges(bounds)
 }
 
-// checkJudges reports an anomaly if the sweep and porcupine disagree, on the whole partition or on
-// a window of its log.
+// checkJudges reports an anomaly if the two linearizability checks, the sweep and porcupine,
+// disagree on the whole partition or on a sampled range of its offsets (see window).
 func (p *partition) checkJudges(bounds []bound) {
 	sweep, porcupine := p.report.Sweep, p.report.Porcupine
 	if sweep == OutOfBudget {
@@ -65,7 +66,8 @@ func (p *partition) measure(bounds []bound) {
 	}
 }
 
-// sweepEnds runs the rank sweep on what the operations show about the end of the log.
+// sweepEnds checks that the end of the log, as appends and reads show it, never goes back in real
+// time. It reports the pairs of operations that contradict this (see sweep).
 func (p *partition) sweepEnds(bounds []bound) Judgement {
 	items, legal := p.rankItems(bounds)
 	violations, pairs := sweep(items)
@@ -84,7 +86,7 @@ func (p *partition) sweepEnds(bounds []bound) Judgement {
 func (p *partition) addViolation(v violation) {
 	x, y := v.x, v.y
 	// If x is a read, the anomaly is at the highest end of the log that x allows. If x is an
-	// append, it is at the offset where x appended.
+	// append, it is at the offset where x appended. x.upper is a rank: halving it gives the offset.
 	a := Anomaly{Offset: api.Offset(x.upper / 2), Witness: witness(x.Operation, y.Operation)}
 	a.Value = p.valueAt(a.Offset)
 	switch x.class {
@@ -109,8 +111,8 @@ func (p *partition) addViolation(v violation) {
 	p.add(a)
 }
 
-// readEarly reports a fetch that returned a value of the produce, but was over before the produce
-// began. It returns false if there is none.
+// readEarly looks for a fetch that returned a value of the produce, but completed before the
+// produce began. If there is one, it adds a FutureRead anomaly and returns true.
 func (p *partition) readEarly(produce *histories.Operation) bool {
 	for _, o := range p.fetches {
 		if o.Completed >= produce.Invoked || o.Answer == nil {
@@ -143,7 +145,8 @@ func (p *partition) valueAt(offset api.Offset) histories.Value {
 	return -1
 }
 
-// upperClaim says in words why the end of the log was at most x.upper/2 when x took effect.
+// upperClaim describes, for a message, the upper bound that x puts on the end of the log. x.upper
+// is a rank: halving it gives the offset.
 func (p *partition) upperClaim(x *item) string {
 	if x.class == byAppend {
 		return fmt.Sprintf("appended at offset %d", x.upper/2)
@@ -151,7 +154,9 @@ func (p *partition) upperClaim(x *item) string {
 	return fmt.Sprintf("was told an end of at most %d", x.upper/2)
 }
 
-// lowerClaim says in words that y shows an end of the log of at least (y.lower+1)/2.
+// lowerClaim describes, for a message, the lower bound that y puts on the end of the log. y.lower
+// is a rank: 2e for a read of the end e, and 2e-1 for an append up to e. Halving it, rounded up,
+// gives e.
 func (p *partition) lowerClaim(y *item) string {
 	return fmt.Sprintf("had shown an end of at least %d", (y.lower+1)/2)
 }

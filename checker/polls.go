@@ -146,8 +146,8 @@ func (p pollCheck) outOfSequence(s, other *send, why string) {
 // checkProducers checks that, of two batches of a producer, the one with the newer epoch or the
 // higher sequence number has the higher offset.
 func (p pollCheck) checkProducers(sends []*send) {
-	// After the sequence number 2^31-1 comes 0, so numbers that are this far apart are not
-	// compared.
+	// Sequence numbers wrap from 2^31-1 to 0. Two that are this far apart may lie on either side of
+	// the wrap, so they are not compared.
 	const far = 1 << 30
 	for i := 1; i < len(sends); i++ {
 		a, b := sends[i-1], sends[i]

@@ -14,11 +14,11 @@ type Verdict string
 
 // Verdicts, from the best to the worst.
 const (
-	// Pass: everything was judged, enough happened, and there is no anomaly.
+	// Pass: everything was judged, the run met its Thresholds, and there is no anomaly.
 	Pass Verdict = "pass"
-	// Weak: there is no anomaly, but too little happened or was judged.
+	// Weak: there is no anomaly, but the run missed its Thresholds, so it proves little.
 	Weak Verdict = "weak"
-	// Unknown: a judge ran out of its budget before it had a result.
+	// Unknown: a linearizability check reached its search limit before it had a result.
 	Unknown Verdict = "unknown"
 	// Fail: there is at least one anomaly.
 	Fail Verdict = "fail"
@@ -129,8 +129,8 @@ const (
 	EndInsideBatch Name = "end-inside-batch"
 	// Nonlinearizable: no order of the operations explains their results, and no other name fits.
 	Nonlinearizable Name = "nonlinearizable"
-	// JudgesDisagree: the rank sweep and porcupine had different results, so the checker itself is
-	// wrong.
+	// JudgesDisagree: the two linearizability checks, the sweep and porcupine, had different
+	// results, so the checker itself is wrong.
 	JudgesDisagree Name = "judges-disagree"
 	// MalformedHistory: the history breaks the rules of the format, or a workload sent one value
 	// twice.
@@ -170,26 +170,27 @@ type Counts struct {
 	ReadRecords int `json:"read_records"`
 }
 
-// Judgement is the result of one judge for a partition.
+// Judgement is the result of one linearizability check of a partition. There are two such checks:
+// the rank sweep (see the package doc) and porcupine.
 type Judgement string
 
 // Judgements.
 const (
 	Linearizable Judgement = "linearizable"
 	Illegal      Judgement = "illegal"
-	// OutOfBudget: the judge stopped before it had a result.
+	// OutOfBudget: the check reached its search limit before it had a result.
 	OutOfBudget Judgement = "unknown"
 	// NotJudged: some offsets and values contradict each other, so there is no result for the whole
-	// partition. The sweep still compared the operations without such a contradiction.
+	// partition. The sweep still checked the operations that the contradiction does not involve.
 	NotJudged Judgement = "not judged"
 )
 
-// PartitionReport says how much the judges had to judge in a partition, and what each of them
-// found.
+// PartitionReport has the counts of one partition, and the results of its two linearizability
+// checks: the rank sweep (see the package doc) and porcupine.
 type PartitionReport struct {
 	Topic     string        `json:"topic"`
 	Partition api.Partition `json:"partition"`
-	// Appends and Reads are the numbers of operations that the judges ordered.
+	// Appends and Reads are the numbers of operations that were checked for linearizability.
 	Appends int `json:"appends"`
 	Reads   int `json:"reads"`
 	// Pairs is the number of pairs of operations whose order the sweep checked.
@@ -201,8 +202,8 @@ type PartitionReport struct {
 	Filled int `json:"filled"`
 	// StartReads is the number of operations whose results say something about the log start.
 	StartReads int `json:"start_reads"`
-	// Unjudged is the number of acknowledged values that were trimmed before a client read them, in
-	// a history without facts.
+	// Unjudged is the number of acknowledged values that were trimmed before a client read them. It
+	// is 0 if the checker has the simulation's final log (Facts), which includes trimmed records.
 	Unjudged int `json:"unjudged"`
 	// Unread is the number of acknowledged values that no client read.
 	Unread int `json:"unread"`
@@ -216,11 +217,11 @@ type PartitionReport struct {
 	FinalRead bool      `json:"final_read"`
 	Sweep     Judgement `json:"sweep"`
 	Porcupine Judgement `json:"porcupine"`
-	// Raw: porcupine searched with the original time intervals of the operations, not with narrowed
-	// ones.
+	// Raw: the partition was small enough for porcupine to search it with the recorded invocation
+	// and completion times. In a larger one, the checker narrows these intervals first.
 	Raw bool `json:"raw"`
-	// Windows is the number of parts of the log that porcupine searched with the original time
-	// intervals. It is 0 if Raw is set.
+	// Windows is the number of short ranges of offsets that porcupine also searched with the
+	// recorded times. It is 0 if Raw is set.
 	Windows int `json:"windows"`
 	// Steps is the number of steps in porcupine's searches.
 	Steps int `json:"steps"`
@@ -285,15 +286,15 @@ func (k findingKey) compare(l findingKey) int {
 
 func (a *Anomaly) finding() findingKey { return findingKey{a.Name, Key{a.Topic, a.Partition}} }
 
-// telling: the names that say most about what happened, the most important first. Other anomalies
+// telling lists the anomalies that a report shows first, the most important first. Other anomalies
 // in the same history are often consequences of these.
 var telling = []Name{
 	MalformedHistory, JudgesDisagree, Corrupted, LostWrite, Unseen, Swapped, Duplicate, Moved, FutureRead,
 	InconsistentOffsets, Phantom, G1a, DefiniteError,
 }
 
-// weight returns the index of a name in telling. If the name is not there, it returns the length of
-// telling.
+// weight returns the sort position of an anomaly's name: its index in the list telling. Names that
+// are not in the list sort last.
 func (n Name) weight() int {
 	if i := slices.Index(telling, n); i >= 0 {
 		return i
@@ -305,8 +306,8 @@ func newFindings() *findings {
 	return &findings{last: make(map[findingKey]int), count: make(map[findingKey]int)}
 }
 
-// add() puts an anomaly of a partition into the list. If the list has enough anomalies of this name
-// and partition, add() only counts it.
+// add puts an anomaly of a partition into the list. If the list has enough anomalies of this name
+// and partition, add only counts it.
 func (f *findings) add(key Key, a Anomaly) {
 	k := findingKey{a.Name, key}
 	f.count[k]++
@@ -321,7 +322,7 @@ func (f *findings) add(key Key, a Anomaly) {
 	f.list = append(f.list, a)
 }
 
-// sorted() returns the anomalies, the most important first.
+// sorted returns the anomalies, the most important first.
 func (f *findings) sorted() []Anomaly {
 	slices.SortStableFunc(f.list, func(a, b Anomaly) int {
 		return cmp.Or(

@@ -15,18 +15,19 @@ import (
 // Limits of porcupine's search. They limit its steps, not its time, so that the result does not
 // depend on the machine.
 const (
-	// A raw search uses the time intervals that the operations have in the history. Its time grows
-	// exponentially with the number of concurrent operations. So it has at most mostRaw operations.
+	// A raw search uses the invocation and completion times as recorded. Its cost grows
+	// exponentially with the number of concurrent operations, so it is limited to mostRaw
+	// operations.
 	mostRaw = 120
 	// At most mostRawWild operations of a raw search are produces with an unknown offset.
 	mostRawWild = 6
 	// A search of n operations may take stepsAtLeast + n*stepsPerOperation steps.
 	stepsPerOperation = 20
 	stepsAtLeast      = 500_000
-	// A large partition is searched in pieces of pieceSize operations. A piece is longer only if
-	// tighten gave the same call time to more operations. A piece that is longer than mostPiece is
-	// not searched: porcupine keeps a set of all its operations for each step, so the memory grows
-	// with the square of the piece's length, and is 200 MB for mostPiece.
+	// A large partition is searched in pieces of pieceSize operations. Operations with the same
+	// call time stay together, which can make a piece longer. A piece that is longer than mostPiece
+	// is not searched: porcupine keeps a set of all the piece's operations for each step, so the
+	// memory grows with the square of the piece's length, and is 200 MB for mostPiece.
 	pieceSize = 100
 	mostPiece = 40_000
 )
@@ -45,7 +46,8 @@ type move struct {
 }
 
 // model returns porcupine's model of a log whose end is initially at the offset begin. The function
-// free reports whether no client saw the record at an offset. Each step lowers the budget by 1.
+// free reports whether a produce with an unknown offset may take a given offset. Each step lowers
+// the budget by 1.
 func model(begin api.Offset, free func(api.Offset) bool, budget *int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return begin },
@@ -82,8 +84,8 @@ func (m *move) apply(end api.Offset, free func(api.Offset) bool) (api.Offset, bo
 	return end + m.size, true
 }
 
-// moves() returns the operations for porcupine: every read, and every produce with a known offset.
-// If wild is set, it also returns the produces that may be in the log at an unknown offset.
+// moves returns the operations for porcupine: every read, and every produce with a known offset. If
+// wild is set, it also returns the produces that may be in the log at an unknown offset.
 func (p *partition) moves(bounds []bound, wild bool) []porcupine.Operation {
 	list := make([]porcupine.Operation, 0, len(p.sends)+len(bounds))
 	for i := range p.sends {
@@ -105,9 +107,9 @@ func operation(m *move, deadline histories.Index) porcupine.Operation {
 	return porcupine.Operation{ClientId: int(m.Process), Input: m, Call: int64(m.Invoked), Return: int64(deadline)}
 }
 
-// rawSearch runs porcupine on a small partition before holes are filled, and before bounds inside a
-// batch are moved to its edge. So this search also tests these two steps. It returns NotJudged if
-// the partition is too large.
+// rawSearch runs porcupine on the operations of a small partition as they were recorded. It relies
+// on neither fillHoles nor widen, which prepare the input of the other checks, so it cross-checks
+// these two functions. It returns NotJudged if the partition is too large.
 func (p *partition) rawSearch(bounds []bound) Judgement {
 	wild := 0
 	for i := range p.sends {
@@ -123,7 +125,7 @@ func (p *partition) rawSearch(bounds []bound) Judgement {
 	})
 }
 
-// search() runs porcupine on a log that is empty at first.
+// search runs porcupine on a log that is empty at first.
 func (p *partition) search(list []porcupine.Operation, free func(api.Offset) bool) Judgement {
 	return p.searchFrom(0, list, free)
 }
@@ -158,12 +160,13 @@ func (p *partition) searchWithin(left *int, begin api.Offset, list []porcupine.O
 // operation of the second piece is called after all those of the first, so it can take effect after
 // them.
 //
-// Second, no legal order is lost. Let r be the end of the log after the first piece. Appends are
-// called in order of their ranks, so those of the first piece come before those of the second. A
-// read that must have seen an end below r is called no later than the last append before r, so it
-// is in the first piece. A read that must have seen an end above r is called no earlier than the
-// first append after r, so it is in the second piece. Every other read may have seen r. If a legal
-// order of the whole log has such a read on the wrong side of r, the read can be moved to r.
+// Second, no legal order is lost. Let r be the end of the log after the first piece. After tighten,
+// appends are called in order of their offsets, so those of the first piece come before those of
+// the second. A read that must have seen an end below r is called no later than the last append
+// before r, so it is in the first piece. A read that must have seen an end above r is called no
+// earlier than the first append after r, so it is in the second piece. Every other read may have
+// seen r. If a legal order of the whole log has such a read on the wrong side of r, the read can be
+// moved to r.
 func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 	slices.SortStableFunc(list, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	left := stepsAtLeast + stepsPerOperation*len(list)
@@ -188,7 +191,8 @@ func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 	return all
 }
 
-// pieceLength gives the length of the next piece of a list that is sorted by call time.
+// pieceLength returns how many operations of a list sorted by call time are searched next:
+// pieceSize, extended so that operations with the same call time stay together.
 func pieceLength(list []porcupine.Operation) int {
 	n := min(pieceSize, len(list))
 	for n < len(list) && list[n].Call == list[n-1].Call {
@@ -212,10 +216,11 @@ func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {
 	return p.searchPieces(list)
 }
 
-// tighten narrows the interval of every operation to the time in which it can have taken effect:
-// not before an operation with a strictly smaller rank was invoked, and not after one with a
-// strictly larger rank returned. It returns false if this leaves no time for an operation, or if no
-// rank fits it. Then the history is illegal.
+// tighten narrows the interval of every operation to the time in which it can have taken effect.
+// Offsets give a partial order of the operations (see rank). An operation takes effect after all
+// its predecessors in this order were invoked, and before any successor returned. tighten returns
+// false if an interval becomes empty, or if no end of the log fits a read. Then the history is
+// illegal.
 func (p *partition) tighten(list []porcupine.Operation) bool {
 	type entry struct {
 		low, high    rank

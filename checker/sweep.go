@@ -21,8 +21,8 @@ const (
 	classes
 )
 
-// rank numbers the states and steps of a log: 2e means "the end is e", and 2o+1 means "the record
-// at o is appended".
+// rank puts reads and appends on one scale, in log order: 2e means "the end of the log is e", and
+// 2o+1 means "the record at offset o is appended". So this append lies between the ends o and o+1.
 type rank int64
 
 const noUpper rank = math.MaxInt64
@@ -43,13 +43,13 @@ type item struct {
 	invoke, deadline histories.Index
 }
 
-// violation is a pair of operations: y completed before x was invoked, although the ranks show that
-// x took effect before y.
+// violation is a pair of operations: y completed before x was invoked, although their offsets show
+// that x took effect before y.
 type violation struct{ x, y *item }
 
-// sweep finds the violations among the items. If several violations have an x of the same class, it
-// returns only the one whose y has the lowest rank. pairs counts the pairs of items that it
-// checked.
+// sweep finds pairs of operations whose order in real time contradicts their order in the log (see
+// violation). For each class of the later operation (append, fetch, list) it returns only the first
+// violation in log order. pairs counts the pairs of items that it checked.
 func sweep(items []item) (violations []violation, pairs int64) {
 	byUpper := make([]*item, len(items))
 	for i := range items {
@@ -80,9 +80,10 @@ func sweep(items []item) (violations []violation, pairs int64) {
 	return violations, pairs
 }
 
-// rankItems returns a partition's operations as items for the sweep, without disputed batches. If a
-// read contradicts itself, rankItems reports that, and legal is false: the read returned an end
-// inside a batch, or its bounds exclude each other.
+// rankItems converts a partition's appends and reads to the input of sweep. It leaves out batches
+// whose offsets are unknown or disputed. If a read contradicts itself, rankItems adds an anomaly,
+// and legal is false: the read returned an end inside a batch, or its lower bound on the end
+// exceeds its upper bound.
 func (p *partition) rankItems(bounds []bound) (items []item, legal bool) {
 	items = make([]item, 0, len(p.sends)+len(bounds))
 	legal = true
@@ -115,12 +116,12 @@ func (s *send) deadline() histories.Index {
 	return s.Deadline()
 }
 
-// span is the range of ranks that a read can have. A bound inside a batch is moved to the batch's
-// edge.
+// span is the range of log ends that a read may have seen, as ranks (twice the offset).
 type span struct{ low, high rank }
 
-// widen converts bounds of the log's end to ranks. If a bound is inside a batch, it is moved to the
-// batch's edge. The result inside reports whether the lower bound was moved.
+// widen converts bounds of the log's end to ranks (twice the offset). A log never ends inside a
+// batch, so a lower bound there moves up to the batch's end, and an upper bound down to its base.
+// The result inside reports whether the lower bound was moved.
 func (p *partition) widen(least, most api.Offset) (s span, inside bool) {
 	_, least, inside = p.batchAt(least)
 	s = span{rank(2 * least), noUpper}
@@ -131,8 +132,8 @@ func (p *partition) widen(least, most api.Offset) (s span, inside bool) {
 	return s, inside
 }
 
-// readItem returns the item for a read. If the read contradicts itself, readItem reports that, and
-// ok is false.
+// readItem converts a read to an input of sweep. If the read contradicts itself, readItem adds an
+// anomaly, and ok is false.
 func (p *partition) readItem(b *bound) (x item, ok bool) {
 	s, inside := p.widen(b.least, b.most)
 	x = item{

@@ -12,9 +12,9 @@ import (
 type timeCheck struct{ *partition }
 
 // checkTimes checks the answers to searches for time stamps. The record at the returned offset must
-// have the returned time stamp, and no record between the log start and this offset may fit the
-// search. This needs no order of the operations, because the record at an offset never changes.
-// Only the end of the log changes, and the judges of the order check the end.
+// have the returned time stamp, and no record between the log start and this offset may have the
+// requested time stamp or a later one. This needs no order of the operations, because the record at
+// an offset never changes. Only the end of the log changes, and judgeOrder checks the end.
 func (p timeCheck) checkTimes() {
 	var known stamps
 	for _, o := range p.lists {
@@ -71,8 +71,8 @@ func (p timeCheck) gatherStamps() stamps {
 	return tree
 }
 
-// first() searches for a record that has the given time stamp or a later one. The search starts at
-// a given offset. It returns the offset of the first such record, or noMost if there is none.
+// first searches for a record that has the given time stamp or a later one. The search starts at a
+// given offset. It returns the offset of the first such record, or noMost if there is none.
 func (t stamps) first(from api.Offset, at int64) api.Offset {
 	n := len(t) / 2
 	if from >= api.Offset(n) {
@@ -82,7 +82,7 @@ func (t stamps) first(from api.Offset, at int64) api.Offset {
 	i := n + int(from)
 	for t[i] < at {
 		for i%2 == 1 {
-			i /= 2 // the search has passed every leaf below i
+			i /= 2 // i is a right child: climb until there is a sibling to the right
 		}
 		if i == 0 {
 			return noMost

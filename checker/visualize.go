@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Limits of a picture. A larger picture would be unreadable, and porcupine would take exponential
-// time to search its operations.
+// Limits of the picture that Visualize draws. A larger picture would be unreadable, and porcupine
+// would take exponential time to search its operations.
 const (
 	mostPicturedOffsets = 100
 	mostPicturedReads   = 200
@@ -82,7 +82,7 @@ func newView(p *partition, r *Report) *view {
 }
 
 // center returns the offset around which the picture shows the log: that of the anomaly, or an end
-// of the log that one of its operations saw.
+// of the log seen by one of the operations that prove the anomaly.
 func (v *view) center(a *Anomaly) api.Offset {
 	if a.Offset >= 0 {
 		return a.Offset
@@ -98,7 +98,7 @@ func (v *view) center(a *Anomaly) api.Offset {
 	return 0
 }
 
-// operations() returns the operations to draw, each with its original interval. If an operation has
+// operations returns the operations to draw, each with its original interval. If an operation has
 // no completion, it lasts until the end of the history.
 func (v *view) operations(end histories.Index) []porcupine.Operation {
 	var list []porcupine.Operation

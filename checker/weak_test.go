@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// A history without a final read is weak if some acknowledged value was never read.
+// With the Recorded thresholds, the verdict is Weak if nothing was acknowledged, or if some
+// acknowledged value was never read.
 func TestWeakWhereNobodyRead(t *testing.T) {
 	for name, c := range map[string]struct {
 		run  func(*reading)
@@ -37,7 +38,8 @@ func TestWeakWhereNobodyRead(t *testing.T) {
 	}
 }
 
-// A run that proves too little is weak, and the reasons say why.
+// A legal run with fewer operations or faults than its thresholds require gets the verdict Weak,
+// and the reasons name the missed threshold.
 func TestWeak(t *testing.T) {
 	h, facts := generate(1, shape{clients: 3, steps: 300, partitions: 1, batch: 1, most: 4, final: true})
 	enough := checker.Thresholds{Operations: 50, Acknowledged: 50, LeaderChanges: 2, LossyCrashes: 1, Cuts: 1, FinalRead: true}

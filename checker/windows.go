@@ -18,22 +18,23 @@ const (
 )
 
 // window is the part of a history in which the end of the log grows from the offset low to the
-// offset high. If an operation shows an end outside this range, the window replaces this end by low
-// or high. If the whole history has a legal order, each window has one too. If a read returned an
-// end that was too low, every window that contains this end is illegal.
+// offset high. An end outside this range is clamped to low or high. If the whole history has a
+// legal order, each window has one too. If a read returned an end that was too low, every window
+// that contains this end is illegal.
 type window struct {
 	p         *partition
 	low, high api.Offset
 	list      []porcupine.Operation
 	// before: of the operations that show an end of at most low, the one that began last. after: of
 	// the operations that show an end of at least high, the one that ended first. The window leaves
-	// the others out, because they follow from these two.
+	// the others out, because these two constrain the order the most.
 	before, after *porcupine.Operation
 }
 
-// searchWindows runs porcupine on windows of the log with the original intervals. The windows are
-// spread evenly if the sweep found the partition legal, and otherwise lie where the sweep found
-// violations. It returns whether porcupine agrees with the sweep on every window.
+// searchWindows cross-checks the sweep (sweep.go): it runs porcupine on a few windows of the log,
+// with the operations' recorded times. The windows are spread evenly if the sweep found the
+// partition legal, and otherwise lie where the sweep found violations. It returns whether porcupine
+// agrees with the sweep on every window.
 func (p *partition) searchWindows(bounds []bound) bool {
 	var lows []api.Offset
 	if p.report.Sweep == Linearizable {
@@ -56,7 +57,8 @@ func (p *partition) searchWindows(bounds []bound) bool {
 	return agree
 }
 
-// window() builds the window that starts at the offset low.
+// window collects porcupine's input for the windowOffsets offsets from low on. The range is
+// extended to whole batches at both ends.
 func (p *partition) window(low api.Offset, bounds []bound) *window {
 	w := &window{p: p}
 	w.low, _, _ = p.batchAt(low)
@@ -86,7 +88,7 @@ func (p *partition) window(low api.Offset, bounds []bound) *window {
 	return w
 }
 
-// take() adds to the window what an operation shows about the end of the log. The operation is a
+// take adds to the window what an operation shows about the end of the log. The operation is a
 // read, or an append outside the window.
 func (w *window) take(o *histories.Operation, deadline histories.Index, least, most api.Offset) {
 	below, above := most <= w.low, least >= w.high

@@ -12,9 +12,9 @@ import (
 
 // WriteEDN writes the history as op maps of Jepsen, one per line. So jepsen.tests.kafka can judge
 // it, and Read can read it again without loss. Produce and fetch become transactions of :send and
-// :poll. The key of a partition is an integer: its rank among the partitions of the history, by
-// topic and number. A produce of several values becomes one transaction with a :send for each
-// value. A note becomes an :info of the process :nemesis.
+// :poll. The key of a partition is an integer: its position among the partitions of the history,
+// sorted by topic and number. A produce of several values becomes one transaction with a :send for
+// each value. A note becomes an :info of the process :nemesis.
 //
 // Fields that :value does not contain are written after it, under their names in JSON Lines. Jepsen
 // ignores these fields, and also operations that it does not know. Jepsen expects each process to
@@ -46,8 +46,8 @@ func (h *History) WriteEDN(to io.Writer) error {
 type ednWriter struct {
 	line []byte
 	keys map[place]int
-	// calls[p] is the last call of process p. WriteEDN writes the call twice: when it begins and
-	// when it completes.
+	// calls[p] is the last call of process p. It is kept because a completion in Jepsen's format
+	// repeats the key and the values of its invocation.
 	calls map[Process]*Call
 }
 
@@ -92,7 +92,7 @@ func (w *ednWriter) writeEvent(e *Event) error {
 
 func (w *ednWriter) appendField(f field, e *Event) {
 	w.line = append(append(append(w.line, ", :"...), f.name...), ' ')
-	w.line = f.put(w.line, e) // JSON without objects is EDN, where commas are blanks
+	w.line = f.put(w.line, e) // put writes JSON scalars and arrays, which are valid EDN too
 }
 
 // inValue reports whether a field of the event is written inside :value. Other fields have keys of

@@ -27,7 +27,7 @@ const Nemesis Process = -1
 // number.
 type Value int64
 
-// Unreadable is the value of a record that is too short for a payload.
+// Unreadable is the value of a record that is shorter than MinPayload, and so cannot carry one.
 const Unreadable Value = -1
 
 // NoOffset stands for an offset that the client was not told.
@@ -46,7 +46,7 @@ const (
 	Fail
 	// Info: the operation may have happened, or may still happen.
 	Info
-	// Noted: something that no client saw.
+	// Noted: a note, such as a fault or a change of leader. It belongs to no operation.
 	Noted
 )
 

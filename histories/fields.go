@@ -289,8 +289,8 @@ func getTimes(raw []byte, e *Event) error {
 	return nil
 }
 
-// integers(raw, list) parses a JSON list of integers, and stores them in list. It returns false for
-// anything else, null included.
+// integers parses a JSON list of integers, and stores them in list. It returns false for anything
+// else, null included.
 func integers[T ~int64](raw []byte, list *[]T) bool {
 	if plain, ok := plainIntegers[T](raw); ok {
 		*list = plain

@@ -29,7 +29,8 @@ func Read(from io.Reader) (*History, error) {
 		return readEDN(text)
 	}
 	r := newReader(text)
-	// Collect the events in parts, because a list that grows is copied again and again.
+	// Collect the events in chunks and join them once at the end, because one large slice would be
+	// copied every time it grows.
 	const part = 1 << 14
 	var parts [][]Event
 	for {
@@ -76,10 +77,10 @@ type Operation struct {
 	Code   api.Code
 }
 
-// Deadline returns the index of an event. If the operation took effect at all, it did so before
-// this event. Usually that is the operation's completion. But after an unknown outcome, the
-// operation may still take effect at any time, so Deadline returns Never. A fetch that returned
-// records is an exception, because it read them before its completion.
+// Deadline returns the index of the event by which the operation took effect, if it did at all.
+// Usually that is the operation's completion. But after an unknown outcome, the operation may still
+// take effect at any time, so Deadline returns Never. A fetch that returned records is an
+// exception, because it read them before its completion.
 func (o *Operation) Deadline() Index {
 	if o.Outcome == Info && o.Answer == nil {
 		return Never
@@ -116,7 +117,8 @@ func (h *History) Operations() ([]Operation, error) {
 	return operations, nil
 }
 
-// Notes returns the events that no client saw, in order.
+// Notes returns the events that belong to no operation, such as faults and changes of leader, in
+// order.
 func (h *History) Notes() []Event {
 	var notes []Event
 	for _, e := range h.Events {

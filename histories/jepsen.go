@@ -24,13 +24,13 @@ const jepsenTopic = "key"
 // operation. As these operations overlap, each has its own process.
 type jepsen struct {
 	// events are unsorted until the method history sorts them. Until then, the index of an event is
-	// the position of the op map from which it was made.
+	// the position in Jepsen's history of the entry from which it was made.
 	events []Event
 	moment
 	clients map[Process]*jepsenClient
-	// spares counts the processes that the translation adds to those of Jepsen. At first they have
-	// the numbers -2, -3 and so on. The method history gives them the numbers after last, which is
-	// the highest number of a process of Jepsen.
+	// spares counts the processes that the translation adds to those of Jepsen. They are numbered
+	// -2, -3 and so on until last, the highest process number in Jepsen's history, is known. The
+	// method history then renumbers them from last+1.
 	spares Process
 	last   Process
 }
@@ -82,7 +82,7 @@ func newJepsenOp(form edn.Form) (op jepsenOp) {
 
 func newJepsen() *jepsen { return &jepsen{clients: make(map[Process]*jepsenClient)} }
 
-// add translates an op map.
+// add translates one event of Jepsen's history.
 func (j *jepsen) add(form edn.Form) error {
 	if form.Kind() != edn.Map {
 		return fmt.Errorf("not an operation of Jepsen: %s", shortText(form.AppendJSON(nil)))
@@ -90,7 +90,7 @@ func (j *jepsen) add(form edn.Form) error {
 	op := newJepsenOp(form)
 	j.at++
 	if time, ok := op.time.Int(); ok {
-		j.now = max(j.now, Time(time)) // threads of Jepsen may write their times down a little late
+		j.now = max(j.now, Time(time)) // Jepsen's threads may log times slightly out of order
 	}
 	number, ok := op.process.Int()
 	switch {
@@ -139,7 +139,8 @@ func (j *jepsen) note(op *jepsenOp) {
 	}})
 }
 
-// lane returns the process that does the i-th micro-operation of a client.
+// lane returns the process for the i-th send or poll within a client's operation. Each needs its
+// own process, because they overlap in time.
 func (j *jepsen) lane(c *jepsenClient, i int) Process {
 	for i >= len(c.lanes) {
 		c.lanes = append(c.lanes, j.spareProcess())
@@ -318,7 +319,7 @@ func closeGaps(operations []Operation) {
 // countBelow returns how many offsets in an ascending list are below a limit.
 func countBelow(offsets []api.Offset, limit api.Offset) api.Offset {
 	if limit >= 0 && limit < api.Offset(len(offsets)) && offsets[limit] == limit {
-		return limit // there are no gaps before it
+		return limit // the list has every offset from 0 to limit
 	}
 	n, _ := slices.BinarySearch(offsets, limit)
 	return api.Offset(n)

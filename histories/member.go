@@ -9,8 +9,9 @@ import (
 )
 
 // Member adds to the history what one member of a consumer group does: which partitions it reads,
-// what it receives and processes, and how its reading ends. Whenever the member gets a partition,
-// the history shows its fetches there under a new process number. A Member has no lock.
+// what it receives and processes, and whether a partition is revoked or lost. Whenever the member
+// gets a partition, the history shows its fetches there under a new process number. A Member is not
+// safe for concurrent use.
 type Member struct {
 	// ID is the latest member id that the coordinator gave.
 	ID uint64
@@ -54,8 +55,8 @@ func (m *Member) Assigned(at Time, topic string, partition api.Partition, offset
 	})
 }
 
-// Reads returns the spell in which the member now reads a partition. It is nil if the member does
-// not read the partition.
+// Reads returns the member's current period of ownership of a partition, or nil if the member does
+// not own the partition.
 func (m *Member) Reads(topic string, partition api.Partition) *Spell {
 	return m.spells[place{topic, partition}]
 }
@@ -73,7 +74,7 @@ func (m *Member) Processed(at Time) {
 }
 
 // Ended adds a note: the member has stopped reading a partition, because the partition was Revoked
-// or Lost. If the spell had ended already, Ended does nothing.
+// or Lost. If the period of ownership s has ended already, Ended does nothing.
 func (m *Member) Ended(at Time, op Op, s *Spell) {
 	if s == nil || m.spells[s.place] != s {
 		return
@@ -92,9 +93,9 @@ func (m *Member) Handed(at Time, topic string, partition api.Partition, records 
 	}
 	first := records[0].Offset
 	if first != s.next {
-		// The member skips offsets, for example those of deleted records. In a history, only a new
-		// process may do that. If the member skipped existing records, the checker finds that
-		// nobody received them.
+		// The member skips offsets, for example those of deleted records. Record the fetch under a
+		// new process, because a process is expected to read on where it stopped. If the member
+		// skipped existing records, the checker finds that nobody received them.
 		s.process = m.recorder.NewProcess()
 	}
 	m.recorder.Invoke(at, s.process, Call{

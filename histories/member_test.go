@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// If Ended is called late for an old spell, the member's next spell on the same partition goes on.
+// A member loses a partition and is assigned it again. A late call of Ended for the first period of
+// ownership (spell) must record nothing, and leave the second period open.
 func TestMember(t *testing.T) {
 	var lines []string
 	r := NewRecorder(func(e Event) {
@@ -23,12 +24,12 @@ func TestMember(t *testing.T) {
 	m.Handed(2, "t", 0, []Record{{Offset: 10}, {Offset: 11}})
 	m.Handed(3, "t", 0, []Record{{Offset: 12}})
 	m.Processed(3)
-	m.Processed(3) // recorded already
+	m.Processed(3) // nothing new is processed, so this adds no note
 	first := m.Reads("t", 0)
 	m.Ended(4, Lost, first)
 	m.ID = 2
 	m.Assigned(5, "t", 0, 12, true)
-	m.Ended(6, Revoked, first) // the first spell was lost before the member could give it up
+	m.Ended(6, Revoked, first) // ignored: the first ownership has already ended as Lost
 	m.Handed(7, "t", 0, []Record{{Offset: 15}})
 	m.Assigned(7, "t", 1, 0, false)
 	m.Handed(7, "t", 1, []Record{{Offset: 0}})

@@ -21,8 +21,9 @@ type plainField struct{ name, value []byte }
 // mostFields limits the number of fields in a plain line. No event has so many.
 const mostFields = 16
 
-// parsePlain reads a plain line without unknown fields. For any other line, valid or not, it
-// returns false. Then parseLine reads the line.
+// parsePlain is the fast parser for a plain line (ASCII JSON without escapes) that has only known
+// fields. For any other line, valid or not, it returns false, and the caller falls back on
+// parseLine.
 func (p *plainFields) parsePlain(line []byte) (Event, bool) {
 	if !p.cut(line) {
 		return Event{}, false
@@ -32,7 +33,7 @@ func (p *plainFields) parsePlain(line []byte) (Event, bool) {
 }
 
 // cut splits a line into its fields, which replace those of the previous line. It returns false if
-// the line is not plain.
+// the line is not a plain JSON object (see plainFields).
 func (p *plainFields) cut(line []byte) bool {
 	p.count, p.left = 0, 0
 	c := cursor{text: line}
@@ -79,7 +80,8 @@ func (p *plainFields) has(name string) bool {
 	return false
 }
 
-// cursor reads plain JSON. It refuses everything else, even if it is valid JSON.
+// cursor reads a plain subset of JSON: ASCII strings without escapes, integers, true and lists. It
+// refuses everything else, even if it is valid JSON.
 type cursor struct {
 	text []byte
 	at   int
@@ -106,8 +108,8 @@ func (c *cursor) take(b byte) bool {
 	return true
 }
 
-// value skips the next value, and returns its text, or nil if the value is not plain. It does not
-// check what is in a list.
+// value skips the next value, and returns its text, or nil unless the value is an ASCII string
+// without escapes, an integer, true or a list. It does not check the syntax inside a list.
 func (c *cursor) value() []byte {
 	first := c.peek()
 	start := c.at
@@ -130,7 +132,8 @@ func (c *cursor) value() []byte {
 	return c.text[start:c.at]
 }
 
-// skipString skips a string. It returns false if the string is not plain.
+// skipString skips a string. It returns false if the string is unterminated, or has an escape or a
+// byte that is not printable ASCII.
 func (c *cursor) skipString() bool {
 	for c.at++; c.at < len(c.text); c.at++ {
 		switch b := c.text[c.at]; {
@@ -144,7 +147,8 @@ func (c *cursor) skipString() bool {
 	return false
 }
 
-// skipList skips a whole list, with the lists in it. It returns false if the list is not plain.
+// skipList skips a whole list, with the lists in it. It returns false if the list is unterminated,
+// or has an escape in a string, a zero byte or a byte above '~'.
 func (c *cursor) skipList() bool {
 	depth := 0
 	for c.at < len(c.text) {
@@ -169,8 +173,8 @@ func (c *cursor) skipList() bool {
 	return false
 }
 
-// integer reads an integer. It refuses the text -0 and the lowest int64. It stops before a point or
-// an exponent, so the caller has to check what follows.
+// integer reads an integer. It leaves the rare cases -0 and math.MinInt64 to the slow parser by
+// returning false. It stops before a point or an exponent, so the caller has to check what follows.
 func (c *cursor) integer() (int64, bool) {
 	negative := c.take('-')
 	start, n := c.at, uint64(0)

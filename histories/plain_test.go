@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Every example line in the documentation is plain, also with the white space that other programs
-// write.
+// The fast parser, ParsePlain, accepts the example lines of the package doc, also with extra white
+// space, and agrees with the general parser. It may refuse a line with a corrupt record.
 func TestPlainLines(t *testing.T) {
 	for _, line := range documentedLines(t) {
 		spaced := strings.NewReplacer(",", ", ", ":", ": ").Replace(line)

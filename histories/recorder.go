@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Recorder numbers the events of a history, and checks that its callers follow the rules. It has no
-// clock and no lock: callers pass the time, and only one goroutine at a time may call it.
+// Recorder numbers the events of a history, and checks that its callers follow the rules of the
+// format. It has no clock and no lock: callers pass the time, and only one goroutine at a time may
+// call it.
 //
 // A call that breaks a rule is a bug of the caller, and panics. For example, a process must not
 // have two operations under way, or act again after Info.

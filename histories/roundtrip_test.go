@@ -63,7 +63,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// The checker's test histories do not change either when they are written and read back.
+// The checker's test histories stay the same when they are written and read back.
 func TestRecordedHistories(t *testing.T) {
 	names, err := filepath.Glob("../checker/testdata/*.jsonl")
 	if err != nil || len(names) == 0 {
@@ -222,7 +222,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// WriteEDN writes the op maps that its documentation shows.
+// WriteEDN writes each event as one map in Jepsen's format, as its documentation shows.
 func TestEDN(t *testing.T) {
 	var h histories.History
 	r := histories.NewRecorder(h.Append)

@@ -122,7 +122,7 @@ func TestOperations(t *testing.T) {
 	readBack(t, &h)
 }
 
-// A recorder panics if a caller breaks a rule.
+// A recorder panics on a call that would make the history malformed.
 func TestRecorderPanics(t *testing.T) {
 	send := histories.Call{Op: histories.Produce, Topic: "t", Values: []histories.Value{1}}
 	for name, wrong := range map[string]func(r *histories.Recorder, p histories.Process){

@@ -23,7 +23,8 @@ type Reader struct {
 	scanner *bufio.Scanner
 	line    int
 	rules   rules
-	// The field plain is used again for every line, to save memory.
+	// The field plain is the fast parser's buffer. It is reused for every line to avoid
+	// allocations.
 	plain plainFields
 	// The map unknown has the names of the unknown fields found so far, but at most
 	// textfile.MaxUnknown names.
@@ -35,7 +36,7 @@ func NewReader(from io.Reader) *Reader {
 	return newReader(textfile.NewReader(textfile.Unpack(from)))
 }
 
-// newReader reads lines of plain text.
+// newReader reads lines that are already decompressed and in UTF-8.
 func newReader(text io.Reader) *Reader {
 	s := bufio.NewScanner(text)
 	s.Buffer(nil, MaxLine)
@@ -70,8 +71,8 @@ func (r *Reader) parseAndCheck(line []byte) (Event, error) {
 		e, err = parseLine(line, r.unknown)
 	}
 	if err != nil {
-		// Few files have numbers such as 1000.0. To save time, rewrite them only if the line cannot
-		// be read otherwise.
+		// Few files have numbers such as 1000.0. To save time, rewrite them as integers only after
+		// parsing has failed.
 		e, err = parseLine(textfile.WholeNumbers(line), r.unknown)
 	}
 	if err == nil {

@@ -44,14 +44,15 @@ func Ring(nodes []string) [][]string {
 	return sides
 }
 
-// inForce is a fault with the time of its start.
+// inForce is a fault that has started and not yet ended, with the time of its start.
 type inForce struct {
 	id    int
 	since Time
 	fault Fault
 }
 
-// Check returns an error if a value is out of range. Faults may be written by hand.
+// Check returns an error if a value is out of range. The check is needed because users may write
+// faults by hand.
 func (f *Fault) Check() error {
 	if f.Flap < 0 || f.Flap > maxTime {
 		return fmt.Errorf("network fault: flap is %d ns; it is from 0 to an hour", f.Flap)

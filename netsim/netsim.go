@@ -44,7 +44,8 @@ type Delivery struct {
 // Intact marks a copy that was not damaged.
 const Intact = -1
 
-// Counts says how many messages met each fate.
+// Counts says how many messages were sent, and how many were dropped, delayed, duplicated or
+// damaged, by cause.
 type Counts struct {
 	Sent, Cut, Lost, Overflowed, Broken            int64
 	Duplicated, Reordered, Tailed, Queued, Damaged int64

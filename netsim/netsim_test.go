@@ -168,7 +168,8 @@ func TestDrawsAreApart(t *testing.T) {
 	}
 }
 
-// TestLinksAreApart: the random numbers of two links, two classes or two copies are different.
+// TestLinksAreApart: each link, each class of link and each copy of a duplicated message draws its
+// own jitter, so no two arrival times are equal.
 func TestLinksAreApart(t *testing.T) {
 	n := New(7, Profile{Jitter: Time(second), Duplicate: million})
 	arrivals := map[Time]int{}

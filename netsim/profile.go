@@ -45,7 +45,8 @@ type Profile struct {
 	HalfOpenLimit Time  `json:"half_open_limit,omitempty"`
 }
 
-// Check returns an error if a value is out of range. Profiles may be written by hand.
+// Check returns an error if a value is out of range. The check is needed because users may write
+// profiles by hand.
 func (p *Profile) Check() error {
 	for _, c := range []struct {
 		name  string
@@ -75,7 +76,7 @@ func (p *Profile) Check() error {
 	return nil
 }
 
-// worsen adds the conditions of a fault. If there are several faults, their order makes no
+// worsen adds q, the profile of a fault, to p. If there are several faults, their order makes no
 // difference.
 func (p *Profile) worsen(q *Profile) {
 	p.Latency = min(p.Latency+q.Latency, maxTime)

@@ -13,8 +13,9 @@ import (
 // Config describes a workload. Clients, Ops, Length and Partitions must be above 0.
 type Config struct {
 	// Clients is the number of clients that act at the same time. The first client mostly produces,
-	// and the second mostly reads; each has up to Window operations under way. The last client also
-	// creates and deletes its own topics. All other clients mix reads, writes and deletions.
+	// and the second mostly reads; both have several operations under way at once (see Window). The
+	// last client also creates and deletes its own topics. All other clients mix reads, writes and
+	// deletions.
 	Clients int `json:"clients" needed:"true"`
 	// Ops is the number of operations of each client.
 	Ops int `json:"ops"`
@@ -49,8 +50,8 @@ type Config struct {
 // Standard is the workload of the standard plan: 60 s of 5 clients on 4 partitions.
 var Standard = Config{Clients: 5, Ops: 600, Length: 60_000_000_000, Topic: "log", Partitions: 4}
 
-// Window is how many operations a client may have under way at the same time. The first two clients
-// may have many.
+// Window is how many operations a client may have under way at the same time. The first two
+// clients, the main producer and the main reader, pipeline their operations.
 func (c Config) Window(client int) int {
 	if client < 2 {
 		return 8
@@ -145,7 +146,8 @@ func (g *generator) op(client, n int) Op {
 
 // stamp adds a time stamp to an operation that produces. Usually it is near the time of the
 // operation, but one in sixteen is more than a year off. Some reading operations become a search by
-// time stamp.
+// time stamp. Half of the searches are made to find no record, because that answer needs a quorum's
+// confirmation.
 func (g *generator) stamp(o *Op) {
 	const (
 		epoch   = 1_750_000_000_000
@@ -166,7 +168,7 @@ func (g *generator) stamp(o *Op) {
 			o.Action = AtTime
 			o.Stamp = (at + blurred - g.draw(o, drawStamp, 12*blurred)) / coarse * coarse
 			if g.draw(o, drawFar, 2) == 0 {
-				o.Stamp += 2 * far // after all records, to test the answer "none", which a quorum has to confirm
+				o.Stamp += 2 * far // later than every record, so that the search finds none
 			}
 		}
 	}
@@ -185,8 +187,8 @@ func (g *generator) at(o *Op) histories.Time {
 	return histories.Time(o.Number)*step + histories.Time(g.draw(o, drawTime, int64(step)+1))
 }
 
-// partition chooses the hot partition for half of the operations, and a random one for the rest.
-// The random partition may not exist yet.
+// partition sends half of the operations to one hot partition, which the seed selects, and the rest
+// to a random partition. That may be one that the topic only gets later in the run.
 func (g *generator) partition(o *Op) api.Partition {
 	n := int64(g.config.Partitions)
 	if g.draw(o, drawHot, 2) == 0 {
@@ -209,8 +211,8 @@ func (g *generator) pick(o *Op, from []weighted) Action {
 	panic("workloads: weights do not add up")
 }
 
-// episode is the number of operations in an episode. In each episode, the last client uses either
-// only its own topic or only the shared one.
+// episode is the length of the blocks into which the last client's operations are divided. Within
+// one episode, this client uses either only its own topic or only the shared one.
 const episode = 24
 
 // isOnOwnTopic reports whether an operation is on the client's own topic. The answer is the same
@@ -222,8 +224,8 @@ func (g *generator) isOnOwnTopic(o *Op) bool {
 }
 
 // onOwn chooses an operation on the client's own topic. The first operation of an episode creates
-// the topic, and the last one deletes it. There are only two names, so topics are created again
-// under used names.
+// the topic, and the last one deletes it. Episodes alternate between two names, so that the names
+// of deleted topics are reused.
 func (g *generator) onOwn(o *Op) {
 	names := g.config.OwnTopics()
 	o.Own = true

@@ -32,7 +32,8 @@ const (
 	Latest   Action = "latest"
 	// AtTime asks for the first record with the time stamp Stamp or a later one.
 	AtTime Action = "at-time"
-	// Trim deletes the first Part thousandths of the known log, TrimAll all records.
+	// Trim deletes the oldest records: Op.Part thousandths of the log as the client knows it.
+	// TrimAll deletes all records.
 	Trim    Action = "trim"
 	TrimAll Action = "trim-all"
 	// Create and Delete create and delete the client's own topic. While the topic does not exist,
@@ -64,8 +65,9 @@ type Op struct {
 	Count int `json:"count,omitempty"`
 	// Size is the size of each record's value, in bytes.
 	Size int `json:"size,omitempty"`
-	// Part is a place in the known log, in thousandths of its length: 500 is the middle. Reread
-	// fetches from there, and Trim deletes the records before it.
+	// Part is a position between the log start and the end as the client knows them, in
+	// thousandths: 500 is the middle. Reread fetches from there, and Trim deletes the records
+	// before it.
 	Part int64 `json:"part,omitempty"`
 	// Stamp is the time stamp of the first record to produce, or the time stamp to search for, in
 	// milliseconds since 1970. If it is 0, records get the time of the client's clock.
@@ -78,7 +80,7 @@ type Op struct {
 const MaxRecords = 256
 
 // Time is the time stamp of the i-th record, 0 if the operation has none. The time stamps of a
-// batch are not in order, on purpose.
+// batch are out of order on purpose: i*37%64 scatters them over 64 ms.
 func (o *Op) Time(i int) api.Milliseconds {
 	if o.Stamp == 0 {
 		return 0

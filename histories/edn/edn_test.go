@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/histories/edn"
 )
 
-// read(text) returns the forms of a text as JSON, one per line.
+// read returns the forms of a text as JSON, one per line.
 func read(text string) (string, error) {
 	var b []byte
 	for r := edn.NewReader(strings.NewReader(text)); ; {

@@ -161,8 +161,8 @@ func (f Form) AppendJSON(b []byte) []byte {
 }
 
 // dropQuote drops the quotes and backslashes of a list or map that becomes the name of a JSON
-// field. Otherwise they would need escapes. If a map is the key of a map, and so on, the text would
-// double in length at every level.
+// field. Escaping them instead would double the backslashes at every level where a map is the key
+// of another map, so the text would grow exponentially.
 func dropQuote(c rune) rune {
 	if c == '"' || c == '\\' {
 		return -1

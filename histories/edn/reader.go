@@ -12,7 +12,7 @@ import (
 
 // Limits for the size of a form. Without them, a damaged file could look like one endless form.
 const (
-	// MaxText is how many bytes all texts in a form may have together.
+	// MaxText is how many bytes the strings, keywords and symbols in a form may have together.
 	MaxText = 16 << 20
 	// MaxForms is how many forms may be inside one form.
 	MaxForms = 4 << 20
@@ -99,8 +99,8 @@ func (r *Reader) syntaxError(format string, args ...any) error {
 	return fmt.Errorf("%w: line %d: %s", ErrSyntax, r.line, fmt.Sprintf(format, args...))
 }
 
-// r.skip(depth) returns the first byte of the next form, or a closing bracket. It skips blanks,
-// comments, and forms after #_.
+// skip returns the first byte of the next form, or a closing bracket. It skips blanks, comments,
+// and forms that EDN's discard marker #_ comments out.
 func (r *Reader) skip(depth int) (byte, error) {
 	for {
 		c, err := r.from.ReadByte()
@@ -144,7 +144,7 @@ func (r *Reader) skipComment() error {
 	}
 }
 
-// discard skips #_ and the form after it.
+// discard skips EDN's discard marker #_ and the form after it.
 func (r *Reader) discard(depth int) error {
 	if err := r.checkLimits(depth); err != nil {
 		return err
@@ -283,7 +283,7 @@ func (r *Reader) readElements(end byte, depth int) error {
 func (r *Reader) readSymbol() error {
 	for len(r.text) <= MaxText {
 		if _, err := r.from.Peek(1); err != nil {
-			return nil // what follows will find the end, or the same error
+			return nil // the symbol ends here; the next read meets the EOF or the error again
 		}
 		ahead, _ := r.from.Peek(r.from.Buffered())
 		n := 0

@@ -34,7 +34,7 @@ func DecodeJSON[T any](from io.Reader, check func(*T) error) (value *T, unknown 
 		}
 	}
 	value = new(T)
-	if !json.Valid(text) { // which ends at the first error, however much follows
+	if !json.Valid(text) { // cheap on garbage: Valid stops at the first error
 		return nil, nil, explain(text, json.Unmarshal(text, value))
 	}
 	text = WholeNumbers(text)
@@ -43,8 +43,8 @@ func DecodeJSON[T any](from io.Reader, check func(*T) error) (value *T, unknown 
 	if strict.Decode(value) == nil && check(value) == nil {
 		return value, nil, nil
 	}
-	// Something is unknown, wrong or missing. Read the text again to find out what. This is slower,
-	// but few files need it.
+	// A field is unknown, invalid or missing. Read the text again to find out which. This is
+	// slower, but few files need it.
 	value = new(T)
 	if err := json.Unmarshal(text, value); err != nil {
 		return nil, nil, explain(text, err)

@@ -45,7 +45,7 @@ func whole(number []byte) []byte {
 	if _, exponent, _ := bytes.Cut(bytes.ToLower(number), []byte("e")); len(exponent) > longestExponent {
 		return nil
 	}
-	// A float64 would lose digits.
+	// Parse as a big.Rat, because a float64 cannot hold every 64-bit integer exactly.
 	value, ok := new(big.Rat).SetString(string(number))
 	if !ok || !value.IsInt() || value.Num().BitLen() > mostBits {
 		return nil

@@ -17,7 +17,7 @@ import (
 // NewReader returns the text of a file as UTF-8, without a byte-order mark. It recognizes UTF-16 by
 // this mark, and passes everything else on unchanged. NewReader waits for the first byte.
 func NewReader(from io.Reader) io.Reader {
-	b := bufio.NewReaderSize(from, 0) // small, so that larger reads go past it without a copy
+	b := bufio.NewReaderSize(from, 0) // the smallest buffer, so that large reads bypass it
 	// Look at one byte only, because a terminal may have no second byte yet. If it is ASCII, there
 	// is no byte-order mark.
 	if first, err := b.Peek(1); err != nil || first[0] < utf8.RuneSelf {

@@ -33,7 +33,7 @@ func (u *unpacker) Read(b []byte) (int, error) {
 }
 
 func open(file *bufio.Reader) (io.Reader, error) {
-	switch head, _ := file.Peek(4); { // an error comes again when the file is read
+	switch head, _ := file.Peek(4); { // ignore the error: the next read meets it again
 	case len(head) >= 2 && string(head[:2]) == "\x1f\x8b":
 		return gzip.NewReader(file)
 	case string(head) == "\x28\xb5\x2f\xfd":

@@ -108,14 +108,14 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 }
 
 const (
-	// The client may give up one in giveUpOneIn of the operations that change something. It gives
-	// the operation up after a random time below longestWish, unless the operation has ended.
+	// Of the operations that change the cluster's state, one in giveUpOneIn is cancelled after a
+	// random time below longestWish, unless it has ended by then.
 	giveUpOneIn = 16
 	longestWish = 2 * env.Second
 )
 
-// GivesUp reports whether the client gives an operation up if it takes long. It is meant for
-// operations that change something.
+// GivesUp reports whether op is among the operations that the client cancels after a random time.
+// The result only applies to operations that change the cluster's state: reads are never cancelled.
 func GivesUp(op workloads.Op) bool { return giveUpHash(&op)%giveUpOneIn == 0 }
 
 func giveUpHash(op *workloads.Op) uint64 { return prng.Hash(uint64(op.Client), uint64(op.Number)) }
@@ -180,8 +180,8 @@ func (r *Runner) fetch(s *slot, op *workloads.Op) {
 // fetches.
 const maxFetch = 16 << 10
 
-// offsetAt returns the offset at some thousandths of the known log. 0 is the log start, and 500 is
-// the middle.
+// offsetAt returns an offset between the log start and the end as the client knows them: 0
+// thousandths is the log start, and 500 is the middle.
 func (k *known) offsetAt(thousandths int64) api.Offset {
 	return k.start + (k.end-k.start)*api.Offset(thousandths)/1000
 }

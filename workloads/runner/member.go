@@ -15,9 +15,9 @@ type MemberConfig struct {
 	Log Log
 	// Options of the consumer. With AutoCommit the consumer commits by itself.
 	Options core.ConsumerOptions
-	// A poll returns up to Max records, and the member needs the time Work to process them. After
-	// every StallEvery-th poll it needs the time Stall instead; 0 means never. From the time Until
-	// on, it needs no time.
+	// A poll returns up to Max records, and processing them takes the time Work. After every
+	// StallEvery-th poll (0 means never), processing takes the time Stall instead. Once the run's
+	// clock reaches Until, processing is instant.
 	Max        int
 	Work       env.Time
 	StallEvery int
@@ -25,8 +25,9 @@ type MemberConfig struct {
 	Until      histories.Time
 	// If AutoCommit is off, the member commits at every CommitEvery-th poll.
 	CommitEvery int
-	// At every FailEvery-th poll, the member fails in the middle of the records. It then closes its
-	// consumer, and starts a new one. 0 means never. From the time Until on, it does not fail.
+	// At every FailEvery-th poll, the member fails halfway through processing the records. It then
+	// closes its consumer, and starts a new one. 0 means never. From the time Until on, it does not
+	// fail.
 	FailEvery int
 	// Name returns the name that a partition's topic has in the history. If Name is nil, the topic
 	// has the same name there.
@@ -127,7 +128,8 @@ func (m *Member) IsStatic(id uint64) bool {
 	return m.config.Options.Instance != "" && m.consumer != nil && m.consumer.Member() == id
 }
 
-// Crash ends the commits under way with an unknown outcome, because the core is gone.
+// Crash ends the commits under way with an unknown outcome, because the member's client has
+// crashed.
 func (m *Member) Crash() {
 	m.life++
 	for _, p := range slices.Sorted(maps.Keys(m.open)) {
@@ -147,7 +149,7 @@ func (m *Member) Stop(done func()) {
 // close closes the consumer after processing all records that were handed out.
 func (m *Member) close() {
 	if m.failing {
-		return // the callback that closed returned will see that the member is to stop
+		return // the consumer is closing already, and the callback from onClosed will call m.done
 	}
 	m.markProcessed()
 	m.consumer.Done()
@@ -211,8 +213,8 @@ func (m *Member) revoked(list []core.TopicPartition, release func()) {
 	})
 }
 
-// currentSpells returns the member's current spells on some partitions. It skips partitions that
-// the member does not read.
+// currentSpells returns the member's current periods of ownership of the listed partitions. It
+// skips partitions that the member does not read.
 func (m *Member) currentSpells(list []core.TopicPartition) (now []*spell) {
 	for _, p := range list {
 		if s := m.spells[p]; s != nil {
@@ -222,8 +224,8 @@ func (m *Member) currentSpells(list []core.TopicPartition) (now []*spell) {
 	return now
 }
 
-// end ends spells, and records this in the history. The member no longer reads the partitions of
-// these spells.
+// end ends the member's ownership of some partitions, and records this in the history as op:
+// Revoked or Lost.
 func (m *Member) end(op histories.Op, list []*spell) {
 	for _, s := range list {
 		if m.spells[s.of] == s {
@@ -316,7 +318,7 @@ func (m *Member) rememberCommit(list []core.CommitPosition) {
 }
 
 // commit commits the processed offsets of some partitions. If no offset is new, or if the consumer
-// commits by itself, it commits nothing. The callback then gets nil.
+// commits by itself, it commits nothing and calls back at once with a nil error.
 func (m *Member) commit(partitions []core.TopicPartition, then func(*api.Error)) {
 	var list []core.CommitPosition
 	for _, p := range partitions {

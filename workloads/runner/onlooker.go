@@ -31,7 +31,8 @@ type OnlookerConfig struct {
 	Pause env.Time
 }
 
-// Place is a partition of the topic that has this name at the moment.
+// Place identifies a partition by topic name, not by id, so it also applies to a topic that is
+// deleted and created again.
 type Place struct {
 	Topic     string
 	Partition api.Partition
@@ -41,7 +42,8 @@ type Place struct {
 type position struct {
 	id   api.TopicID
 	next api.Offset
-	// given: the process has already received the record before this position.
+	// given: the onlooker has received the record before next, so its next fetch is recorded with
+	// Call.Continue.
 	given bool
 }
 

@@ -21,7 +21,8 @@ type Reader struct {
 	topic     int
 	partition api.Partition
 	next, end api.Offset
-	// given: the process has already received the record before this position.
+	// given: the reader has received the record before next, so its next fetch is recorded with
+	// Call.Continue.
 	given bool
 	// failures counts failed reads of the partition. At maxFailures the reader skips the partition.
 	failures int

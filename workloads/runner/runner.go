@@ -58,12 +58,12 @@ type Runner struct {
 	epoch    api.Epoch
 }
 
-// slot is room for one operation at a time. In the history, a slot is a process. If the outcome of
-// an operation is unknown, the slot continues as a new process.
+// slot runs one operation at a time; a client has Config.Window slots. In the history, a slot is a
+// process. If the outcome of an operation is unknown, the slot continues as a new process.
 type slot struct {
 	process histories.Process
-	// acted: process and stood are set. If acted is false, the next operation begins a new process.
-	// busy: an operation is under way.
+	// acted: the slot has a process in the history, so the fields process and stood are valid.
+	// Otherwise the next operation begins a new process. busy: an operation is under way.
 	acted, busy bool
 	// stood[p] is the offset after the last record that the process received from partition p.
 	stood map[place]api.Offset

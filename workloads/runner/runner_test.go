@@ -120,8 +120,9 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// count adds the outcomes of all operations to counts. It also checks that the history follows the
-// rules, and that the final read found every acknowledged value once.
+// count adds the outcomes of all operations to counts. It also checks that the history is well
+// formed, and that the final read found every acknowledged value of the shared topic once, unless
+// it was trimmed.
 func (r *run) count(t *testing.T, counts map[histories.Op]map[histories.Kind]int) {
 	operations, err := r.history.Operations()
 	if err != nil {
