@@ -47,8 +47,8 @@ func (a *Adversary) Sent(from, to env.Endpoint, m *api.Message) {
 	}
 }
 
-// These constants are the purposes of random numbers. drawVariant and drawDetail are for steps that
-// need further random numbers.
+// Purposes of random numbers. The purpose is hashed into each draw, so that one step of a
+// misbehaving client can draw several independent numbers.
 const (
 	drawStep = iota + 1
 	drawValue

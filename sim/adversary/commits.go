@@ -54,8 +54,9 @@ func (m *rogueMember) commit(c commitment, what string, allowed ...api.Code) {
 	})
 }
 
-// commitOwn reads the group's committed offset in a partition that the rogue owns, and commits the
-// same offset again. No other member commits there meanwhile.
+// commitOwn commits the group's current offset again, in a partition that the rogue owns. If the
+// rogue does not know that offset yet, this step only fetches it. No other member commits in the
+// partition meanwhile.
 func (m *rogueMember) commitOwn() {
 	s := m.membership
 	mine := s.Owned()

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// makeBad draws every kind of malformed request, and describes what is wrong with each.
+// makeBad draws all 49 kinds of malformed requests, and describes what is wrong with each.
 func TestMalformedRequests(t *testing.T) {
 	seen := make(map[string]bool)
 	for i := range uint64(2000) {

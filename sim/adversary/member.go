@@ -40,7 +40,7 @@ type rogueMember struct {
 	// the member ids of earlier memberships.
 	membership *ownership.Membership
 	former     []uint64
-	// delayed is a delayed heartbeat that gives partitions up.
+	// delayed is a heartbeat that gives partitions up, held back to be sent much later.
 	delayed *api.BeatRequest
 	// commits counts the commits of the current membership. acknowledged is the sequence of the
 	// last commit that succeeded.
@@ -218,7 +218,7 @@ func (m *rogueMember) joinAs(s *ownership.Membership, joined func(env.Time, *api
 	})
 }
 
-// expect checks that an answer is a success, or one of the errors that are allowed.
+// expect checks that an answer is a success, a retriable error, or one of the errors in may.
 func (m *rogueMember) expect(answer *api.Response, what string, may ...api.Code) {
 	if code := answer.GetError().GetCode(); code != api.Code_OK && !code.Retriable() && !slices.Contains(may, code) {
 		m.run.Fail(GoodInputRefused, "a member of group %s %s, and the answer is %v", plan.GroupName, what, answer.GetError())

@@ -73,8 +73,8 @@ type Client struct {
 const (
 	// timeout is how long an operation of the workload may take.
 	timeout = 8 * env.Second
-	// Timeouts of an attempt. Every second client has the short one, so it finds a new leader
-	// sooner. It then writes to the new leader while other clients still ask the old one.
+	// Timeouts of an attempt. Half of the clients have the short timeout, so they find a new leader
+	// sooner. They then write to the new leader while the other clients still ask the old one.
 	longAttempt  = 2 * env.Second
 	shortAttempt = 400 * env.Millisecond
 )
@@ -126,7 +126,8 @@ func (c *Clients) exists(topic string, p api.Partition) bool {
 	return c.run.Partition(plan.Target{Topic: topic, Partition: int32(p)}) != nil
 }
 
-// Start starts all clients, and a reader of the topics that they delete and create again.
+// Start starts the clients in All. If the plan needs them, it also starts the two extra clients in
+// onlooker.go and roamer.go.
 func (c *Clients) Start() {
 	for _, one := range c.All {
 		one.start()

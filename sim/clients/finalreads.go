@@ -60,8 +60,8 @@ func (f *FinalReads) Missing() string {
 	return ""
 }
 
-// search is a client's search for the leader of a partition. The client keeps its core from the
-// time of the faults, so its metadata may be outdated. It must find the leader nevertheless.
+// search is a client's search for the leader of a partition. The client is not restarted after the
+// faults, so its cached metadata may be outdated. It must find the leader nevertheless.
 type search struct {
 	client    *Client
 	topic     runner.Topic
@@ -87,7 +87,8 @@ func (c *Clients) search(topics []runner.Topic) (all []*search) {
 	return all
 }
 
-// ask repeats a request until a leader answers it. A definite error counts as an answer too.
+// ask repeats a request until a leader answers it. A non-retriable error ends the search too.
+// "Unknown topic" ends it only if the topic may have been deleted.
 func (s *search) ask(c *core.Client) {
 	c.ListOffsets(s.topic.Name, s.partition, api.OffsetSpec_LATEST, testbed.AdminTimeout, func(result core.Result) {
 		s.lastError = result.Err

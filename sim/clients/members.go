@@ -116,8 +116,8 @@ func (t *incarnations) sent(from, to env.Endpoint, m *api.Message) {
 }
 
 // number tells topics of the same name apart: it returns 1 for the first one created, 2 for the
-// second, and so on. An unknown id must belong to the newest topic of this name. Even a lost answer
-// to a creation causes no mistake, because the client then never uses that name again.
+// second, and so on. An unknown id must belong to the newest topic of this name. A lost CreateTopic
+// response cannot shift the numbers, because the client then never uses that name again.
 func (t *incarnations) number(name string, id api.TopicID) int {
 	at := slices.Index(t.created[name], id)
 	if at < 0 {

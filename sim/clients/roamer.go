@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// Strayed: a record of the roamer is not where its acknowledgement says, or it is in two places.
+// Strayed: a record that was produced without a fixed partition (see roamer) is not at its
+// acknowledged partition and offset, or is stored twice.
 const Strayed oracle.Name = "strayed"
 
 const (

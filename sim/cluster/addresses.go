@@ -60,8 +60,9 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 
 // BootJoiners restarts the nodes that have not joined the cluster yet, as an operator would after
 // other nodes have moved. Such a node knows only the addresses that it was started with. The
-// restart gives it the current addresses. The same is true for a node that has joined, but moved
-// before it got a state of the meta group: no other node knows where it is.
+// restart gives it the current addresses. BootJoiners also restarts a node that has joined, but
+// changed its address before it received the meta group's state, because no other node knows where
+// it is.
 func (c *Cluster) BootJoiners() {
 	for _, n := range c.Nodes {
 		if !n.Host.Up() || n.removed {
@@ -119,8 +120,8 @@ func newAddressRevisions(run *testbed.Run) addressRevisions {
 	return addressRevisions{run: run, addresses: make(map[revision]string), named: make(map[namedBy]uint64)}
 }
 
-// check checks a message of a node. At level 0 it checks nothing, because the meta group does not
-// record revisions there.
+// check checks a message of a node. At cluster level 0 it checks nothing, because the meta group
+// does not record revisions there.
 func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 	if a.run.Oracle.Level(api.MetaGroup) == 0 {
 		return

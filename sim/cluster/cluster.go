@@ -32,7 +32,7 @@ type Cluster struct {
 
 	run   *testbed.Run
 	admin Admin
-	// observe is called with each trace event of a node. The node waits meanwhile.
+	// observe is called synchronously with each trace event of a node.
 	observe func(*Node, trace.Event)
 	// decommissions are the nodes that are leaving or have left the cluster.
 	decommissions []*decommission
@@ -194,7 +194,8 @@ func (c *Cluster) Heal() {
 			continue
 		}
 		// A removed node has to hear from another node that it was removed. If all other nodes have
-		// moved, it cannot find them. So kill it here, and Boot tells it the new addresses.
+		// changed their addresses, it cannot find them. So restart it: Boot passes the new
+		// addresses.
 		if n.stopping || n.Expelled() && c.canChangeAddresses() {
 			n.Kill()
 		}

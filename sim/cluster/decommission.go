@@ -27,7 +27,8 @@ type decommission struct {
 	spareAdded bool
 	// blocked is the last reason why the drain could not continue.
 	blocked string
-	// done: the node is out of the cluster. The steps go on, because the node may register again.
+	// done: the node is out of the cluster. step keeps running, because a delayed join request may
+	// register the node again.
 	done bool
 }
 

@@ -88,7 +88,7 @@ func (n *Node) Config() broker.Config {
 	config.JournalFileBytes, config.JournalFiles = c.JournalFileBytes, c.JournalFiles
 	config.CheckpointBytes, config.CopyBytes = c.CheckpointBytes, c.CopyBytes
 	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
-	config.HoldCommits = c.HoldCommits && n.level > 0 // the first release did not hold them
+	config.HoldCommits = c.HoldCommits && n.level > 0 // the oldest release has no such setting
 	if c.CopyRate > 0 {
 		config.CopyRate = c.CopyRate
 	}

@@ -13,8 +13,8 @@ func (c *Cluster) firstLevel() api.Level {
 
 // MayInstall reports whether a node may change to the release that supports a cluster level. A
 // newer release is always allowed. An older one is allowed only if the node is a member, and
-// another node keeps the cluster's level low. Otherwise the cluster could raise its level above
-// what the older release supports.
+// another node still runs an older release. Otherwise the cluster could raise its level above what
+// the older release supports.
 func (n *Node) MayInstall(level api.Level) bool {
 	return n.level != level && (level > n.level || n.MemberID() != 0 && n.cluster.heldDown(n))
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// NotRestored: a node reported that it had restored a file that is still damaged.
 	NotRestored oracle.Name = "not-restored"
-	// CopyWentBack: a node reports less progress of a copy than before.
+	// CopyWentBack: a node that copies a replica's log reports fewer copied bytes than before.
 	CopyWentBack oracle.Name = "copy-went-back"
 	// CopiedTooFast: a node copies segments from other nodes faster than its limit allows.
 	CopiedTooFast oracle.Name = "copied-too-fast"
@@ -34,8 +34,8 @@ type reports struct {
 	copied map[api.GroupID]int64
 	// requested counts the bytes of other nodes' segments that this node has requested lately.
 	requested leakyBucket
-	// leapUntil: until this time the node may copy more than usual, because its clock jumps when a
-	// freeze ends.
+	// leapUntil: until this time the node may exceed its copy rate, because its clock jumps forward
+	// when a Freeze fault ends.
 	leapUntil env.Time
 	// alarms has the current alarms of this life. The key is the event that will end the alarm. The
 	// value is the event that raised the alarm.
@@ -84,7 +84,8 @@ func (r *reports) checkRestored(e trace.Event) {
 	}
 }
 
-// checkProgress checks that the progress of the node's copies never decreases.
+// checkProgress checks that the number of bytes that the node has copied of a replica's log never
+// decreases, and never exceeds the size of the copy.
 func (r *reports) checkProgress(views []broker.GroupView) {
 	for i := range views {
 		v := &views[i]

@@ -18,7 +18,7 @@ const NodeFailed oracle.Name = "node-failed"
 // restartPause is the time after which a node that stopped by itself is started again.
 const restartPause = env.Second
 
-// checkAfterStep checks the node after each step: it may have failed, or finished its shutdown.
+// checkAfterStep runs after each Flush. The node may have failed, or finished its shutdown.
 func (n *Node) checkAfterStep() {
 	_, n.id = n.broker.Identity()
 	if err := n.broker.Failed(); err != nil {
@@ -70,7 +70,7 @@ func (n *Node) LimitDisk(free int64) {
 }
 
 // neededSpace returns the free space that a node needs to keep running: its reserve, and room for
-// the journal files that do not exist yet.
+// the whole journal if that has not been created yet (journal/02 is missing or empty).
 func (n *Node) neededSpace() int64 {
 	need := int64(plan.ReserveBytes)
 	if c := n.Config(); len(n.Host.Disk.Contents(JournalFolder+"02")) == 0 {

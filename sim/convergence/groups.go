@@ -118,7 +118,7 @@ func (c *Check) Unbalanced() string {
 			first := p.Replicas[0].Node
 			host, _, ok := c.run.Oracle.Leader(p.Group)
 			if !ok && len(p.Replicas) == 1 {
-				continue // the only replica leads, and tells no other
+				continue // a sole replica sends no raft messages, so the oracle sees no leader
 			}
 			if !ok || c.cluster.Named(host).MemberID() != first {
 				return fmt.Sprintf("%s is led by %s, and node %d is its preferred leader", p, cmp.Or(host, "nobody"), first)

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// sector is the unit of writes to the platter: a sector is written whole or not at all.
+// sector is the unit of atomic writes, in bytes: a sector is written whole or not at all.
 const sector = 512
 
 // Crash says what happens to unsynced changes when the power fails. Each file draws its own result:
@@ -23,7 +23,7 @@ type Crash struct {
 	Tear int64
 }
 
-// Loss are the changes that a crash destroyed.
+// Loss counts the changes that a crash destroyed.
 type Loss struct {
 	// Bytes counts lost unsynced bytes. Writes counts writes that were lost whole, and Torn writes
 	// that were lost in part. Names counts files and folders whose creation or removal was lost.
@@ -101,7 +101,8 @@ func (p *power) fate(of uint64) fate {
 	}
 }
 
-// applyToFolder applies the power failure to a folder and to everything in it, names first.
+// applyToFolder applies the power failure to a folder and to everything in it. It first decides
+// which directory entries survive, and then the contents of the surviving files.
 func (p *power) applyToFolder(f *folder) {
 	p.folders[f.name] = f
 	p.applyToNames(f)
@@ -174,7 +175,7 @@ func (p *power) decideChange(f *file, c change, number uint64) {
 	}
 }
 
-// keepChange applies a change that reached the platter before the power failure.
+// keepChange applies a change that reached stable storage before the power failure.
 func (p *power) keepChange(f *file, c change) {
 	f.durable = c.apply(f.durable)
 	p.disk.repairOverwritten(f, c)
@@ -195,7 +196,7 @@ func (p *power) tearChange(f *file, c change, number uint64) {
 	from := prng.Scale(p.draw(f.number, number, drawFrom), count+1)
 	to := prng.Scale(p.draw(f.number, number, drawTo), count+1)
 	if p.draw(f.number, number, drawSize)&1 == 0 {
-		// The new size may reach the platter without the data.
+		// The new size may reach stable storage without the data.
 		f.durable = resize(f.durable, max(int64(len(f.durable)), c.position+int64(len(c.data))))
 	}
 	from, to = min(from, to), max(from, to)

@@ -1,6 +1,7 @@
 // Package disk is a simulated disk that can lose power. It keeps every file twice: as the process
-// sees it, and as it is on the platter. The platter lacks the changes that were not synced yet. A
-// crash decides which of them reach the platter, change by change and sector by sector.
+// sees it, and as it is on stable storage (see Disk.Platter). Stable storage lacks the changes that
+// were not synced yet. A crash decides which of them reach stable storage, change by change and
+// sector by sector.
 //
 // Each random draw is a hash of the seed, the disk and the number of the operation or crash. So if
 // a fault is removed from a plan, the other faults still draw the same numbers.
@@ -64,9 +65,9 @@ type Disk struct {
 	speed   Speed
 
 	life        uint64
-	operations  uint64 // numbers the draws of delays
-	crashes     uint64 // numbers the draws of crashes
-	made        uint64 // numbers files
+	operations  uint64 // counter, hashed into each random delay
+	crashes     uint64 // counter, hashed into the random effects of each crash
+	made        uint64 // counts the files created, to give each a number
 	stalledTill env.Time
 	slow        int64 // factor of all delays, at least 1
 	limit       int64 // greatest sum of the sizes of all files; below 0 is unlimited
@@ -105,7 +106,7 @@ func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 // Slow multiplies every delay from now on; 1 is the normal speed.
 func (d *Disk) Slow(factor int64) { d.slow = max(factor, 1) }
 
-// Stall delays every answer until t.
+// Stall keeps all syncs, loads and listings from completing until t.
 func (d *Disk) Stall(t env.Time) { d.stalledTill = max(d.stalledTill, t) }
 
 // LimitFree sets the number of free bytes; a number below 0 removes the limit.

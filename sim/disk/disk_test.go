@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/eventqueue"
 )
 
-// heard is a process that stores the answers that it gets.
+// heard is a process that records the results of its disk calls.
 type heard struct {
 	synced map[env.Ticket]error
 	order  []env.Ticket
@@ -54,8 +54,8 @@ func (unwatched) SyncFailed(string, error) {}
 // may leave.
 type model struct {
 	seen    map[string][]byte
-	history map[string][]image // of the file that has the name now
-	synced  map[string]int     // images before this one cannot come back
+	history map[string][]image // the successive contents of each file
+	synced  map[string]int     // index in history of the last synced contents
 	named   map[string]bool    // the name certainly exists
 	unnamed map[string]bool    // the name certainly does not exist
 }
@@ -227,8 +227,8 @@ func (m *model) settle(folder string) {
 	}
 }
 
-// A crash loses nothing that was synced, and invents nothing: every other byte was written at some
-// time.
+// A crash loses nothing that was synced, and invents nothing: every byte that survives was written
+// at some time.
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		clock := eventqueue.New()
@@ -263,7 +263,8 @@ func TestKillLeavesDirtyPages(t *testing.T) {
 	}
 }
 
-// A crash can leave all of a write, nothing of it, or any part.
+// A crash can leave all of a write, nothing of it, or any part. The write covers three sectors, so
+// all 8 combinations of surviving sectors must occur.
 func TestTornWrites(t *testing.T) {
 	shapes := make(map[string]bool)
 	for seed := range uint64(300) {
@@ -285,7 +286,7 @@ func TestTornWrites(t *testing.T) {
 	}
 }
 
-// Answers for one file come in the order of the calls, despite stalls and slow phases.
+// Syncs of one file complete in the order of the calls, despite stalls and slow phases.
 func TestStallKeepsOrder(t *testing.T) {
 	clock := eventqueue.New()
 	h := newHeard()

@@ -18,7 +18,7 @@ type faults struct {
 	failWrite, failSync, misdirected, stale int
 	// failed: a write or sync failed in the current life.
 	failed bool
-	// hadFault: a fault of any kind has happened. hadDamage: data on the platter was damaged.
+	// hadFault: a fault of any kind has happened. hadDamage: data on stable storage was damaged.
 	hadFault, hadDamage bool
 	// damages counts how often the disk was damaged.
 	damages int
@@ -54,8 +54,8 @@ func (w *sectorDamage) repair(c change, sectorNumber int64) bool {
 	return *w == sectorDamage{}
 }
 
-// Flip flips a synced bit of a file, both for the process and on the platter. It skips a byte that
-// is already damaged, because a second flip could restore it. It returns false if it changed
+// Flip flips a synced bit of a file, both for the process and on stable storage. It skips a byte
+// that is already damaged, because a second flip could restore it. It returns false if it changed
 // nothing.
 func (d *Disk) Flip(name string, position int64, bit uint) bool {
 	if w := d.damaged[sectorID{d.files[name], position / sector}]; w.bad[position%sector] {
@@ -226,7 +226,7 @@ func (x *faults) Failed() bool { return x.failed }
 // HadFault reports whether the disk ever had a fault or refused a write because it was full.
 func (d *Disk) HadFault() bool { return d.hadFault || d.refused }
 
-// HadDamage reports whether data on the platter was ever damaged.
+// HadDamage reports whether data on stable storage was ever damaged.
 func (x *faults) HadDamage() bool { return x.hadDamage }
 
 // DamagedFile returns the name of a damaged file, or "" if there is none. Damage that was
@@ -246,7 +246,7 @@ func (d *Disk) DamagedFile() string {
 	return names[0]
 }
 
-// Undamaged reports whether a file on the platter has no damage.
+// Undamaged reports whether a file on stable storage has no damage.
 func (d *Disk) Undamaged(name string) bool {
 	f := d.files[name]
 	if int64(len(d.Platter(name))) < d.lengths[name] {
@@ -284,7 +284,8 @@ func (d *Disk) Damaged(name string, below int64) bool {
 	return false
 }
 
-// repairOverwritten removes the damage of the sectors that a change has overwritten on the platter.
+// repairOverwritten removes the damage of the sectors that a change has overwritten on stable
+// storage.
 func (x *faults) repairOverwritten(f *file, c change) {
 	if len(x.damaged) == 0 {
 		return
@@ -343,7 +344,7 @@ func (f *file) drop(through uint64) {
 	f.reread()
 }
 
-// reread makes the process see the data on the platter, with the unsynced changes that are left.
+// reread makes the process see the data on stable storage, with the unsynced changes that are left.
 func (f *file) reread() {
 	f.seen = slices.Clone(f.durable)
 	for _, c := range f.pending {
@@ -382,10 +383,10 @@ func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 }
 
 // misplace puts the data of a misdirected write at an earlier place of the file. If there is no
-// earlier place, the data is lost. The process then reads what is on the platter, because the
-// operating system no longer has the written data in memory.
+// earlier place, the data is lost. The process then reads what is on stable storage, as if the
+// written data had left the page cache.
 func (d *Disk) misplace(f *file, c change) {
-	d.damages++ // even if no byte differs, because the platter may have these bytes but be unreadable
+	d.damages++ // even if no byte differs: the sector may have the right bytes but be unreadable
 	d.markDifferences(f, c.position, c.data)
 	if before := c.position / sector; before > 0 {
 		d.operations++
@@ -408,8 +409,9 @@ func (d *Disk) markDifferences(f *file, position int64, should []byte) {
 	}
 }
 
-// readStale makes a read miss a write, if such a fault is due. It clears only the end of one
-// sector, because logs grow in small pieces.
+// readStale zeroes a part of the data that a read returns, if a ReadStale fault is due. It zeroes
+// only the end of one sector, because logs grow by small appends, and the read is to miss one of
+// them.
 func (d *Disk) readStale(f *file, data []byte) {
 	if d.stale == 0 || !strings.HasSuffix(f.name, segments) || len(data) == 0 {
 		return

@@ -61,7 +61,7 @@ func (s *sick) load(position int64) byte {
 	return 0
 }
 
-// When a bit flips, the process reads the wrong bit, and the platter has it too. Writing and
+// When a bit flips, the process reads the wrong bit, and stable storage has it too. Writing and
 // syncing the byte repairs it.
 func TestFlip(t *testing.T) {
 	s := newSick(t)
@@ -155,7 +155,7 @@ func TestMisdirect(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Misdirect()
-	s.handle.Append("f", bytesOf('b', 100)) // is no segment
+	s.handle.Append("f", bytesOf('b', 100)) // not a segment, so not misdirected
 	if err := s.sync("f"); err != nil || s.DamagedFile() != "" {
 		t.Fatalf("%v, and %q is spoilt", err, s.DamagedFile())
 	}

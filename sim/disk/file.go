@@ -17,7 +17,7 @@ type file struct {
 	seen    []byte
 	durable []byte
 	pending []change
-	settled uint64 // changes that are durable; pending[0] is the next
+	settled uint64 // the number of changes before pending[0]
 }
 
 // change is a write of data at a position. Without data, it is a truncation to that position.

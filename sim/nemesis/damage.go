@@ -16,15 +16,15 @@ import (
 )
 
 // damage damages synced data on the disks of nodes. A majority of each partition's replicas stays
-// whole, except in an unrestricted plan.
+// undamaged, except in an unrestricted plan.
 type damage struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 }
 
 // canDamage reports whether node n may be damaged, in addition to the nodes that are damaged
-// already. A majority of a partition's replicas must stay whole. If only one of three replicas were
-// whole, it could not tell whether its last entries are committed.
+// already. A majority of a partition's replicas must stay undamaged. If only one of three replicas
+// were undamaged, it could not tell whether its last entries are committed.
 func (d damage) canDamage(n *cluster.Node) bool {
 	if d.run.Plan.Unrestricted {
 		return true
@@ -48,7 +48,7 @@ func (d damage) randomSource(label string, parts ...uint64) func(purpose uint64,
 }
 
 // damageSegments flips bits in a node's segments, or makes sectors unreadable. The node may be
-// down. An edited or shrunk plan may name a node that must stay whole; then damageSegments does
+// down. An edited or shrunk plan may name a node that must stay undamaged; then damageSegments does
 // nothing.
 func (d damage) damageSegments(f *plan.Fault) bool {
 	if f.Target.Node > len(d.cluster.Nodes) || !d.canDamage(d.cluster.Nodes[f.Target.Node-1]) {

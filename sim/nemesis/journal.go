@@ -96,7 +96,7 @@ type batchPlace struct {
 // life of the node has replaced it.
 func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []batchPlace {
 	var batches []batchPlace
-	starts := map[uint64]uint64{} // by salt
+	starts := map[uint64]uint64{} // the first batch number of each life, by the life's salt
 	for _, name := range d.Names() {
 		if !strings.HasPrefix(name, cluster.JournalFolder) {
 			continue

@@ -19,14 +19,14 @@ type moments struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 	inject  func(*injection)
-	// waiting are the faults that wait for their moment.
+	// waiting are the faults that wait for their triggering event; see plan.Moment.
 	waiting []*injection
 }
 
-// triggerTimeout is how long a fault waits for its moment before it is injected anyway.
+// triggerTimeout is how long a fault waits for its triggering event before it is injected anyway.
 const triggerTimeout = 2 * env.Second
 
-// await makes a fault wait for its moment.
+// await holds a fault back until its triggering event (a plan.Moment) or triggerTimeout.
 func (m *moments) await(i *injection) {
 	_, i.term, _ = m.run.Oracle.Leader(i.group)
 	m.waiting = append(m.waiting, i)

@@ -1,5 +1,5 @@
-// Package nemesis injects the faults of a plan into a run: it waits for the moment of each fault,
-// picks its target, and ends it.
+// Package nemesis injects the faults of a plan into a run: it waits for each fault's time or
+// triggering event, picks the target, and later ends the fault.
 //
 // It damages disks, cuts the network, and founds second clusters at addresses of the first
 // cluster's nodes. A majority keeps whole copies of all data, except in an unrestricted plan. It
@@ -56,7 +56,8 @@ func (n *Nemesis) Schedule() {
 	}
 }
 
-// Heal ends the faults of the network, and drops the faults that still wait for their moment.
+// Heal ends the faults of the network, and drops the faults that still wait for their triggering
+// event.
 func (n *Nemesis) Heal() {
 	n.moments.waiting = nil
 	for i := range n.run.Plan.Faults {
@@ -137,8 +138,8 @@ func (n *Nemesis) sendMalformed(i *injection) bool {
 	return true
 }
 
-// CheckPermissions checks that every node has loaded the right users and ACLs from its disk. The
-// acknowledged changes say what is right.
+// CheckPermissions checks that every node has loaded from its disk the users and ACLs that result
+// from the acknowledged changes.
 func (n *Nemesis) CheckPermissions() {
 	for _, node := range n.cluster.Members() {
 		n.permissions.check(node)
@@ -197,7 +198,7 @@ type injection struct {
 	triggered bool
 }
 
-// endLater ends a fault when its length has passed, unless the heal came first.
+// endLater ends a fault when its length has passed, unless the run's fault phase is over by then.
 func (i *injection) endLater(end func()) {
 	f, target := i.fault, ""
 	if i.node != nil {

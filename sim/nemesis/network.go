@@ -17,12 +17,12 @@ type network struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 	clients *clients.Clients
-	// uncounted are the cuts in force that have not affected a client yet.
+	// uncounted has the plan indexes of the active network cuts that countCuts has not counted yet.
 	uncounted []int
 }
 
-// disturb starts a network fault. The fault ends after its planned length, or at the heal if that
-// comes first.
+// disturb starts a network fault. The fault ends after its planned length, or with the run's fault
+// phase if that ends first.
 func (w *network) disturb(i *injection) bool {
 	if i.node == nil {
 		return false
@@ -43,7 +43,8 @@ func (w *network) disturb(i *injection) bool {
 	return true
 }
 
-// countCuts counts the cuts in force, once each, if an operation of a client is under way.
+// countCuts adds each active network cut to the run's statistics, once. A cut counts only while a
+// client's operation is under way.
 func (w *network) countCuts() {
 	if w.run.Pending() > 0 {
 		w.run.Counts.Cuts += len(w.uncounted)

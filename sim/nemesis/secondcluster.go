@@ -20,7 +20,7 @@ import (
 
 // Misled: a second cluster served a client that it must not serve. It must not serve clients of the
 // first cluster, and once it knows of the first cluster, it must serve no client at all. A second
-// cluster is a node at an address that belonged to the first cluster.
+// cluster is a one-node cluster, founded at an address that belonged to the first cluster.
 const Misled oracle.Name = "misled"
 
 // secondClusters founds clusters at addresses that belonged to nodes of the first cluster. It
@@ -38,9 +38,9 @@ type secondNode struct {
 	broker *broker.Node
 	// knowsFirst: a node of the first cluster has sent a message to this node.
 	knowsFirst bool
-	// isolation is the id of a network fault. It lasts until the second cluster knows of the first.
-	// Until then, clients and nodes without a cluster must not reach this node, because they could
-	// join the second cluster, and that would be no bug.
+	// isolation is the id of a network cut that lasts until knowsFirst is set. The cut keeps away
+	// clients and nodes that belong to no cluster yet, because they could legitimately join the
+	// second cluster.
 	isolation int
 	// named maps each unanswered request to the cluster that the request is meant for.
 	named map[testbed.RequestKey]string

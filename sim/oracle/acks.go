@@ -131,8 +131,8 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	t.acks = append(t.acks, ack{from, part.Group, api.Offset(p.GetBaseOffset()), q.GetBatch()})
 }
 
-// checkAck checks that an acknowledged batch is at its offset in the log, and on the platters of a
-// majority.
+// checkAck checks that an acknowledged batch is at its offset in the log, and durable on a majority
+// of the replicas.
 //
 // The voters may have changed since the batch was written, because a client that retries gets its
 // acknowledgement late. So it is enough if the batch is on a majority of the voters of any
@@ -173,8 +173,8 @@ func sameBatch(entry, sent []byte) bool {
 	return ok && bytes.Equal(batch, sent)
 }
 
-// durableUnder reports whether an entry is on the platters of a majority of the voters in a
-// configuration. Then it survives a power failure of all nodes.
+// durableUnder reports whether an entry is durable on a majority of the voters in a configuration.
+// Then it survives a power failure of all nodes.
 func (t *ackTracker) durableUnder(g *group, index api.Index, c *raftpb.ConfState) bool {
 	for _, half := range [][]uint64{c.GetVoters(), c.GetVotersOutgoing()} {
 		have := 0
@@ -190,7 +190,7 @@ func (t *ackTracker) durableUnder(g *group, index api.Index, c *raftpb.ConfState
 	return true
 }
 
-// replicaHolds reports whether a replica has an entry on its platter. If its disk or journal was
+// replicaHolds reports whether a replica has an entry on stable storage. If its disk or journal was
 // lost, the state before the loss counts.
 func (t *ackTracker) replicaHolds(g *group, replica api.ReplicaID, index api.Index) bool {
 	for _, h := range t.hosts.order {
@@ -203,7 +203,7 @@ func (t *ackTracker) replicaHolds(g *group, replica api.ReplicaID, index api.Ind
 	return false
 }
 
-// holders returns the names of the hosts that have an entry on their platters.
+// holders returns the names of the hosts that have an entry on stable storage.
 func (t *ackTracker) holders(g *group, index api.Index) []env.Endpoint {
 	var names []env.Endpoint
 	for _, h := range t.hosts.order {

@@ -21,7 +21,7 @@ type replicaState struct {
 	commit, applied api.Index
 }
 
-// CompareState compares a node's state in memory with the logs.
+// CompareState compares a node's state in memory with the oracle's reference logs.
 func (o *Oracle) CompareState(name env.Endpoint, views []broker.GroupView) {
 	h := o.hosts.byName[name]
 	for i := range views {
@@ -42,7 +42,7 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	case v.Applied == 0:
 		return // a new replica that has no snapshot yet
 	case v.Applied > g.last() && h.disk.HadFault():
-		return // the disk did not take the last applied entries
+		return // the write of the last applied entries failed
 	case v.Applied > g.last():
 		o.fail(LogMismatch, "%s: replica %d of group %d has applied up to %d, and no disk has more than %d",
 			h.name, v.Replica, v.Group, v.Applied, g.last())

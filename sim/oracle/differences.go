@@ -12,8 +12,8 @@ import (
 // fact is one value in a saved state. Its name says which one.
 type fact struct{ name, value string }
 
-// firstFact says which value differs first between two saved states of a group's machine. here and
-// there say where the two are.
+// firstFact describes the first difference between a and b, two saved states of a group's state
+// machine. here and there label a and b in the text, for example "in memory".
 func firstFact(here string, a []byte, there string, b []byte) string {
 	x, y := facts(a), facts(b)
 	for _, f := range x {

@@ -18,13 +18,14 @@ import (
 const sector = 512
 
 // view follows a node's journal, batch by batch. A node has two views: one of the journal as the
-// node wrote it, and one of the journal on the platter. If the number of a batch does not continue
-// that of the previous batch, the view reads all files again.
+// node wrote it, and one of the journal on stable storage. If the number of a batch does not
+// continue that of the previous batch, the view reads all files again.
 type view struct {
 	host   *host
 	read   func(*disk.Disk, string) []byte
 	images map[api.GroupID]*image
-	// number and salt of the last batch.
+	// number and salt come from the last batch's header. The salt identifies the life of the node
+	// that wrote the batch.
 	number, salt uint64
 	// stale: the images must be rebuilt from the files.
 	stale bool
@@ -116,7 +117,7 @@ func (t *view) batches() []journal.Batch {
 // chain returns the valid batches, up to the first gap. A batch is void if a newer life of the node
 // has replaced it. Gaps among old batches do not count, because their files are being overwritten.
 func chain(all []journal.Batch) []journal.Batch {
-	starts := make(map[uint64]uint64) // by the salt of each life
+	starts := make(map[uint64]uint64) // the first batch number of each life, by its salt
 	for _, b := range all {
 		starts[b.Salt] = b.Start
 	}
@@ -143,7 +144,7 @@ type image struct {
 	replica api.ReplicaID
 	folder  uint64
 	hard    journal.HardState
-	// forgot: the last update took back a vote or a term.
+	// forgot: the last update lowered the term, or changed a vote within its term.
 	forgot     bool
 	base       journal.Base
 	checkpoint journal.Checkpoint
@@ -205,8 +206,8 @@ func (im *image) term(index api.Index) api.Term {
 // end is the index of the last entry, in the journal or in synced segments.
 func (im *image) end() api.Index { return max(im.last(), im.lastInSegments()) }
 
-// LogEnds are the ends of a group's log on a host: as its node wrote it, and as far as it would
-// survive a power failure now.
+// LogEnds returns two indexes of a group's log on a host: the last written entry, and the last
+// entry that would survive a power failure now.
 func (o *Oracle) LogEnds(name env.Endpoint, group api.GroupID) (written, synced api.Index) {
 	h := o.hosts.byName[name]
 	if im := h.written.image(group); im != nil {

@@ -18,7 +18,7 @@ import (
 type logs struct {
 	*findings
 	groups map[api.GroupID]*group
-	topics []Topic // that were ever created, in that order
+	topics []Topic // all topics ever created, in order of creation
 }
 
 // group is the state of one raft group.
@@ -151,7 +151,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 		at := h.parsed[name]
 		if at.bytes == 0 && frame.Kind != segment.KindState {
 			if h.disk.HadFault() {
-				return // the disk did not take the state frame, and the next sync returns the error
+				return // the write of the state frame failed, and the next sync returns the error
 			}
 			l.fail(LogMismatch, "%s: %s does not begin with a state frame", h.name, name)
 			return
@@ -268,7 +268,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.save()), conf: conf})
 	l.checkRetention(g, &kept)
-	if len(g.leaderships) == 0 { // a single replica sends its entries to nobody, so they are checked here
+	if len(g.leaderships) == 0 { // a sole replica sends no appends, so check the batch size here
 		l.checkBound(h, g, f.Index, kept.Data)
 	}
 	if g.id == api.MetaGroup {
@@ -291,7 +291,7 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		}
 	}
 	if f.Index > g.last() && h.disk.HadFault() {
-		return // the disk did not take the entry before
+		return // the write of the preceding entry failed
 	}
 	if f.Index > g.last() {
 		l.fail(LogMismatch, "%s: a state frame of group %d at index %d, whose log ends at %d", h.name, g.id, f.Index, g.last())

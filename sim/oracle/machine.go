@@ -26,7 +26,7 @@ type machine struct {
 
 	firstState string
 	firstConf  *raftpb.ConfState
-	// above: the last command had a higher level than the log.
+	// above: the last command needs a higher level (see api.Level) than the log has reached.
 	above bool
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // checkMarks checks a durable update of the journal. If the update says that segments are synced,
-// the platter must have them.
+// they must really be durable.
 func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if in := u.Install; in != nil && in.Index > 0 && !h.disk.HadDamage() {
 		folder := folderName(u.Group, in.Replica, in.Folder)
@@ -33,7 +33,7 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	}
 }
 
-// checkSynced checks that a file is on the platter up to a length.
+// checkSynced checks that the first length bytes of a file are durable.
 func (o *Oracle) checkSynced(h *host, name string, length int64) {
 	if !h.disk.Undamaged(name) {
 		return // damaged since then, and possibly under repair
@@ -49,7 +49,7 @@ func folderName(group api.GroupID, replica api.ReplicaID, folder uint64) string 
 	return fmt.Sprintf("%s%d/%d-%d/", groupsFolder, group, replica, folder)
 }
 
-// lastOnPlatter returns the index of the last entry that is on the platter in a folder's segments.
+// lastOnPlatter returns the index of the last durable entry in a folder's segments.
 func lastOnPlatter(h *host, group api.GroupID, folder string) api.Index {
 	var last api.Index
 	for _, name := range h.disk.Names() {

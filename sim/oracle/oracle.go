@@ -33,7 +33,8 @@ type Name string
 
 // Names of violations.
 const (
-	// PromiseBroken: a node sends a vote or acknowledges an append that is not on its platter.
+	// PromiseBroken: a node sends a vote or acknowledges an append before the vote or the entries
+	// are durable.
 	PromiseBroken Name = "promise-broken"
 	// VotedTwice: a replica voted for two candidates in one term.
 	VotedTwice Name = "voted-twice"
@@ -46,7 +47,7 @@ const (
 	AckNotCommitted Name = "ack-not-committed"
 	// AckMismatch: a produce was acknowledged at an offset where the log has another batch.
 	AckMismatch Name = "ack-mismatch"
-	// AckNotDurable: a node acknowledged a batch that is not on the platters of a majority.
+	// AckNotDurable: a node acknowledged a batch that is not durable on a majority of the replicas.
 	AckNotDurable Name = "ack-not-durable"
 	// LogMismatch: two different entries were committed at the same index, or a segment has a gap.
 	LogMismatch Name = "log-mismatch"
@@ -124,10 +125,10 @@ type findings struct {
 // hosts are the hosts of nodes.
 type hosts struct {
 	byName map[env.Endpoint]*host
-	order  []*host // in which they were added
+	order  []*host // the hosts in the order in which they were added
 }
 
-// Stats counts the checks, and the events without which a run proves little.
+// Stats counts the oracle's checks and the leader changes. A run with few of them proves little.
 type Stats struct {
 	// How many things were checked. Promises are raft messages that need durable state, such as
 	// votes.
@@ -147,7 +148,7 @@ type host struct {
 	life    int // counts its starts
 	disk    *disk.Disk
 	written view // the journal as its node wrote it
-	durable view // the journal as the platter holds it
+	durable view // the journal as it would survive a power failure
 	// lost holds each group's journal as it was before the node lost its disk or journal.
 	lost map[api.GroupID]*image
 	// parsed is the part of each segment file that the oracle has read.

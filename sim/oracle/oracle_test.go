@@ -36,8 +36,8 @@ func TestNothingWrong(t *testing.T) {
 	}
 }
 
-// In each case, nodes send a wrong message or write something wrong to their disks. The oracle must
-// report the violation that the case wants.
+// Each case falsifies the messages or disk writes that the oracle sees of a healthy cluster. The
+// oracle must report the expected violation.
 func TestOnTheWire(t *testing.T) {
 	for _, c := range []struct {
 		what string
@@ -108,6 +108,7 @@ func TestOnTheWire(t *testing.T) {
 }
 
 // startedAgain waits for the first heartbeat, and then tells the oracle that all nodes restart.
+// They keep running, so the oracle sees a restarted node that still leads in its old term.
 func startedAgain(l *lab) {
 	led := false
 	l.sent = changeRaftMessages(func(m *raftpb.Message, _ func(*raftpb.Message)) {
@@ -177,7 +178,8 @@ func TestInMemory(t *testing.T) {
 	}
 }
 
-// The message about a wrong state names the first value that differs, in memory and by the log.
+// The oracle is shown an outdated state of a replica. The violation's message must name the first
+// field that differs, with the replica's value and the value that follows from the log.
 func TestDifferenceInWords(t *testing.T) {
 	l := newLab(t, 1)
 	l.work()

@@ -44,7 +44,8 @@ const (
 )
 
 // checkRetention checks that an entry deletes only expired records, unless a client asked for the
-// deletion. It also checks that the entry does not make the log older than its group.
+// deletion. It also checks that the entry does not raise the log's recorded age above the time
+// since the group was created.
 func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	p := g.machine.partition
 	if p == nil {

@@ -16,7 +16,7 @@ type leadership struct {
 	term    api.Term
 	replica api.ReplicaID
 	host    env.Endpoint
-	life    int // of the host
+	life    int // the life of the host in which the replica led
 	// last is the last entry that the leader sent. commit is the highest commit index that it sent.
 	last, commit api.Index
 	// terms of the entries that the leader sent.
@@ -42,7 +42,8 @@ func (l *logs) Leader(id api.GroupID) (host env.Endpoint, term api.Term, ok bool
 	return r.host, r.term, true
 }
 
-// promises checks what nodes promise each other in raft messages.
+// promises checks the raft messages between nodes. For example, a vote or an append response
+// promises state that must already be durable.
 type promises struct {
 	*logs
 	hosts *hosts

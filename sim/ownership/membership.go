@@ -108,8 +108,9 @@ func SharedPartitions(run *testbed.Run, list []*api.GroupPartition) map[int32]bo
 	return all
 }
 
-// atLeast returns how long a coordinator's timeout lasts at least, in true time. This is less than
-// the timeout, because the coordinator's clock may be fast, or jump after a freeze.
+// atLeast returns the shortest true time in which a coordinator's timeout can expire. It takes off
+// a fifth, because the coordinator's clock may be fast. If the plan freezes clocks, it takes off
+// another second for the jump at the end of a freeze.
 func atLeast(p *plan.Plan, timeout env.Time) env.Time {
 	const leap = env.Second // see maxStep in package broker
 	timeout = timeout * 4 / 5
@@ -168,7 +169,8 @@ func (m *Membership) Unknown(what *api.Error) {
 	}
 }
 
-// Fenced handles the answer that another client has joined with the member's instance name.
+// Fenced handles the answer that another client has joined with the member's instance name. That is
+// legitimate if members restart in this run. Otherwise it is judged like Unknown.
 func (m *Membership) Fenced(what *api.Error) {
 	if !restartsMembers(m.judge.run.Plan) {
 		m.Unknown(what)

@@ -95,7 +95,7 @@ func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 // Assigned checks the epoch and the offset at which a member starts to read a partition.
 func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 	j.checkEpoch(member, p)
-	if p.Epoch != 0 { // at level 0 the group does not know which partitions are newer than itself
+	if p.Epoch != 0 { // 0 means cluster level 0, where groups do not track which partitions are new
 		j.checkStart(member, p)
 	}
 }
@@ -128,8 +128,8 @@ func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 	}
 }
 
-// equalClocks reports whether all clocks run alike. If not, a member may not know that its session
-// has ended.
+// equalClocks reports whether the plan leaves all monotonic clocks at the true rate. Otherwise a
+// member may not know that its session has ended.
 func equalClocks(p *plan.Plan) bool {
 	return !slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
 		return f.Kind == plan.ClientClock || f.Kind == plan.Drift || f.Kind == plan.Freeze

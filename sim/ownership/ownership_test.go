@@ -71,8 +71,8 @@ func (g *group) want(t *testing.T, name oracle.Name) {
 }
 
 // Member 2 begins to read the partition of member 1. This is a failure as long as member 1 surely
-// owns it. If clocks differ, nothing is judged, because member 1 may not know that its session has
-// ended.
+// owns it: for 8 s of its 10 s session (see atLeast). If clocks differ, nothing is judged, because
+// member 1 may not know that its session has ended.
 func TestSession(t *testing.T) {
 	for _, c := range []struct {
 		what   string
@@ -97,9 +97,8 @@ func TestSession(t *testing.T) {
 	}
 }
 
-// A member gives its partition up, and then the coordinator takes it away: that is right. Then the
-// coordinator takes the partition away although the member has not given it up. This must be
-// reported.
+// The coordinator takes a partition from a member twice. The first time is legal, because the
+// member has given the partition up. The second time it has not, which must be reported.
 func TestLostPartition(t *testing.T) {
 	g := newGroup(t)
 	g.answer(2, nil, []int32{0})
@@ -125,7 +124,8 @@ func TestOverrules(t *testing.T) {
 	}
 }
 
-// Each owner of a partition has a higher epoch than the one before.
+// Three members own a partition in turn, in epochs 3, 4 and 4. The third must be reported, because
+// its epoch is not higher than its predecessor's.
 func TestEpochs(t *testing.T) {
 	g := newGroup(t)
 	p := core.AssignedPartition{TopicPartition: core.TopicPartition{Topic: "t"}}

@@ -20,7 +20,8 @@ type data struct {
 	Findings []finding `json:"findings"`
 	// Plan is the plan file, with which the run can be repeated. It is "" if there is only a history.
 	Plan string `json:"plan"`
-	// Picture is an HTML page on which porcupine shows the operations on a partition, or "".
+	// Picture is an HTML page on which porcupine, the linearizability checker, shows the operations
+	// on a partition, or "".
 	Picture string `json:"picture"`
 	// Texts and Records are the two tables. Number 0 is "" in both.
 	Texts   []string `json:"texts"`
@@ -63,7 +64,7 @@ type parts struct {
 }
 
 // The type states has a column for each field of recording.State, and a row for each event of the
-// kind Changed. Members of consumer groups have states, too: see told.moves.
+// kind Changed. Members of consumer groups have states, too: see told.changeMemberState.
 type states struct {
 	Partition []int   `json:"partition"`
 	Role      []int   `json:"role"`
@@ -151,7 +152,7 @@ func encodePlan(p *plan.Plan) string {
 	}
 	text, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
-		return "" // a page without its plan is still a page
+		return "" // the page is useful without the plan
 	}
 	return string(text)
 }
@@ -165,7 +166,7 @@ func newAccount(s *story.Story, moved []int) account {
 	}
 	for _, c := range s.Commands {
 		if strings.Contains(c.Line, "--out") {
-			continue // the reader has the page
+			continue // this command would only write the page that the user already has
 		}
 		a.Commands = append(a.Commands, command(c))
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // recording makes a recording from a history that came without one. Each client process gets a lane
-// on the page. When a process ends, a later process may get its lane.
+// (its own timeline in the page's diagram). When a process ends, a later process may get its lane.
 //
 // In histories written by hand, many events have the same time, and only their order counts. So the
 // recording gives each event a microsecond of its own.
@@ -80,10 +80,10 @@ func group(r *recording.Recording, partition string) api.GroupID {
 	return number
 }
 
-// lanes returns the name of the lane of each process.
+// lanes returns for each client process the name of its lane, a timeline in the page's diagram.
 func (t *told) lanes() map[histories.Process]string {
 	names := make(map[histories.Process]string)
-	last := make(map[histories.Process]int) // its last event
+	last := make(map[histories.Process]int) // the index of each process's last event
 	for i := range t.events {
 		if t.calls[i] != nil {
 			last[t.events[i].Process] = i

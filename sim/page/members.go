@@ -35,7 +35,8 @@ func (t *told) findMembers(r *recording.Recording) {
 	}
 }
 
-// memberNote turns an event of the kind Owned into a note, because the scripts have no such kind.
+// memberNote turns an event of the kind Owned into a note, because the page's JavaScript knows no
+// such kind.
 func (t *told) memberNote(r *recording.Recording, e *recording.Event) *recording.Event {
 	note := &recording.Event{Kind: recording.Noted, Host: e.Host}
 	if int(e.Index) < len(t.events) {

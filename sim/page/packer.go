@@ -19,7 +19,7 @@ type packer struct {
 	// texts[s] and records[v] are the numbers of a text and of a record in the tables of the data.
 	texts   map[string]int
 	records map[histories.Value]int
-	// hosts[name] is true if the host has a lane on the page.
+	// hosts[name] is true if the host has a lane (its own timeline in the page's diagram).
 	hosts map[string]bool
 	// sent[m] is the position of the event in which message m was sent.
 	sent map[uint64]int
@@ -144,9 +144,9 @@ func (p *packer) eventsSinceSent(e *recording.Event, n int) int {
 	return 0
 }
 
-// laneAndText returns the lane and the text for an event that happened to a host. A fault may also
-// hit, for example, a partition or all links. These have no lane, so laneAndText puts their names
-// into the text.
+// laneAndText returns the lane (the timeline in the page's diagram) and the text for an event that
+// happened to a host. A fault may also hit, for example, a partition or all links. These have no
+// lane, so laneAndText puts their names into the text.
 func (p *packer) laneAndText(host, text string) (int, string) {
 	if host == "" || p.hosts[host] {
 		return p.text(host), text

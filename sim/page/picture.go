@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// picture returns an HTML page on which porcupine shows the operations on one partition. If
-// possible, this is the partition of the story. The result is "" if porcupine can order no
-// operations.
+// picture returns an HTML page on which porcupine, the linearizability checker, shows the
+// operations on one partition. If possible, this is the partition that the failure is about. The
+// result is "" if porcupine can order no operations.
 func picture(p Page) string {
 	if p.Report == nil || p.History == nil {
 		return ""
@@ -28,7 +28,7 @@ func picture(p Page) string {
 	var b strings.Builder
 	r := &p.Report.Partitions[at]
 	if err := checker.Visualize(&b, p.History, checker.Key{Topic: r.Topic, Partition: r.Partition}, p.Report); err != nil {
-		return "" // the page has the rest
+		return "" // the page is useful without the picture
 	}
 	return b.String()
 }

@@ -23,9 +23,10 @@ var cut = flag.Bool("cut", false, "replace the runs under testdata that are too 
 // maxRunBytes limits the size of a run under testdata.
 const maxRunBytes = 300 << 10
 
-// For each bug of the kill sheet, a run under testdata has one of its verdicts. Every finding of
-// these runs has a story with events, and a page that shows them. 'killsheet --shrink 30s --keep
-// FOLDER' makes such runs; name the file after its failure.
+// testdata holds saved runs that failed. Every finding in them must yield a story with events, and
+// a page that shows these events. For each bug of package planted, some run must fail with a
+// verdict that the bug lists. 'killsheet --shrink 30s --keep FOLDER' makes such runs; name each
+// file after its failure.
 func TestEveryFailure(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "*"+saved.Suffix))
 	if err != nil {
@@ -57,7 +58,7 @@ func TestEveryFailure(t *testing.T) {
 	}
 }
 
-// only returns a copy of a result that has one of its findings.
+// only returns a copy of r in which f is the only finding.
 func only(r *sim.Result, f sim.Finding) *sim.Result {
 	c := *r
 	if c.Report.Anomalies = nil; f.Anomaly != nil {
@@ -103,7 +104,8 @@ func readRun(t *testing.T, file string) (*plan.Plan, *sim.Result) {
 	return p, r
 }
 
-// writeExcerpt saves a run with only its notes and the last events of its story. The plan loses its
+// writeExcerpt saves a run with a shortened recording. The recording ends at the story's last line,
+// and keeps only the last 1000 events and the earlier events of kind Noted. The plan loses its
 // operations, so an excerpt cannot be replayed.
 func writeExcerpt(t *testing.T, file string, p *plan.Plan, r *sim.Result) {
 	const length = 1000

@@ -79,9 +79,9 @@ func (g *generator) drawFaults() {
 	g.addCoordinatorFaults()
 }
 
-// GenerateUnrestricted makes a plan in which a majority may be damaged. No fault rolls a node back
-// to an older state, because no node can notice that by itself. If a majority were rolled back,
-// acknowledged records would be lost without a trace.
+// GenerateUnrestricted makes a plan that may damage the data of a majority of the nodes. No fault
+// rolls a node back to an older state, because no node can notice that by itself. If a majority
+// were rolled back, acknowledged records would be lost without a trace.
 func GenerateUnrestricted(seed uint64) *Plan {
 	g := newGenerator(seed)
 	g.plan.Unrestricted = true
@@ -193,7 +193,8 @@ func (g *generator) maybeAddFaults(kind Kind, low, high int64, each func(*prng.S
 	}
 }
 
-// quiet is the time without new faults at the beginning and at the end of the safety phase.
+// quiet is the time without new faults at the beginning and at the end of the fault phase, whose
+// length is Plan.Safety.
 const quiet Milliseconds = 1_000
 
 func (g *generator) addFaults(s *prng.Stream, kind Kind, count int64, each func(*prng.Stream, *Fault)) {
@@ -329,8 +330,8 @@ func (g *generator) addDiskFaults() {
 // damagedNode is the number of the only node whose segments may be damaged, counted from 0.
 func (g *generator) damagedNode() int64 { return g.seed.Split("rot").Below(int64(g.plan.Nodes)) }
 
-// addSegmentDamage damages the segments of only one node. Each partition keeps two whole replicas
-// of three, so the damage can be repaired.
+// addSegmentDamage damages the segments of only one node. Each partition keeps two undamaged
+// replicas of three, so the damage can be repaired.
 func (g *generator) addSegmentDamage() {
 	victim := Target{Node: int(g.damagedNode()) + 1}
 	for _, kind := range []Kind{BitFlip, BadSector} {
@@ -351,7 +352,7 @@ func (g *generator) addSegmentDamage() {
 			g.schedule(Fault{Kind: Kill, At: f.At + 1, Length: between(s, 10, 1_000), Target: f.Target})
 		}
 	})
-	// A cluster can afford to lose one node.
+	// The same node also loses its disk or its journal. A cluster can afford to lose one node.
 	s := g.seed.Split("lost node")
 	g.addFaults(s, []Kind{g.lostDisk(), JournalRot, LostJournal}[s.Below(3)], 1, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length = victim, between(s, 0, 5_000)
@@ -393,7 +394,7 @@ func (g *generator) addNetworkFaults() {
 		cut(s, f)
 		f.OneWay = s.Chance(1, 3)
 	})
-	if s := g.seed.Split(string(Ring)); g.plan.Nodes > 3 { // three nodes are all neighbours
+	if s := g.seed.Split(string(Ring)); g.plan.Nodes > 3 { // a ring of three cuts no link
 		g.addFaults(s, Ring, s.Between(1, 3), func(s *prng.Stream, f *Fault) {
 			cut(s, f)
 			f.OneWay = s.Chance(1, 3)
@@ -478,7 +479,7 @@ func (g *generator) addLoadFaults() {
 	g.maybeAddFaults(RogueProducer, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length, f.Strength = g.partition(s), between(s, 5_000, 40_000), s.Between(20, 80)
 		if g.plan.Families.Clock && s.Chance(1, 2) {
-			// The wall clock of the partition's leader jumps by a day.
+			// The wall clock of the partition's leader jumps ahead by one to two days.
 			leader := f.Target
 			leader.Role = Leader
 			g.schedule(Fault{

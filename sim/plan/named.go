@@ -169,9 +169,10 @@ func (g script) cutSegment(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: LostSegment, At: at + 12_000, Length: between(s, 10, 2_000), Target: node, Strength: 1, BetweenEntries: true})
 }
 
-// lostSource isolates a new replica during its copy, and kills the leader meanwhile. A copy gives
-// its source up after eight time-outs of 2 s, so the isolation lasts longer than that. It happens
-// only once in a plan, because a second isolation would overlap the first.
+// lostSource isolates a new replica during its copy, and kills the leader meanwhile. The replica
+// abandons the node that it copies from after eight timeouts of 2 s, so the isolation lasts longer
+// than 16 s. The scenario runs only once in a plan, because a second isolation would overlap the
+// first.
 func (g script) lostSource(s *prng.Stream, at Milliseconds) {
 	if g.hasFault(Move) {
 		return

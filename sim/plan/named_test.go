@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Every scenario makes valid plans, stays within its families, and names its kinds of faults.
+// Every scenario makes valid plans that survive encoding and decoding. Each fault ends within the
+// fault phase, and its kind is listed in Scenario.Kinds.
 func TestScenarios(t *testing.T) {
 	names := make([]string, 0, len(Scenarios()))
 	for _, s := range Scenarios() {

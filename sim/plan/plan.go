@@ -38,8 +38,8 @@ type Plan struct {
 	// Small: the run may pass with few operations, faults and leader changes. A standard plan needs
 	// more.
 	Small bool `json:"small,omitempty"`
-	// Minimal: shrinking made this plan, and ran to its end. The failure went away without any one of
-	// the faults. The field does not change the run.
+	// Minimal: package shrink reduced this plan as far as it could. Removing any single fault makes
+	// the failure disappear. The field does not change the run.
 	Minimal bool `json:"minimal,omitempty"`
 	// Scenario is the scenario that the plan plays, nil for a standard plan.
 	Scenario *Staged `json:"scenario,omitempty"`
@@ -201,8 +201,8 @@ const (
 	// WallJump: a node's wall clock is Strength milliseconds ahead. With Inward, it is behind.
 	WallJump Kind = "wall-jump"
 	// ClientClock: a client's monotonic clock runs at Strength thousandths of the true rate. Its
-	// wall clock is wrong too, by an hour for each thousandth. At Strength 1010, for example, it is
-	// 10 hours ahead.
+	// wall clock is wrong too, by an hour for each thousandth of deviation. At Strength 1010, for
+	// example, it is 10 hours ahead.
 	ClientClock Kind = "client-clock"
 
 	// Malformed: a node gets invalid requests. Strength says how many.

@@ -51,9 +51,9 @@ func TestSwarm(t *testing.T) {
 		case Ring:
 			least /= 4 // a ring needs five nodes
 		case JournalRot, LostJournal:
-			least = least * 2 / 3 // a cluster loses one node, in one of three ways
+			least = least * 2 / 3 // a plan draws only one of three ways to lose a node
 		case LostDisk, SecondCluster:
-			least /= 3 // one of the three ways has two variants
+			least /= 3 // these two kinds share the third way
 		case RogueMember:
 			least /= 2 // a rogue member needs a consumer group
 		case CutClient:

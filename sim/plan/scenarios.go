@@ -175,7 +175,7 @@ func (g script) staleSource(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	victim := g.damagedNode()
-	// The fault needs synced data, so it comes late, and the nodes sync their segments often.
+	// BitFlip damages only synced data, so it comes late, and the nodes sync their segments often.
 	at, g.plan.Config.CheckpointBytes = max(at, 20_000), min(g.plan.Config.CheckpointBytes, 24*kibi)
 	for node := range int64(g.plan.Nodes) {
 		f := Fault{Kind: StaleRead, At: at, Target: Target{Node: int(node) + 1}, Moment: Mending, Strength: s.Between(2, 12)}

@@ -32,7 +32,7 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		upgrade(at, order(i), api.HighestLevel)
 		at += between(s, 1_500, 7_000)
 	}
-	if s.Chance(1, 3) { // The first node goes back before the second is upgraded, and is upgraded again at the end.
+	if s.Chance(1, 3) { // downgrade the first node early, and upgrade it again at the end
 		upgrade(g.plan.Faults[len(g.plan.Faults)-int(last)].At+1_000, order(0), 0)
 		upgrade(at, order(0), api.HighestLevel)
 	}

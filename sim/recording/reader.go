@@ -150,7 +150,7 @@ func (r *reader) target(q *api.Request) []Part {
 	return nil
 }
 
-// sequenceOf says by what the leader recognizes a batch that is sent again.
+// sequenceOf describes a batch's producer id and sequence, by which the leader recognizes a retry.
 func sequenceOf(data []byte) string {
 	switch b, err := batch.Parse(data); {
 	case err != nil:
@@ -263,7 +263,7 @@ func (r *reader) records(batches []byte) Part {
 			break
 		}
 		if p.Offset == histories.NoOffset {
-			p.Offset = api.Offset(binary.BigEndian.Uint64(first)) // where each batch begins
+			p.Offset = api.Offset(binary.BigEndian.Uint64(first)) // the base offset field
 		}
 		p.Values = append(p.Values, r.values(first)...)
 		batches = rest
@@ -274,7 +274,7 @@ func (r *reader) records(batches []byte) Part {
 
 // values returns the values of the records in one batch.
 func (r *reader) values(data []byte) []histories.Value {
-	sum := crc32.ChecksumIEEE(data[min(len(data), 8):]) // without the offset, which differs on the way
+	sum := crc32.ChecksumIEEE(data[min(len(data), 8):]) // skip the base offset: the broker sets it
 	if known, ok := r.batches[sum]; ok {
 		return known
 	}

@@ -26,7 +26,7 @@ type Recorder struct {
 	senders map[uint64]string
 	// states[host][group] is the latest state of a replica.
 	states map[string]map[api.GroupID]State
-	// The map stacks has the number of each stack in the recording.
+	// stacks maps a call stack to its position in Recording.Stacks, counted from 1.
 	stacks map[callers]int
 	// The list homeless has the positions of the events whose host is not known yet. See Operation.
 	homeless []int
@@ -109,8 +109,8 @@ func (r *Recorder) Durable(host env.Endpoint, op disk.Operation) {
 	}
 }
 
-// journalParts returns the log entries and votes that a write to the journal contains. For a file
-// of a log that is created or removed, it returns the raft group.
+// journalParts returns the log entries and votes that a write to the journal contains. If op
+// creates or removes a segment file, the result names that segment and its raft group.
 func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
 	if name, ofLog := strings.CutPrefix(op.Name, "groups/"); ofLog && (op.Kind == disk.Remove || op.Kind == disk.Create) {
 		number, _, _ := strings.Cut(name, "/")
@@ -150,8 +150,8 @@ func (r *Recorder) Process(host env.Endpoint, kind Kind) {
 	r.add(Event{Kind: kind, Host: Name(host)})
 }
 
-// Failed notes that the latest event showed the run's failure, and which code was at work. Only the
-// first call counts.
+// Failed notes that the latest event showed the run's failure, and which functions were on the call
+// stack. Only the first call counts.
 func (r *Recorder) Failed(stack func() string) {
 	if r.recording.Found == 0 {
 		r.recording.Found, r.recording.Code = len(r.recording.Events), Functions(stack())

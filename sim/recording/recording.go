@@ -120,9 +120,9 @@ type Recording struct {
 	// Found counts the events up to the one in which the run's failure showed. It is 0 if the run has
 	// no failure, or one that shows in no single event.
 	Found int `json:"found,omitempty"`
-	// Code has the functions of the product that were at work in that event, the innermost first.
+	// Code is the broker's or client's call stack at the failure, innermost function first.
 	Code []string `json:"code,omitempty"`
-	// Stacks are the different lists of functions that have sent responses.
+	// Stacks are the distinct call stacks from which responses were sent.
 	Stacks [][]string `json:"stacks,omitempty"`
 	// Ready is when the cluster was ready. Times that people read are counted from then.
 	Ready env.Time `json:"ready"`

@@ -11,14 +11,14 @@ import (
 // maxFrames is how many functions Functions returns at most.
 const maxFrames = 6
 
-// frame matches a function of the product in a stack trace, with the line in its file.
+// frame matches a function of the broker or the client in a stack trace, with the line in its file.
 var frame = regexp.MustCompile(`(?m)^github\.com/reprise-mq/reprise/broker[\w/]*\.(\S+)\([^()]*\)\n\t.*/(broker[\w/]*)/(\w+\.go:\d+)`)
 
 // closure matches the numbers that the compiler gives to functions without a name.
 var closure = regexp.MustCompile(`\.(func)?\d+`)
 
 // Functions returns the functions of the broker or the client in a stack trace, the innermost
-// first, each with its place. It leaves out what only passes calls on.
+// first, each with its file and line. It leaves out functions that only forward calls.
 func Functions(stack string) (list []string) {
 	for _, found := range frame.FindAllStringSubmatch(stack, maxFrames+2) {
 		function, folder, place := closure.ReplaceAllString(found[1], ""), found[2], found[3]
@@ -44,8 +44,8 @@ func (r *Recording) CodeOf(e *Event) []string {
 // callers are the program counters of the innermost calls.
 type callers [20]uintptr
 
-// stack returns the number of the present stack in the recording, counted from 1. A run has many
-// responses and few different stacks, so each stack is put into words only once.
+// stack returns the position of the current call stack in Recording.Stacks, counted from 1. A run
+// has many responses and few different stacks, so each stack is formatted only once.
 func (r *Recorder) stack() int {
 	var key callers
 	n := runtime.Callers(0, key[:])

@@ -103,10 +103,10 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-// Whatever is read without an error can be told and shown.
+// Any file that Read accepts must yield a story and a page, without an error or a panic.
 func FuzzRead(f *testing.F) {
 	p, r, _ := playSmallPlan(f)
-	// A large seed would take most of the time to be made smaller.
+	// Keep the seed input small, or the fuzzer spends most of its time minimizing it.
 	r.Recording.Events, r.Events = r.Recording.Events[:10], r.Events[:1]
 	r.History, r.Report = &histories.History{}, checker.Report{}
 	var small bytes.Buffer

@@ -133,14 +133,15 @@ func (s *shrinker) cutAfterFailure() {
 			p.Operations, p.Safety = slices.DeleteFunc(p.Operations, remove), safety
 		})
 	}
-	// A failure that only the checker finds does not end the run. An early heal does, and so makes
-	// all later tries faster.
+	// First try to end the fault phase soon after the failure. That makes all later tries faster,
+	// because a run does not stop by itself at a failure that only the history checker finds.
 	early := min(s.best.Safety, end+rest)
 	if cut(early, late) || cut(s.best.Safety, late) {
 		return
 	}
-	// Even a late operation on a client's own topic changes the run, because the onlooker reads all
-	// these topics from the beginning.
+	// Try again, but keep the late operations on the clients' own topics. Removing them changes the
+	// run before the failure too, because one client reads all topics that they name from the start
+	// of the run; see clients/onlooker.go.
 	cut(s.best.Safety, func(o workloads.Op) bool { return late(o) && !o.Own })
 }
 

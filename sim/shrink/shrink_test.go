@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// laboratory replaces the runs: a function decides whether a plan fails.
+// laboratory stands in for the simulator: a function decides whether a plan fails.
 type laboratory struct {
 	fails func(*plan.Plan) bool
 	at    plan.Milliseconds

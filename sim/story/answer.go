@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// responses[op] is the kind of request that carries an operation, if their names differ.
+// responses maps an operation of the history to the name of its API request, where the two names
+// differ.
 var responses = map[histories.Op]string{histories.Commit: "commit offsets", histories.FetchOffset: "fetch offsets"}
 
 // response returns the event in which a node sent the response that ended an operation at event i.
@@ -32,7 +33,7 @@ func (v *valuer) response(i int) int {
 		case m.Kind != recording.Sent || !arrived[m.Message]:
 		case len(m.Parts) > 0 && m.Parts[0].Partition != Place(call.Topic, call.Partition):
 		case end.Kind != histories.Ok:
-			// The error may come from a request on the way, such as one for metadata.
+			// The error may come from an auxiliary request, such as one for metadata.
 			if strings.Contains(detail(m), end.Code.String()) {
 				return i
 			}
@@ -43,9 +44,10 @@ func (v *valuer) response(i int) int {
 	return -1
 }
 
-// doubtfulResponse returns the event that sent the last response in the failure's proof, or -1.
-// Responses with records and acknowledgements do not count. Such a response usually only shows
-// what went wrong before.
+// doubtfulResponse finds the response that is probably wrong: the response to the last of the
+// operations that prove the failure. It returns the event that sent this response, or -1. It
+// returns -1 for fetched records and for acknowledged writes, because these usually only reveal an
+// earlier mistake.
 func (v *valuer) doubtfulResponse() int {
 	if len(v.witness) == 0 {
 		return -1
@@ -65,7 +67,7 @@ func (v *valuer) circumstances(i int) string {
 	e := &v.recording.Events[i]
 	text := fmt.Sprintf("%s answers %s%s", e.Host, e.Peer, v.wait(i))
 	own := v.replicas[e.Host]
-	if own == nil || len(e.Parts) == 0 { // without a part, the response may come from another raft group
+	if own == nil || len(e.Parts) == 0 { // no partition is named, so own may be the wrong replica
 		return text
 	}
 	text += fmt.Sprintf("; it is %s in term %d, and has applied %d of its %d entries", own.Role, own.Term, own.Applied, own.Written)
@@ -77,8 +79,8 @@ func (v *valuer) circumstances(i int) string {
 	return text
 }
 
-// wait says how long a node took for the response in event i, and which nodes it heard meanwhile.
-// It returns "" if the request is not in the recording.
+// wait says how long a node took for the response in event i, and from which nodes it received
+// messages meanwhile. It returns "" if the request is not in the recording.
 func (v *valuer) wait(i int) string {
 	r := v.recording
 	e := &r.Events[i]

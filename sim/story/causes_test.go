@@ -13,7 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// causes has, for runs that package page keeps, what their stories must say in this order.
+// causes maps the name of a saved run in ../page/testdata to the phrases that its story must
+// contain, in this order.
 var causes = map[string][]string{
 	"duplicate": {
 		"Faults that are needed:", "n1: crash", "What led there:", "moves from offset 0 to 1",
@@ -56,7 +57,7 @@ func TestCauses(t *testing.T) {
 	}
 }
 
-// A recording knows the request of a response, and the code that has sent the response.
+// A recorded response refers to its request, and to the call stack that sent the response.
 func TestOriginOfResponse(t *testing.T) {
 	_, result := recordRun(t)
 	r := result.Recording

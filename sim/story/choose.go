@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// choose returns the events that say most about a failure, in the order in which they happened. The
-// step at which the failure showed is marked: the event in which an oracle found it, or the last
-// operation in its proof.
+// choose returns the events that say most about a failure, in the order in which they happened. It
+// sets Line.Wrong on the event at which the failure showed: the event in which an oracle found the
+// failure, or the last of the operations that prove it.
 func (v *valuer) choose(until env.Time) []Line {
 	var found []candidate
 	r := v.recording
@@ -29,13 +29,14 @@ func (v *valuer) choose(until env.Time) []Line {
 		}
 		if i == r.Found-1 {
 			found = v.markFailure(found, i)
-			break // the same event may have caused others after the failure
+			break // later events follow the failure, even if they have the same time
 		}
 	}
 	if v.story.Name == string(testbed.Stuck) {
 		found = append(found, v.silences()...)
 	}
-	// Of two events with the same worth, prefer the later one. It is closer to the failure.
+	// Of two events with the same relevance score (worth), prefer the later one. It is closer to
+	// the failure.
 	slices.SortStableFunc(found, func(a, b candidate) int {
 		return cmp.Or(-cmp.Compare(a.worth, b.worth), -cmp.Compare(a.event, b.event))
 	})
@@ -56,8 +57,8 @@ func (v *valuer) choose(until env.Time) []Line {
 	return lines
 }
 
-// repeats reports whether an event of the same moment was told in the same words. For example, a
-// node deletes many files at once.
+// repeats reports whether a candidate of the last 10 ms has the same text as e. That happens, for
+// example, when a node deletes many files at once. A sent message is never a repetition.
 func (v *valuer) repeats(found []candidate, e *recording.Event, text string) bool {
 	const moment = 10 * env.Millisecond
 	for _, c := range slices.Backward(found) {
@@ -71,9 +72,9 @@ func (v *valuer) repeats(found []candidate, e *recording.Event, text string) boo
 	return false
 }
 
-// markFailure gives the event in which the failure showed the highest worth. i is the event after
-// which an oracle found the failure. Some failures are found only when a process has done all that
-// it does at one moment. Then the latest event that was worth telling at that moment counts.
+// markFailure gives the highest relevance score to event i, after which an oracle found the
+// failure. Some checks run only when the process returns, a few events after the cause. So if the
+// last candidate has the same time as event i and a high score, that candidate is marked instead.
 func (v *valuer) markFailure(found []candidate, i int) []candidate {
 	r := v.recording
 	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {
@@ -90,8 +91,8 @@ func (v *valuer) markFailure(found []candidate, i int) []candidate {
 	return append(found, candidate{i, longID.ReplaceAllString(shorten(text), "$1"), 3 * most})
 }
 
-// recent is how long before the failure an event may lie without losing worth. The power losses and
-// elections of a long run before that are seldom a part of the story.
+// recent is the period before the failure in which events keep their full relevance score. Earlier
+// power failures and elections seldom explain the failure.
 const recent = 10 * env.Second
 
 // maxText limits the text of an event in a story. A message may have parts about hundreds of

@@ -12,8 +12,8 @@ import (
 
 const faultPrefix = "fault: "
 
-// maxFaults is the maximum number of faults in a story, unless all of them are needed. A plan that
-// was not shrunk has dozens.
+// maxFaults is the maximum number of faults in a story, unless shrinking has shown that the failure
+// needs every fault. A plan that was not shrunk has dozens.
 const maxFaults = 6
 
 // effects explains the kinds of faults whose names leave open what happens.
@@ -73,7 +73,7 @@ func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPr
 func fault(e *recording.Event) string {
 	target, text := cmp.Or(e.Host, "the cluster"), strings.TrimPrefix(e.Text, faultPrefix)
 	if target == "1 nodes" {
-		target = "1 node" // the history has its text, which is part of the trace
+		target = "1 node" // corrected here, because the original text is in the trace hash
 	}
 	kind, _, _ := strings.Cut(text, " ")
 	if effect := effects[plan.Kind(strings.TrimSuffix(kind, ","))]; effect != "" {

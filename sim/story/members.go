@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// ofGroups returns the worth of an event of a consumer group. It is low unless the failure is about
-// a group, because a record may be lost without any consumer group.
+// ofGroups returns the relevance score of an event of a consumer group. It is low unless the
+// failure is about a consumer group, because a record may be lost without any consumer group.
 func (v *valuer) ofGroups() int {
 	if v.about.members {
 		return aLot
@@ -40,7 +40,7 @@ func (v *valuer) ownership(e *recording.Event) (string, int) {
 	return text, worth
 }
 
-// assignment describes what a member and its coordinator tell each other about the story's
+// assignment describes what a member and its coordinator tell each other about the failure's
 // partition. Every heartbeat repeats it, so only a change is worth telling.
 func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int) {
 	if v.assigned[link{e.Host, e.Peer}] == p.Text || !v.arrived[e.Message] {
@@ -57,7 +57,7 @@ func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int)
 	return fmt.Sprintf("%s tells the coordinator %s that it has given %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
 }
 
-// otherReaders names the members that still read the story's partition, except the given one.
+// otherReaders names the members that still read the failure's partition, except the given one.
 func (v *valuer) otherReaders(host string) (text string) {
 	for _, other := range slices.Sorted(maps.Keys(v.reading)) {
 		if other != host {
@@ -67,7 +67,7 @@ func (v *valuer) otherReaders(host string) (text string) {
 	return text
 }
 
-// memberOperation describes a successful commit or poll of a member in the story's partition.
+// memberOperation describes a successful commit or poll of a member in the failure's partition.
 func (v *valuer) memberOperation(e *recording.Event) (string, int) {
 	h := &v.history.Events[e.Index]
 	switch {
@@ -80,7 +80,7 @@ func (v *valuer) memberOperation(e *recording.Event) (string, int) {
 	return "", 0
 }
 
-// memberFetch describes a response that brings records of the story's partition to a member.
+// memberFetch describes a response that brings records of the failure's partition to a member.
 func (v *valuer) memberFetch(e *recording.Event, p *recording.Part) (string, int) {
 	if e.Text != "fetch answered" || !v.reading[e.Peer] || len(p.Values) == 0 || !v.arrived[e.Message] {
 		return "", 0

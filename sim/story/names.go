@@ -22,8 +22,9 @@ type namer struct {
 var (
 	groupNumber = regexp.MustCompile(`\bgroup (\d+)\b`)
 	valueNumber = regexp.MustCompile(`\b[vV]alue (\d+)\b`)
-	// aloneNumber matches a value without the word "value" before it, as in "produce 5497558146560".
-	// Time stamps have as many digits, so the words before those are matched, too.
+	// aloneNumber matches a record's value without the word "value" before it, as in "produce
+	// 5497558146560". Timestamps have as many digits. Their match includes the preceding words, so
+	// that it does not parse as a number and stays unchanged.
 	aloneNumber = regexp.MustCompile(`(?:time |stamp |there has )?\b\d{13,15}\b`)
 	// operationNumber matches the beginning of an operation in a message of the checker.
 	operationNumber = regexp.MustCompile(`\boperation (\d+) \(process \d+: `)
@@ -95,7 +96,7 @@ func (n namer) node(found string) string {
 	return found
 }
 
-// member adds the name of its client to the number of a member.
+// member appends the client's name to a member's id: "member 4" becomes "member 4 (m4)".
 func (n namer) member(found string) string {
 	id, _ := strconv.ParseUint(digitsOnly.FindString(found), 10, 64) // too large a number matches no member
 	for i := range n.recording.Events {

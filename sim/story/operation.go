@@ -33,7 +33,7 @@ func findCall(h *histories.History, index histories.Index) *histories.Call {
 	return &histories.Call{Op: h.Events[index].Op}
 }
 
-// Request says what an operation asks for. Only a commit names its partitions.
+// Request says what an operation asks for. The text names partitions only for a commit.
 func Request(c *histories.Call) string {
 	switch c.Op {
 	case histories.Produce:
@@ -89,8 +89,8 @@ func offsets(records []histories.Record) string {
 }
 
 // Learned says what a client learned at the end of an operation. c began the operation, and e ended
-// it. If the client learned where the given record is, Learned says only that. Without such a
-// record, the parameter is histories.Unreadable.
+// it. If the client learned where the given record is, Learned says only that. Pass
+// histories.Unreadable if no record is of special interest.
 func Learned(c *histories.Call, e *histories.Event, record histories.Value) string {
 	place := Place(c.Topic, c.Partition)
 	if found := find(e.Answer, record); found != "" {
@@ -117,8 +117,8 @@ func Learned(c *histories.Call, e *histories.Event, record histories.Value) stri
 }
 
 // find looks for a record in an answer. It returns the record's name and its offsets, or "" if the
-// record is not there. If the answer has only one record, find returns that record, whatever it was
-// to look for.
+// record is not there. If the answer has only one record, find describes that record and ignores
+// the parameter record.
 func find(a *histories.Answer, record histories.Value) string {
 	switch {
 	case a == nil:

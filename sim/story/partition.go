@@ -7,8 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// background describes an event of the story's partition if the failure is about no single record:
-// how the log got its records, who copied it, and who voted.
+// background describes an event in the failure's partition, if the failure is about no single
+// record: an acknowledgement, a segment copy, a deletion or a vote. It also returns the event's
+// relevance score.
 func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
 	case e.Text == "produce answered" && p.Offset >= 0:
@@ -35,7 +36,7 @@ func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
 	return v.lowerIfRepeated(aLot, text)
 }
 
-// segment describes an event in which a node creates a segment of the story's partition.
+// segment describes an event in which a node creates a segment of the failure's partition.
 func (v *valuer) segment(e *recording.Event, p *recording.Part) (string, int) {
 	if v.story.Record >= 0 {
 		return "", 0

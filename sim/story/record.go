@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// record describes what happens to the story's record, or to the log entry that the failure names.
+// record describes what happens to the record or the log entry that the failure is about. It also
+// returns the event's relevance score.
 func (v *valuer) record(e *recording.Event, p *recording.Part) (string, int) {
 	name := ""
 	switch {
@@ -53,12 +54,12 @@ func (v *valuer) record(e *recording.Event, p *recording.Part) (string, int) {
 		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s tells %s that it has %s%s", e.Host, e.Peer, name, lost))
 	}
 	if len(v.witness) > 0 {
-		return "", 0 // the writes say enough about replication
+		return "", 0 // omit the append: the followers' disk writes already show the replication
 	}
 	return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s to %s%s", e.Host, name, e.Peer, lost))
 }
 
-// produce describes a request with the story's record.
+// produce describes a produce request with the record that the failure is about.
 func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost string) (string, int) {
 	sequence := ""
 	if i := strings.LastIndex(p.Text, ", "); i >= 0 {
@@ -74,7 +75,8 @@ func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost strin
 	return v.lowerIfRepeated(most, text)
 }
 
-// otherRecord describes an answer that shows another record at the story's offset.
+// otherRecord describes an answer that shows another record at the offset that the failure is
+// about.
 func (v *valuer) otherRecord(e *recording.Event, p *recording.Part) (string, int) {
 	offset := v.story.Offset
 	if offset < 0 || e.Kind != recording.Sent || p.Offset < 0 || offset < p.Offset || int64(offset-p.Offset) >= int64(len(p.Values)) {

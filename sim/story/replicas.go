@@ -10,14 +10,15 @@ import (
 // leader is the role of a replica that leads.
 const leader = "leader"
 
-// noteWrite keeps track of the entries with the story's record in a node's log. A write replaces
-// all entries from its first one on.
+// noteWrite tracks which entries of a node's log hold the record that the failure is about. A write
+// replaces all entries from its first one on.
 func (v *valuer) noteWrite(host string, p *recording.Part) {
 	if p.First == 0 {
 		return
 	}
 	v.written[host] = slices.DeleteFunc(v.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
 	// A follower that catches up writes many entries at once, and the record may be in any of them.
+	// So a follower's write is tracked only if it has a single entry.
 	leads := v.replicas[host] != nil && v.replicas[host].Role == leader
 	if slices.Contains(p.Values, v.story.Record) && (leads || p.First == p.Last) {
 		v.written[host] = append(v.written[host], p)

@@ -9,15 +9,16 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// link is the way from one host to another.
+// link is the one-way connection from one host to another.
 type link struct{ from, to string }
 
-// silence is a row of messages from one host to another of which none arrived.
+// silence is a series of consecutive messages from one host to another that were all lost.
 type silence struct {
 	first, count int // the event of the first message, and the number of messages
 }
 
-// A silence is told if it has at least fewest messages. A story has room for mostSilences.
+// fewest is the minimum number of lost messages for a silence to appear in a story. mostSilences is
+// the maximum number of silences in a story.
 const (
 	fewest       = 10
 	mostSilences = 4
@@ -34,7 +35,8 @@ func (v *valuer) silences() (found []candidate) {
 		switch {
 		case e.Kind != recording.Sent:
 		case v.arrived[e.Message]:
-			// The messages of the last second count as arrived. They end no silence.
+			// v.arrived also includes all messages of the run's last second, which may still be in
+			// flight. Only an earlier message proves that the link works.
 			if e.At <= r.Events[len(r.Events)-1].At-unfinished {
 				delete(lasting, at)
 			}

@@ -26,8 +26,9 @@ type Story struct {
 	Faults      []Line
 	// Lines are the events that led to the failure, in order.
 	Lines []Line
-	// Code has the functions of the product that were at work when the failure showed, or that sent
-	// the wrong answer, the innermost first. It is empty if the failure shows in no single event.
+	// Code is the broker's or client's call stack when the failure showed, or when the wrong
+	// response was sent, innermost function first. It is empty if the failure shows in no single
+	// event.
 	Code []string
 	// Commands are the commands with which the user can look into the run.
 	Commands []Command
@@ -45,7 +46,7 @@ type Line struct {
 	Text   string
 	// Event is the position of the event in the recording, or -1 if the run was not recorded.
 	Event int
-	// Wrong marks the step at which something went wrong.
+	// Wrong marks the event at which something went wrong.
 	Wrong bool
 }
 

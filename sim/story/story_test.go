@@ -113,7 +113,8 @@ func TestRecordNames(t *testing.T) {
 	}
 }
 
-// The event in which an oracle found the failure ends the story, with the code that was at work.
+// The test pretends that an oracle found a violation at the first acknowledgement. The story must
+// end with that event, and show the recorded call stack.
 func TestFailingEvent(t *testing.T) {
 	p, r := recordRun(t)
 	i := slices.IndexFunc(r.Recording.Events, func(e recording.Event) bool { return e.Text == "produce answered" && e.Parts[0].Offset >= 0 })
@@ -124,7 +125,7 @@ func TestFailingEvent(t *testing.T) {
 	if last.Event != i || !last.Wrong || !strings.Contains(last.Text, "acknowledge") || !slices.Equal(s.Code, r.Recording.Code) {
 		t.Errorf("the story of event %d ends with %+v, and names the code %q", i, last, s.Code)
 	}
-	// A panic has its own stack.
+	// For a panic, the story takes the call stack from the panic's message instead.
 	r.Violation.Name, r.Violation.Message = "panic", "n1: index out of range\ngoroutine 1 [running]:\n"+
 		"github.com/reprise-mq/reprise/broker/files.(*Files).Loaded(...)\n\t/src/broker/files/files.go:70\n"+
 		"github.com/reprise-mq/reprise/broker/replica.(*Replica).Step(0xc0, {0x1, 0x2})\n\t/src/broker/replica/step.go:42 +0x1d\n"
@@ -134,7 +135,8 @@ func TestFailingEvent(t *testing.T) {
 	}
 }
 
-// If a cluster is stuck, the story tells since when no message gets from one node to another.
+// The test marks a run as stuck, and drops the messages from n1 to n2 in the second half of its
+// recording. The story must say from when on these messages are lost.
 func TestSilence(t *testing.T) {
 	p, r := recordRun(t)
 	end := r.Recording.Events[len(r.Recording.Events)-1].At

@@ -26,7 +26,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 		return s
 	}
 	n, first := namer{r.Recording, r.History}, findings[0]
-	message, _, _ := strings.Cut(first.Message, "\n") // a panic has a stack
+	message, _, _ := strings.Cut(first.Message, "\n") // drop the stack trace of a panic
 	about := n.subject(message)
 	s.Name, s.Detail, s.Also = first.Name, n.text(message), others(findings[1:], n)
 	meaning, until := Seen[s.Name], r.Recording.Ready+first.At
@@ -50,7 +50,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	return s
 }
 
-// addViolation adds the record and the code that an oracle's finding is about.
+// addViolation adds the record and the call stack that an oracle's finding is about.
 func (s *Story) addViolation(r *sim.Result) {
 	s.Code = r.Recording.Code
 	if _, stack, panicked := strings.Cut(r.Violation.Message, "\n"); panicked {
@@ -61,8 +61,8 @@ func (s *Story) addViolation(r *sim.Result) {
 	}
 }
 
-// others names the findings after the first. An oracle's finding comes with its message, because it
-// knows more than the clients saw.
+// others names the findings after the first. An oracle's finding comes with its message, because
+// the oracle sees more than the clients.
 func others(findings []sim.Finding, n namer) string {
 	var all []string
 	for _, f := range findings {

@@ -12,16 +12,16 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// valuer describes an event in words, and decides how much it is worth in the story of a failure.
-// It has to get the events in order, because it keeps track of replicas and members.
+// valuer describes an event in words, and gives it a worth: a score of its relevance to the
+// failure. It has to get the events in order, because it keeps track of replicas and members.
 type valuer struct {
 	story     *Story
 	about     subject
 	recording *recording.Recording
 	history   *histories.History
-	// witness has the events that end the operations in the failure's proof.
+	// witness has the history indexes at which the operations that prove the failure completed.
 	witness []histories.Index
-	// arrived[m] is true if message m does not count as lost.
+	// arrived[m] is true if message m arrived, or may still be in flight at the end of the run.
 	arrived map[uint64]bool
 	// refused[m] is true if message m is a produce request that got an error.
 	refused map[uint64]bool
@@ -30,7 +30,7 @@ type valuer struct {
 	// doubtful is the event that sent the response which is probably wrong, or -1.
 	doubtful int
 
-	// The other fields are about the story's partition. replicas has its state on each node, and
+	// The other fields are about the failure's partition. replicas has its state on each node, and
 	// applied is the highest index that any of them has applied.
 	replicas map[string]*recording.State
 	applied  api.Index
@@ -67,8 +67,8 @@ func newValuer(r *recording.Recording, h *histories.History, s *Story, about sub
 	return v
 }
 
-// These constants say how much an event is worth. Few events below aLot get into a story, and none
-// below least.
+// Relevance scores ("worth") of events. An event that scores below aLot seldom gets into a story,
+// and one below least never does.
 const (
 	most   = 100
 	aLot   = 80
@@ -77,18 +77,19 @@ const (
 	least  = 10
 )
 
-// lowerIfRepeated returns the text, and a lower worth if earlier events have the same text.
+// lowerIfRepeated returns the text and its relevance score: worth, divided by the number of times
+// that this text has occurred.
 func (v *valuer) lowerIfRepeated(worth int, text string) (string, int) {
 	v.told[text]++
 	return text, worth / v.told[text]
 }
 
-// value describes event i, and returns its worth.
+// value describes event i, and returns its relevance score.
 func (v *valuer) value(i int) (string, int) {
 	e := &v.recording.Events[i]
 	switch e.Kind {
 	case recording.Started:
-		if e.At > v.recording.Ready { // everybody knows that the first processes start
+		if e.At > v.recording.Ready { // the initial starts are not worth a line
 			return v.lowerIfRepeated(little, e.Host+" starts")
 		}
 		return "", 0
@@ -123,8 +124,9 @@ func (v *valuer) value(i int) (string, int) {
 	return "", 0
 }
 
-// operation describes the end of an operation, and returns its worth. Only operations in the
-// failure's proof and those of members are worth anything.
+// operation describes the end of an operation, and returns its relevance score. The score is 0
+// unless the operation is one of those that prove the failure, or belongs to a member of a consumer
+// group.
 func (v *valuer) operation(i int) (string, int) {
 	e := &v.recording.Events[i]
 	if !slices.Contains(v.witness, e.Index) {
@@ -137,13 +139,14 @@ func (v *valuer) operation(i int) (string, int) {
 	return text, 2 * most
 }
 
-// firstTerm is the text of a note about the first leader of a raft group.
+// firstTerm is the text of a note about the first leader of a raft group. A new group's log begins
+// in term 1, so its first election is for term 2.
 const firstTerm = "in term 2"
 
 // note describes a note in the recording, such as a node's report about a partition.
 func (v *valuer) note(e *recording.Event) (string, int) {
 	if isFault(e) {
-		return "", 0 // the story lists faults apart
+		return "", 0 // the story lists faults separately
 	}
 	text := strings.TrimSpace(e.Host + " " + e.Text)
 	worth := little
@@ -178,7 +181,7 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 	return v.lowerIfRepeated(worth, text)
 }
 
-// part describes what an event says about the story's partition.
+// part describes what an event says about the failure's partition.
 func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
 	case p.Text == recording.Keeps, p.Text == recording.Gives, p.Text == recording.Given:
@@ -195,8 +198,9 @@ func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 	return v.record(e, p)
 }
 
-// ofDisks returns the worth of a write or sync of the story's record. Oracles watch the disks. So
-// if only clients saw the failure, the disks are seldom its cause.
+// ofDisks returns the relevance score of a write or sync of the record that the failure is about.
+// The score is low if the history checker found the failure, because an oracle would usually have
+// caught a durability bug first.
 func (v *valuer) ofDisks() int {
 	if len(v.witness) > 0 {
 		return little

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// History is the clients' history. Each of its events is also a line of the trace.
+// History is the clients' history. Each of its events also goes into the run's trace hash.
 type History struct {
 	Recorder *histories.Recorder
 	// Recorded are the events so far.
@@ -21,9 +21,10 @@ type History struct {
 	// Recording records all events of the run for people; nil in most runs.
 	Recording *recording.Recorder
 
-	lines   *histories.Writer // into the trace
+	lines   *histories.Writer // writes into the trace hash
 	pending int               // operations under way
-	// received is the digest of what nodes and clients received; nil unless requested.
+	// received is the digest of what nodes and clients received; nil until DigestReceived is
+	// called.
 	received *tracehash.Digest
 	world    *world.World
 }
@@ -41,7 +42,7 @@ func (h *History) Pending() int { return h.pending }
 // DigestReceived begins a digest of what nodes and clients receive.
 func (h *History) DigestReceived() { h.received = tracehash.New(nil) }
 
-// Received is the digest of what nodes and clients received, "" unless requested.
+// Received is the digest of what nodes and clients received, "" unless DigestReceived was called.
 func (h *History) Received() string {
 	if h.received == nil {
 		return ""

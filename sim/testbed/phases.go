@@ -16,7 +16,7 @@ type Phases struct {
 	healed  bool
 }
 
-// BeginFaults ends the foundation of the cluster.
+// BeginFaults marks the cluster as ready, and begins the phase in which faults happen.
 func (p *Phases) BeginFaults() { p.readyAt, p.ready = p.agenda.Now(), true }
 
 // EndFaults ends the phase in which faults happen.
@@ -39,7 +39,7 @@ func (p *Phases) Now() histories.Time {
 // At converts a time of the plan to the simulation's virtual time.
 func (p *Phases) At(t plan.Milliseconds) env.Time { return p.readyAt + env.Time(t)*env.Millisecond }
 
-// BeforeHeal calls a function after a delay, unless the heal came first.
+// BeforeHeal calls a function after a delay, unless the fault phase is over by then.
 func (p *Phases) BeforeHeal(delay env.Time, do func()) {
 	p.agenda.After(delay, func() {
 		if !p.healed {
@@ -49,7 +49,7 @@ func (p *Phases) BeforeHeal(delay env.Time, do func()) {
 }
 
 // After calls a function when the fraction part/whole of a fault's length has passed, unless the
-// heal came first.
+// fault phase is over by then.
 func (p *Phases) After(f *plan.Fault, part, whole int64, do func()) {
 	p.BeforeHeal(env.Time(f.Length)*env.Millisecond*env.Time(part)/env.Time(whole), do)
 }

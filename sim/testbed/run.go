@@ -19,8 +19,8 @@ import (
 const (
 	// Panicked: a process panicked.
 	Panicked oracle.Name = "panic"
-	// Stuck: some time after the heal the cluster had not recovered, an operation had no answer, or
-	// a client did not find a partition.
+	// Stuck: some time after all faults had ended, the cluster had not recovered, an operation had
+	// no answer, or a client did not find a partition.
 	Stuck oracle.Name = "stuck"
 )
 
@@ -53,8 +53,9 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	return r
 }
 
-// Fail keeps the first failure. In black-box mode a panic replaces any other. After a stopped run,
-// nothing counts: what the run waited for did not get its time.
+// Fail records the run's first failure. In black-box mode a panic replaces an earlier failure,
+// because that mode ignores the other kinds. Failures from StopAt on are ignored, because the early
+// stop cuts waits short and would make them look like timeouts.
 func (r *Run) Fail(name oracle.Name, format string, args ...any) {
 	if r.Stopped() {
 		return
@@ -75,7 +76,7 @@ func (r *Run) Violation() *oracle.Violation {
 	return nil
 }
 
-// Over reports whether the run has ended early: by a failure, or because it was to stop.
+// Over reports whether the run has ended early: by a failure, or at StopAt.
 func (r *Run) Over() bool { return r.Violation() != nil || r.Stopped() }
 
 // Stopped reports whether the time StopAt has come.
@@ -104,5 +105,5 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 	return came && !r.Over()
 }
 
-// Liveness is the time within which the cluster must recover after the heal.
+// Liveness is the time within which the cluster must recover once all faults have ended.
 func (r *Run) Liveness() env.Time { return env.Time(r.Plan.Liveness) * env.Millisecond }

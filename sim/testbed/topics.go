@@ -39,7 +39,8 @@ func (r *Run) SharedTopic() api.TopicID {
 	return 0
 }
 
-// RecordedTopic returns the name that a topic's nth incarnation has in the history.
+// RecordedTopic returns the history's name for the nth topic that was created under a name. The
+// shared topic is never recreated, so it keeps its plain name.
 func (r *Run) RecordedTopic(name string, nth int) string {
 	if name == r.Plan.Workload.Topic {
 		return name

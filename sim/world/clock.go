@@ -85,8 +85,8 @@ func (h *Host) SetClockRight() {
 // alarm is the process's timer. There is only one.
 type alarm struct {
 	asked bool
-	// The fields wanted and at are the time when the timer is due: wanted by the process's clock,
-	// and at in virtual time. They are valid only while asked is set.
+	// wanted is the timer's deadline on the process's clock. The field at is the same deadline in
+	// virtual time. Both are valid only while asked is set.
 	wanted, at env.Time
 	// next is the virtual time at which the timer is checked next. If no check is scheduled, next is
 	// in the past.

@@ -34,8 +34,8 @@ func (s *sleeper) sleep() {
 	s.clock.WakeAt(s.wants)
 }
 
-// A clock that drifts or freezes affects its timers in the same way, never goes back, and is
-// correct again in the end.
+// A process sets one-second timers while its monotonic clock runs fast, runs slow, freezes and
+// thaws. The timers must follow that clock, which must never go back. The wall clock is unaffected.
 func TestClocks(t *testing.T) {
 	w := newTestWorld(t, 1, netsim.Profile{})
 	h := w.World.Host("h", Config{})

@@ -40,7 +40,7 @@ type Host struct {
 	held    []func(env.Process) // calls during a pause
 	slow    int64               // if above 0, every Flush is late by up to this many times LateMax
 
-	flushes  uint64 // numbers the draws of Flush times
+	flushes  uint64 // counter, hashed into each random Flush delay
 	flushing bool   // a Flush is scheduled
 	alarm    alarm
 	hand     hand
@@ -54,7 +54,7 @@ type Place struct {
 	Network env.Network
 	// Life counts the processes of the host, from 1.
 	Life uint64
-	// Random is a stream for this life only.
+	// Random is a stream of random numbers that is new in each life.
 	Random *prng.Stream
 }
 

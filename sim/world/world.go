@@ -86,7 +86,7 @@ func (x watched) SyncFailed(name string, err error) {
 	x.h.world.disks.SyncFailed(x.h.Name, name, err)
 }
 
-// Stack returns the functions that are at work, for people. It is no part of the trace.
+// Stack returns the current call stack, for error reports. It does not go into the trace hash.
 func Stack() string { return string(debug.Stack()) }
 
 // guard converts a panic of a process to a call of Failed.

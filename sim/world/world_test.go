@@ -100,8 +100,8 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// A crash ends everything under way. The next life gets no answers to the calls of the last life,
-// and peers and clients learn that the last life has ended.
+// n1 crashes with a sync and a timer pending, and restarts. Neither its old nor its new process
+// gets their callbacks. Its peer and its client are told that the connection is lost.
 func TestLives(t *testing.T) {
 	w, hosts, p := startTalkers(t, "n1", "n2", "c1")
 	hosts["c1"].Do(func(env.Process) { p["c1"].say("n1", 1) })
@@ -115,7 +115,7 @@ func TestLives(t *testing.T) {
 	hosts["n1"].Crash(disk.Crash{})
 	old := p["n1"]
 	p["n1"] = w.start(hosts["n1"])
-	hosts["c1"].Do(func(env.Process) { p["c1"].say("n1", 2) }) // has not noticed yet
+	hosts["c1"].Do(func(env.Process) { p["c1"].say("n1", 2) }) // on the broken connection
 	w.pass(5 * env.Millisecond)
 	old.want(t)
 	p["n1"].want(t)

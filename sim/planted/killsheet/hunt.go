@@ -18,8 +18,8 @@ type hunt struct {
 	simulator string
 	jobs      int
 	plans     []string // arguments that choose the plans; without them each seed draws its own
-	// blackBox: the clients' history alone must show the bug. Every verdict shows the bug then,
-	// except the verdicts in nameless.
+	// blackBox: the clients' history alone must show the bug. Any failure then counts as finding
+	// the bug, except the unspecific ones in the list nameless.
 	blackBox bool
 	// verdicts are the names of the verdicts that show the bug, if blackBox is not set.
 	verdicts []string
@@ -28,8 +28,8 @@ type hunt struct {
 	verdict string
 	seeds   uint64
 	cpu     time.Duration
-	// missed counts the seeds that failed, but did not show the bug. The key has the seed's
-	// verdicts.
+	// missed counts the seeds that failed, but did not show the bug. The key is the names of a
+	// seed's failures, joined by "+".
 	missed map[string]int
 }
 
@@ -102,7 +102,7 @@ func (h *hunt) seedsFrom(ctx context.Context, from, to uint64) ([]outcome, error
 	return outcomes, nil
 }
 
-// take evaluates a seed's outcome. The bug is found if the seed failed with a verdict that counts.
+// take evaluates a seed's outcome. The bug is found if the seed failed with an expected verdict.
 func (h *hunt) take(o *outcome) {
 	if h.found() || o.Verdict != "fail" {
 		return

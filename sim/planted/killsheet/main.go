@@ -1,8 +1,9 @@
 // Command killsheet builds the simulator with each bug of package planted, one at a time. For each
 // bug it prints the first seed that finds it, and the verdict.
 //
-// It exits 0 if every bug is found by one of its verdicts. A bug that loses data must also be found
-// by the clients' history alone. It exits 1 if a bug is not found, and 2 for invalid arguments.
+// It exits 0 if every bug makes a run fail with one of the verdicts that the bug lists. A bug that
+// loses data must also be found by the clients' history alone. It exits 1 if a bug is not found,
+// and 2 for invalid arguments.
 package main
 
 import (
@@ -58,8 +59,8 @@ type sheet struct {
 	budget      time.Duration
 	keep        string
 	root        string
-	// hunts are the successful hunts, except those in black-box mode. reduced are the plans that
-	// found the bugs, after shrinking.
+	// hunts are the seed searches that found their bug, except those in black-box mode. reduced are
+	// the plans that found the bugs, after shrinking.
 	hunts   []*hunt
 	reduced []*reduction
 }
