@@ -21,9 +21,9 @@ type Finding struct {
 	Proof []histories.Index
 }
 
-// Findings returns the earliest finding of each name. The first one names the run's failure. That
-// is the oracle's finding, unless clients saw something wrong before it, because what an oracle
-// finds after that is often only a consequence.
+// Findings returns the earliest finding of each name. The first in the list gives the run's failure
+// its name. The oracle's finding normally comes first. It comes last if clients saw something wrong
+// earlier, because it is then often only a consequence.
 func (r *Result) Findings() []Finding {
 	all := r.anomalies()
 	v := r.Violation
@@ -57,12 +57,13 @@ func (r *Result) anomalies() (all []Finding) {
 	return all
 }
 
-// namedEvent matches an event of the history in the message of an anomaly. A witness has only
-// operations, so the checker names the notes about members of consumer groups in this way.
+// namedEvent matches a reference such as "event 12" in an anomaly's message. The checker refers in
+// this way to the history's notes about members of consumer groups, because Anomaly.Witness can
+// list only operations.
 var namedEvent = regexp.MustCompile(`\bevent (\d+)`)
 
-// proof returns the events that end the operations of an anomaly's witness, and the events that its
-// message names.
+// proof returns the events of the history that show an anomaly: the completion of each operation in
+// a.Witness, and the events that a.Message names.
 func proof(h *histories.History, a *checker.Anomaly) (events []histories.Index) {
 	for _, first := range a.Witness {
 		later := h.Events[first+1:]

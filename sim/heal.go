@@ -8,14 +8,13 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// Failures after the heal. The heal is the moment when all faults end. testbed.Stuck can also
-// happen then.
+// Failures that a run can have after all faults have ended, besides testbed.Stuck.
 const (
-	// DamageLeft: some time after the heal a file of a node was still damaged.
+	// DamageLeft: a file of a node was still damaged when the time for recovery was over.
 	DamageLeft oracle.Name = "damage-left"
 	// FalseAlarm: a node still reports a lost majority after the cluster has recovered.
 	FalseAlarm oracle.Name = "false-alarm"
-	// Unbalanced: some time after the heal, a partition was not led by its preferred leader, or
+	// Unbalanced: some time after the recovery, a partition was not led by its preferred leader, or
 	// some nodes were the preferred leader of more partitions than others.
 	Unbalanced oracle.Name = "unbalanced"
 	// Restless: a leader changed in a cluster that had recovered and was balanced.
@@ -57,7 +56,7 @@ func (r *run) awaitRecovery(from string) {
 const quietTime = 8 * env.Second
 
 // awaitBalance waits until leadership is balanced, and then checks that no leader changes for a
-// while. It runs only in workloads that change the cluster all the time.
+// while. It runs only in workloads in which nodes join and leave, and replicas move.
 func (r *run) awaitBalance() {
 	if !r.Plan.Workload.Moves() || r.Plan.Unrestricted {
 		return
@@ -70,16 +69,17 @@ func (r *run) awaitBalance() {
 		r.LogEvent("", "leaders are balanced")
 		elections, failures := r.Counts.Marks[testbed.BecameLeader], r.Counts.Marks[testbed.NodeStopped]
 		restless = r.Until(quietTime, func() bool { return r.Counts.Marks[testbed.BecameLeader] != elections })
-		// A node may still stop now, because of a write that failed before the heal: the next sync
-		// of the file reports the error. If the node was a leader, a new leader is no failure.
+		// A write that failed while faults were active can still stop a node now, because the next
+		// sync of the file reports the error. An election after such a stop is expected, so the
+		// loop starts over.
 		if restless && r.Counts.Marks[testbed.NodeStopped] == failures {
 			r.Fail(Restless, "leadership changed hands, in a cluster that is well and whose leaders were balanced")
 		}
 	}
 }
 
-// alarmLimit is how long an alarm may last after the recovery. It is long because a node limits how
-// often it reports, so it may report the end of an alarm late.
+// alarmLimit is how long after the recovery a node may still report a lost majority. It is long
+// because a node limits how often it reports, so it may withdraw the alarm late.
 const alarmLimit = 60 * env.Second
 
 // awaitAlarmsEnd waits until no node reports a lost majority.

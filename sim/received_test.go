@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// A fault that has an effect changes the digest of what nodes and clients received. A fault without
-// an effect changes only the trace, because the trace also records the fault itself.
+// A fault that has an effect (a disk 30 times as slow) changes the digest of what nodes and clients
+// received. A fault without an effect (a factor of 1) changes only the trace, because the trace
+// also records the fault itself.
 func TestReceived(t *testing.T) {
 	run := func(f ...plan.Fault) *Result {
 		p := smallPlan(3, 6)

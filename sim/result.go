@@ -38,7 +38,7 @@ type Result struct {
 	Events  []testbed.Event    `json:"-"`
 	// Recording is nil unless requested.
 	Recording *recording.Recording `json:"-"`
-	// Nodes says what each node was doing at the end. It is nil unless the run was to end early.
+	// Nodes says what each node was doing at the end. It is set only with Options.Until.
 	Nodes []NodeState `json:"-"`
 }
 
@@ -127,7 +127,8 @@ func (r *run) recordOf(v *oracle.Violation) *Concerned {
 	return nil
 }
 
-// countAdminOperations counts administrative operations of clients as faults.
+// countAdminOperations adds the successful administrative operations of clients to the counts of
+// faults, so that summaries and the audit show how often they happened.
 func (r *run) countAdminOperations() {
 	names := map[histories.Op]string{
 		histories.CreateTopic: "create-topic", histories.DeleteTopic: "delete-topic", histories.DeleteRecords: "delete-records",
@@ -141,7 +142,8 @@ func (r *run) countAdminOperations() {
 }
 
 // options returns the checker's options. A run of a standard plan must reach minimum numbers of
-// operations, faults and leader changes. A reduced or unrestricted plan need not.
+// operations, faults and leader changes. Shrunk plans are exempt, and so are unrestricted ones,
+// which may damage a majority.
 func (r *run) options() checker.Options {
 	var o checker.Options
 	if r.Plan.Small || r.Plan.Unrestricted {
@@ -158,8 +160,8 @@ func (r *run) options() checker.Options {
 	return o
 }
 
-// logs returns the contents of all partitions as facts for the checker. If the run ended early, the
-// contents are not whole, and logs returns nil.
+// logs returns the contents of all partitions as the oracle knows them, for the checker. It returns
+// nil if whole is false, which means that the checker must not rely on the oracle's logs.
 func (r *run) logs(whole bool) *checker.Facts {
 	if !whole {
 		return nil

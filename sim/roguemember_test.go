@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// A rogue member joins several times. Its valid commits succeed, and each kind of invalid commit
-// gets its own error code. The other members still finish.
+// Rogue members, which break the rules of the consumer group on purpose, join it. Their valid
+// commits succeed, and each kind of invalid commit gets its own error code. The regular member
+// still finishes.
 func TestRogueMemberIsRefused(t *testing.T) {
 	p, err := plan.GenerateWorkload(workloads.Group, 5)
 	if err != nil {

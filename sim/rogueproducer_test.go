@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// A rogue producer's valid batches succeed, and each kind of invalid batch gets its own error code.
+// A rogue producer leaves gaps in its sequence, repeats old batches and uses old epochs. Its valid
+// batches succeed, and each kind of invalid batch gets its own error code.
 func TestRogueIsRefused(t *testing.T) {
 	p := smallPlan(3, 20)
 	p.Operations = nil

@@ -151,7 +151,8 @@ func (r *run) injectFaults() {
 	r.Until(env.Time(r.Plan.Safety)*env.Millisecond, func() bool { return false })
 }
 
-// inspectRegularly compares every node's state in memory with the logs, again and again.
+// inspectRegularly compares every node's state in memory with the oracle's logs, once per second of
+// virtual time.
 func (r *run) inspectRegularly() {
 	r.cluster.Inspect()
 	r.World.Agenda.After(env.Second, r.inspectRegularly)

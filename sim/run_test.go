@@ -106,7 +106,8 @@ func TestThePlanCounts(t *testing.T) {
 	}
 }
 
-// A run in black-box mode still does its work: clients write, and everything is read at the end.
+// In black-box mode only the clients' history is judged. Clients still write, and all partitions
+// are still read at the end.
 func TestBlackBox(t *testing.T) {
 	r := Run(smallPlan(2, 10), Options{BlackBox: true})
 	report(t, r)

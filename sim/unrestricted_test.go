@@ -20,13 +20,14 @@ func faultsOnAllNodes(at plan.Milliseconds) (faults []plan.Fault) {
 	return faults
 }
 
-// In a restricted plan, only a minority is damaged. In an unrestricted plan all nodes are, and the
-// cluster may return errors.
+// The plan flips bits on all three nodes. Normally the simulator lets the damage hit only a
+// minority, so every record stays readable. With Unrestricted it hits all nodes: the final reads
+// then stay incomplete, but the run does not fail.
 func TestDamageEverywhere(t *testing.T) {
 	flips := func(unrestricted bool) *Result {
 		p := smallPlan(3, 12)
 		p.Nodes, p.Faults, p.Unrestricted = 3, faultsOnAllNodes(8_000), unrestricted
-		p.Config.SegmentBytes, p.Config.CheckpointBytes = 4096, 4096 // so that most of it is synced
+		p.Config.SegmentBytes, p.Config.CheckpointBytes = 4096, 4096 // so most of the log is synced
 		r := Run(p, Options{})
 		report(t, r)
 		return r
@@ -43,8 +44,8 @@ func TestDamageEverywhere(t *testing.T) {
 	}
 }
 
-// Even if everything is damaged, wrong data is a failure. The checker still judges the clients'
-// history.
+// A run that may damage all nodes is still judged. After the test changes one fetched record in the
+// run's history, the checker fails the history.
 func TestUnrestrictedIsJudged(t *testing.T) {
 	p := plan.GenerateUnrestricted(2)
 	r := Run(p, Options{})

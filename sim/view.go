@@ -67,7 +67,7 @@ func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 	w.noteFailure()
 }
 
-// noteFailure notes in the recording that the latest event has shown the failure, if there is one.
+// noteFailure marks the latest recorded event as the point of failure, if the run has a violation.
 func (w watcher) noteFailure() {
 	if w.Recording != nil && w.Violation() != nil {
 		w.Recording.Failed(world.Stack)

@@ -214,8 +214,8 @@ func (c *Client) MoveReplica(ctx context.Context, topic string, partition int32,
 }
 
 // ElectLeader makes a node the leader of a partition, or of the meta group if the topic is empty.
-// The node must have a replica. It leads whenever it can, until another node is elected. If node is
-// 0, the last election is undone, and the cluster chooses the leader again.
+// The node must have a replica. It stays the preferred leader until a later call names another
+// node. If node is 0, the preference is removed, and the cluster chooses the leader again.
 func (c *Client) ElectLeader(ctx context.Context, topic string, partition int32, node uint64) error {
 	op := fmt.Sprintf("elect node %d leader of %s partition %d", node, topic, partition)
 	if node == 0 {

@@ -154,8 +154,8 @@ func (b *budget) close() <-chan struct{} {
 	return b.idle
 }
 
-// abandon tells changed that no bytes are in flight any more. It is called when the client has
-// stopped, because then no answer comes that would release them.
+// abandon reports all bytes in flight as released, and turns further reports off. It is called when
+// the client has stopped, because then no answer comes that would release them.
 func (b *budget) abandon() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -14,11 +14,11 @@ type callbacks struct {
 	waiting table[*callback]
 }
 
-// callback has the function done, which is called with the result of one record.
+// callback is one call of ProduceFunc. The function done receives the record's result.
 type callback struct {
 	topic string
 	done  func(Appended)
-	// slot is the callback's place in callbacks.waiting, until it has ended.
+	// slot is the callback's index in callbacks.waiting. It is valid until ended is set.
 	slot  int
 	ended bool
 }
@@ -31,8 +31,7 @@ func (b *callbacks) add(topic string, done func(Appended)) *callback {
 	return f
 }
 
-// end calls the function of a callback with the result of its record. If the callback has ended
-// already, end does nothing.
+// end queues the call of f.done with the record's result. If f has ended already, end does nothing.
 func (b *callbacks) end(f *callback, a Appended) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

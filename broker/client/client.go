@@ -43,16 +43,16 @@ type Config struct {
 	Bootstrap []string
 	// Compression of produced batches (default none).
 	Compression batch.Compression
-	// Linger is how long a record may wait for others to share its batch (default 0). Even at 0,
-	// records that are produced while batches are in flight share the next batch.
+	// Linger is how long a record may wait for others to share its batch (default 0). Even at 0, a
+	// record may wait up to 10 ms for others while its partition has batches in flight.
 	Linger time.Duration
 	// BatchBytes bounds a batch before compression. The default is 256 KiB, and grows to 1 MB while
 	// answers come fast. A topic's max.message.bytes bounds a batch, too.
 	BatchBytes int
 	// Timeout of an operation whose context has no deadline (default 30 s).
 	Timeout time.Duration
-	// AttemptTimeout is how long a node may take to answer before the client tries again (default 2
-	// s). The client leaves a silent leader earlier if other nodes name a new one.
+	// AttemptTimeout is how long a node may take to answer before the client tries again (default
+	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader.
 	AttemptTimeout time.Duration
 	// Buffer limits the bytes of records that are produced and not yet answered (default 64 MiB). When
 	// it is full, Produce waits. An operation that is larger than the buffer runs alone.
@@ -101,9 +101,9 @@ type Client struct {
 	mu sync.Mutex
 	// spread has a partitioner for each topic. It chooses the partition of records that name none.
 	spread map[string]*partitioner
-	// told has, by topic name and partition, the id of the topic whose offset the client last
-	// returned to the caller. With this id, the client notices if the topic was deleted and created
-	// again.
+	// told maps a topic name and a partition to a topic id. The last offset that the client
+	// returned for the partition belongs to this id. So the client notices if a caller uses that
+	// offset after the topic was deleted and created again.
 	told map[string]map[int32]api.TopicID
 }
 
@@ -165,8 +165,8 @@ func (c *Client) trouble(with env.Endpoint) (why string, lasting bool) {
 	return t.Why, t.Lasting
 }
 
-// coreBuffer is the core's own limit for buffered bytes. It is higher than the budget, so that the
-// core never refuses what the budget has admitted.
+// coreBuffer is the core's own limit for buffered bytes. It is twice the budget or twice the
+// largest batch, whichever is more, so that the core has room for all that the budget admits.
 func coreBuffer(budget int) int {
 	return 2 * max(min(budget, math.MaxInt/2), batch.MaxBytes)
 }

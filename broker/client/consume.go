@@ -89,8 +89,8 @@ type Consumer struct {
 	partition int32
 	// next is the offset of the next message, or Latest or Earliest until that offset is known.
 	next int64
-	// id is the id of the topic that the offset next belongs to. 0 means the current topic of that
-	// name.
+	// id identifies the topic that the consumer's position belongs to. 0 means the current topic of
+	// that name.
 	id api.TopicID
 	// ready holds the messages that were fetched, but not yet returned by Next. ahead is the fetch
 	// of the messages after them.
@@ -165,7 +165,7 @@ func (k *Consumer) fill(ctx context.Context) error {
 		return err
 	}
 	if k.ahead != nil && k.ahead.isDone() && k.ahead.result.Err != nil && k.ahead.result.Successor == 0 {
-		k.ahead = nil // the cause may have passed while nobody called Next
+		k.ahead = nil // fetch again: the error of a prefetch may be out of date
 	}
 	if k.ahead == nil {
 		if err := k.fetch(k.next); err != nil {
@@ -213,7 +213,7 @@ func (k *Consumer) locate(ctx context.Context) error {
 	return err
 }
 
-// fetch begins a fetch.
+// fetch begins a fetch in the background, and stores it in k.ahead.
 func (k *Consumer) fetch(from int64) error {
 	q := k.client.fetch(k.topic, k.partition, from, FetchOptions{Topic: uint64(k.id), MaxBytes: consumeBytes, MaxWait: consumeWait}, k.goesOn)
 	q.process = k.process

@@ -7,12 +7,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 )
 
-// contexts gives operations up when their contexts end. The operations of one context share a
-// watch, because context.AfterFunc costs more than to encode a record. Only the driver's goroutine
-// may use contexts.
+// contexts cancels operations when their contexts end. Operations with the same context share one
+// call of context.AfterFunc (a watch), because that call costs more than encoding a record. Only
+// the driver's goroutine may use this type.
 type contexts struct {
 	driver *osenv.Driver
-	// watches are found by the channel Done of their context. Each has at least one operation.
+	// watches maps a context's Done channel to its watch. Each watch has at least one operation.
 	watches map[<-chan struct{}]*watch
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// The end of a context gives up all of its records, and none of another context.
+// Records of two contexts wait for the same partition. Cancelling one context fails all records
+// produced with it. The records of the other context are still appended, in order.
 func TestSharedContextGivesUpOnlyItsRecords(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{AttemptTimeout: 200 * time.Millisecond})

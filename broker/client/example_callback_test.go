@@ -29,5 +29,5 @@ func produceWithCallback(ctx context.Context, bootstrap []string) error {
 			fmt.Println("safe:", order)
 		})
 	}
-	return c.Close(ctx) // after the last callback
+	return c.Close(ctx) // waits for the last callback
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
-// testProduceWithKey tests produceWithKey with a cluster of its own. In a program its name would be
-// TestProduceWithKey.
+// A test can start a cluster of its own, as testProduceWithKey below does. In a real test file,
+// that function would be named TestProduceWithKey.
 func Example_inATest() {
 	_ = testProduceWithKey
 }

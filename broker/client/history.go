@@ -53,12 +53,13 @@ type event struct {
 	history *History
 	process *process
 	op      histories.Op
-	// lent: the process was taken from History.free or is new. It goes to History.free when the
-	// outcome of the operation is known.
+	// lent: the caller named no process, so the history supplied one. That process goes to
+	// History.free once the outcome of the operation is known.
 	lent bool
 }
 
-// invoke records the start of an operation; see request for the arguments.
+// invoke records the start of the operation that describe returns. If describe is nil, nothing is
+// recorded. by is the process that performs the operation; nil selects any idle process.
 func (h *History) invoke(describe func() histories.Call, by *process) *event {
 	if h == nil || describe == nil {
 		return nil

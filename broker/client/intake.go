@@ -13,14 +13,16 @@ import (
 // share one event of the driver and one reading of the clock.
 type intake struct {
 	driver *osenv.Driver
-	// clock is the core's clock. spare is empty, and swaps places with queue. answered counts the
-	// results since the last startAll. Only the driver's goroutine may use these three.
+	// clock is the core's clock. spare is an empty slice that startAll swaps with queue, to reuse
+	// its memory. answered counts the produces that have finished since the last startAll. Only the
+	// driver's goroutine may use these three fields.
 	clock    heldClock
 	spare    []*Produced
 	answered int
 
 	mu sync.Mutex
-	// queue is bounded by the budget. While it is not empty, a call of startAll is posted.
+	// queue has the produces that wait for the driver; Client.budget bounds their number. Whenever
+	// the queue has entries, a call of startAll is pending.
 	queue []*Produced
 }
 
@@ -28,8 +30,8 @@ type intake struct {
 func (n *intake) add(p *Produced) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// Post may wait for the driver. The driver does not need the lock meanwhile, because no call of
-	// startAll is posted.
+	// Post may block while this goroutine holds n.mu. That cannot deadlock: the driver takes n.mu
+	// only in startAll, and no startAll is pending while the queue is empty.
 	if len(n.queue) == 0 && !n.driver.Post(n.startAll) {
 		return false
 	}
@@ -53,8 +55,9 @@ func (n *intake) startAll() {
 	n.spare = queue[:0]
 }
 
-// gather lets callers that were just answered queue their next records. Otherwise the first of them
-// would get a batch of its own, because Go runs the driver right after the goroutine that woke it.
+// gather yields the processor if several produces have just finished, so that their callers can
+// queue their next records. Otherwise the first caller's record would get a batch of its own,
+// because Go runs the driver right after the goroutine that woke it.
 func (n *intake) gather() {
 	if n.answered > 1 {
 		runtime.Gosched()

@@ -23,7 +23,8 @@ type logbook struct {
 	// nodes has the nodes that could not be reached, now or earlier; at most maxOutages.
 	nodes map[env.Endpoint]*outage
 	// cluster is the outage in which no node answers. silent is the time of the first unanswered
-	// request since the last answer, zero if there is none.
+	// request since the last answer, zero if there is none. full limits the warnings about a full
+	// buffer.
 	cluster outage
 	silent  time.Time
 	full    reminder

@@ -40,9 +40,9 @@ func (m *memberHistory) assigned(member uint64, list []core.AssignedPartition) {
 	})
 }
 
-// prepareEnd returns a function that records that a member's partitions were revoked or lost. The
-// member may get the same partitions again before that function is called. So prepareEnd notes
-// immediately which assignment is meant.
+// prepareEnd returns a function that records that a member's partitions were revoked or lost. It
+// looks up their periods of ownership (spells) now, because the member may get the same partitions
+// again before the function is called.
 func (m *memberHistory) prepareEnd(op histories.Op, list []core.TopicPartition) func() {
 	var spells []*histories.Spell
 	m.recordAs(0, func(r *histories.Member, _ histories.Time) {

@@ -82,8 +82,8 @@ func call[T any](hook func(T), with T) {
 	}
 }
 
-// timeProduce returns the function that receives the result of a produce. If the hook Produced is
-// set, the hook gets the result, too.
+// timeProduce wraps ended, which may be nil, so that the hook Produced also gets the result and the
+// duration of the produce. Without that hook it returns ended unchanged.
 func (o *observer) timeProduce(topic string, records []Record, ended func(Appended)) func(Appended) {
 	if o.hooks.Produced == nil {
 		return ended

@@ -89,7 +89,7 @@ func TestLogOfAMember(t *testing.T) {
 	ctx := within(t, time.Minute)
 	var text logText
 	c := connect(t, client.Config{Bootstrap: cluster.Bootstrap(), Logger: slog.New(slog.NewTextHandler(&text, nil))})
-	for range 2 { // the second member gets all at once, because the group has begun
+	for range 2 { // the second member finds committed offsets, and gets all partitions at once
 		started := 0
 		polling, stop := context.WithCancel(ctx)
 		s, err := c.Subscribe(ctx, client.SubscribeOptions{

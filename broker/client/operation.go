@@ -34,7 +34,8 @@ func (o *operation) run(start func(timeout env.Time, done func(core.Result)), do
 	o.watched = c.contexts.add(o.ctx, c.core.Latest())
 }
 
-// end wakes the goroutines that wait. The result must be stored before.
+// end stops watching the context, and wakes the goroutines that wait for the result. The caller
+// must store the result first.
 func (o *operation) end() {
 	o.client.contexts.remove(o.watched)
 	o.watched = watched{}
@@ -44,12 +45,12 @@ func (o *operation) end() {
 // isDone reports whether the result is there.
 func (o *operation) isDone() bool { return o.answered.isSet() }
 
-// verdict is the time between the end of the core's operation and the context's deadline. In this
-// time the caller gets the core's answer. The answer says whether the operation definitely did not
-// happen.
+// verdict is how long before the context's deadline an operation times out in the core. This margin
+// lets the caller still get the core's error, which says whether the operation may have happened.
 const verdict = 20 * time.Millisecond
 
-// timeout is the time limit of the core's operation.
+// timeout returns the time limit of the core's operation: the time until the deadline of ctx, less
+// a margin of at most an eighth. It is never 0, because 0 selects the core's default.
 func (c *Client) timeout(ctx context.Context) env.Time {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 )
 
-// AnyPartition lets the client choose the partition. Records with equal keys go to the same one, by
-// the hash of Kafka's clients. Records without a key fill about one batch in a partition, and then
-// go to the next. If a partition takes no records, they go to another.
+// AnyPartition lets the client choose the partition. Records with equal keys go to the same
+// partition, by the hash that Kafka's clients use. Records without a key go to one random partition
+// for about a batch, and then the client chooses again. They avoid partitions that are unavailable.
 const AnyPartition int32 = -1
 
 // partitioner distributes a topic's records over its partitions.
@@ -31,7 +31,8 @@ const (
 	// spreadAge is how long the client caches a topic's number of partitions. During that time, added
 	// partitions may get no records.
 	spreadAge = time.Minute
-	// stickyBytes is about the size of a batch, because a new partition begins a new batch (KIP-794).
+	// stickyBytes is how many bytes of records without a key go to one partition before the client
+	// chooses again. Switching more often would make batches small (KIP-794).
 	stickyBytes = 16 << 10
 	// maxSpreads limits how many topics the client remembers.
 	maxSpreads = 65_536

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core/coretest"
 )
 
-// Records with equal keys go to the partition that Kafka's clients choose; records without a key
-// are spread.
+// A record with a key goes to the partition that Kafka's clients choose. The large numbers are the
+// murmur2 hashes of the keys. Records without a key are spread over all partitions.
 func TestPartitioner(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{})

@@ -22,7 +22,7 @@ type Position struct {
 	Offset int64
 }
 
-// The client remembers the incarnations of at most maxTold topics.
+// maxTold limits the number of topics whose ids the client remembers in Client.told.
 const maxTold = 65_536
 
 // incarnation returns the id of the topic that an offset probably belongs to. That is the topic
@@ -40,8 +40,8 @@ func (c *Client) incarnation(topic string, partition int32, offset int64) api.To
 	return c.told[topic][partition]
 }
 
-// noteIncarnation remembers which incarnation of the topic a result's offset belongs to. If the
-// topic was replaced, it remembers the new incarnation.
+// noteIncarnation remembers the id of the topic that a result's offset belongs to. If the result
+// says that the topic was deleted and created again, it remembers the new topic's id.
 func (c *Client) noteIncarnation(topic string, partition int32, r core.Result) {
 	id := r.Successor
 	if r.Err == nil {
@@ -61,7 +61,7 @@ func (c *Client) noteIncarnation(topic string, partition int32, r core.Result) {
 	c.told[topic][partition] = id
 }
 
-// forgetTopic forgets the incarnations of a topic that the program itself has deleted.
+// forgetTopic forgets the remembered ids of a topic that the program itself has deleted.
 func (c *Client) forgetTopic(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -94,7 +94,7 @@ func TestConsumerOfAReplacedTopic(t *testing.T) {
 				break
 			}
 			if said == 0 && m.Offset >= 5 && string(m.Value[:3]) == "old" {
-				said-- // it was fetched before
+				said-- // a prefetched record of the old topic; the error is still to come
 				continue
 			}
 			t.Fatalf("%s: after %d errors it goes on at %q", name, said, m.Value)

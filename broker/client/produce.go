@@ -56,9 +56,9 @@ type Produced struct {
 	mode      Mode
 	// chosen: the client has chosen the partition. anywhere: the core may choose another one.
 	chosen, anywhere bool
-	// records is a copy of the caller's slice, because the core sets timestamps. A single record
-	// lies in the field one, which saves an allocation. bytes is the room that the records take
-	// in the budget.
+	// records is a copy of the caller's slice, because the core sets timestamps. For a single
+	// record, the array below backs the slice, which saves an allocation. bytes is the room that
+	// the records take in Client.budget.
 	records []Record
 	one     [1]Record
 	bytes   int
@@ -66,8 +66,9 @@ type Produced struct {
 	// ended, if set, receives the result, once. It must not block.
 	ended func(Appended)
 
-	// result is valid once the operation is done, unless failure is set. A failure of the core
-	// becomes an error only in a wait, because the error depends on the context of the wait.
+	// Once the operation is done, either result or failure holds its outcome. failure is a failed
+	// result of the core. Each call of Wait or Result makes its own error from it, because that
+	// error may wrap the error of the call's context.
 	result  Appended
 	failure *core.Result
 }
@@ -133,7 +134,7 @@ func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, parti
 }
 
 // produce starts to append records, and returns p. spread chooses the partition if the call names
-// none. If spread is nil, produce looks it up.
+// none. If spread is nil, produce looks up the topic's partitioner.
 func (p *Produced) produce(records []Record, spread *partitioner) *Produced {
 	p.records, p.bytes = append(p.one[:0], records...), size(records)
 	p.ended = p.client.observer.timeProduce(p.topic, p.records, p.ended)
@@ -166,8 +167,8 @@ func (p *Produced) choosePartition(spread *partitioner) (err error) {
 		}
 	}
 	p.partition, p.chosen = c.choose(spread, key, p.bytes), true
-	// The history names the partition before the records are sent, so the core must not choose another
-	// one.
+	// A History records the partition before the records are sent. So with a History, the core must
+	// not move them to another partition.
 	p.anywhere = key == nil && c.config.History == nil
 	return nil
 }
@@ -221,11 +222,12 @@ func (p *Produced) finish(r core.Result) {
 		p.result = Appended{Partition: int32(r.Partition), Offset: int64(r.Offset)}
 	}
 	p.report()
-	// Release the room last, because Close continues when all room is free.
+	// Release the budget last, because Close stops the client as soon as the whole budget is free.
 	p.client.budget.release(p.bytes)
 }
 
-// report makes the result known. It drops the records, because the caller may keep p for long.
+// report passes the result to p.ended and wakes the waiting goroutines. It drops the references to
+// the records, because the caller may keep p for a long time.
 func (p *Produced) report() {
 	if p.ended != nil {
 		p.ended(p.appended(p.ctx))

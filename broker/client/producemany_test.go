@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
-// ProduceAll with many keys survives the death of a leader. Each record goes to the same partition
-// as if it were produced alone.
+// ProduceAll with many keys survives the death of a leader. Each record is at the offset that its
+// result names, and records with equal keys share a partition.
 func TestProduceAll(t *testing.T) {
 	cluster := embed.Run(t, embed.Config{Topics: map[string]int32{"t": 3}})
 	ctx := within(t, time.Minute)
@@ -91,8 +91,8 @@ func (r *results) get() []client.Appended {
 	return slices.Clone(r.all)
 }
 
-// The function that receives a record's result may produce another record. Close waits for both
-// records.
+// The callback of ProduceFunc may produce another record, even with a small buffer. After Close, a
+// new call's callback gets ErrClosed.
 func TestProduceFunc(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{Buffer: 1 << 10})
@@ -127,8 +127,8 @@ func TestProduceFunc(t *testing.T) {
 	}
 }
 
-// ProduceFunc calls each function once even if no answer arrives: when the call's context ends, or
-// when the client gives up.
+// ProduceFunc calls each callback once even if no answer arrives: when the call's context ends, or
+// when Close stops waiting.
 func TestProduceFuncWithoutAnswer(t *testing.T) {
 	k := newCluster(t)
 	k.ignore(func(q *api.Request) bool { return q.GetProduce() != nil })

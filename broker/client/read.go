@@ -15,9 +15,10 @@ import (
 // ReadOptions say what Read reads. The zero value reads every partition from its first record, and
 // never ends.
 type ReadOptions struct {
-	// Set one of three fields to say where to begin. From is an offset, Latest or Earliest (the first
-	// record that is not deleted). Since begins at the first record whose timestamp is not before that
-	// time. Last begins with the given number of newest records in each partition.
+	// Set at most one of these three fields to say where to begin. From is an offset, Latest or
+	// Earliest (the first record that is not deleted). Since begins at the first record whose
+	// timestamp is at or after that time. Last begins with the given number of newest records in
+	// each partition.
 	From  int64
 	Since time.Time
 	Last  int64

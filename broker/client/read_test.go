@@ -115,7 +115,7 @@ func TestReadGoesOn(t *testing.T) {
 		switch {
 		case errors.Is(err, client.ErrTopicReplaced):
 			says = append(says, "replaced")
-		case errors.Is(err, client.ErrTimedOut) && len(says) != 1: // the machine is busy
+		case errors.Is(err, client.ErrTimedOut) && len(says) != 1: // a stray timeout under load
 		case errors.Is(err, client.ErrTimedOut):
 			says = append(says, "waits")
 			k.setMute(false)

@@ -14,9 +14,9 @@ type request struct {
 	op string
 	// start begins the operation in the core.
 	start func(timeout env.Time, done func(core.Result))
-	// call is the operation in the history; nil if the history does not record such operations.
+	// call describes the operation for Config.History; nil if such operations are not recorded.
 	call func() histories.Call
-	// process performs the operation in the history. It is nil if the history may choose any process.
+	// process is the logical client under which Config.History records the operation; nil for any.
 	process *process
 }
 

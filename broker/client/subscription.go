@@ -129,9 +129,9 @@ func (c *Client) Subscribe(ctx context.Context, options SubscribeOptions) (*Subs
 	s := &Subscription{client: c, options: options, record: c.config.History.member(options.Group), news: make(chan struct{}, 1)}
 	s.granted = newLease(c.driver.Clock())
 	s.lease = s.granted
-	// Do not stop when ctx ends, because the core answers at once. If the caller missed the new
-	// member, nobody would close it, and it would hold its partitions until its poll interval had
-	// passed.
+	// Wait for the core even if ctx ends; the core answers at once. Returning early could leave a
+	// member that the caller cannot close. That member would hold its partitions until its poll
+	// interval had passed.
 	err := s.call(context.WithoutCancel(ctx), op, func(done func(*api.Error)) {
 		consumer, err := c.core.Subscribe(core.ConsumerOptions{
 			Group: options.Group, Topics: options.Topics, Pattern: pattern, Instance: options.Instance,
@@ -302,8 +302,8 @@ func (s *Subscription) removeLost(lost []core.TopicPartition) {
 	s.polled.records = slices.DeleteFunc(s.polled.records, func(r GroupRecord) bool { return slices.Contains(lost, r.TopicPartition) })
 }
 
-// take returns what is left of the core's last answer. The records of the answer then count as
-// returned to the application.
+// take removes and returns the records and the error of the core's last poll. Records of partitions
+// that were lost since then are gone already. The others now count as delivered to the application.
 func (s *Subscription) take() ([]GroupRecord, *api.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

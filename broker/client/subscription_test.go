@@ -112,7 +112,8 @@ func TestSubscribeTooLate(t *testing.T) {
 			t.Errorf("subscribed with a context that had ended: %v", err)
 		}
 	}
-	// Members that the failed calls had created would be in the group before this one.
+	// Join once more, successfully. If a failed call had created a member, the group would then
+	// have more than one.
 	s, err := cl.Subscribe(ctx, client.SubscribeOptions{Group: "g", Topics: []string{"t"}})
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +205,8 @@ func TestContextEndsWithTheLease(t *testing.T) {
 	}
 }
 
-// A commit that is unanswered when the client is closed is in doubt.
+// If the client is closed while a commit is unanswered, the error says that the commit may have
+// happened. A commit after Close definitely fails.
 func TestCommitUnderWayAtClose(t *testing.T) {
 	c, cl := groupCluster(t)
 	ctx := within(t, time.Minute)

@@ -2,8 +2,9 @@ package client
 
 import "slices"
 
-// table is a set whose members remember their slots. It is cheaper than a map, because it hashes
-// nothing. The zero value of T marks a free slot, so it cannot be a member.
+// table is a set in which add returns a slot number, and remove takes that number. It is cheaper
+// than a map, because it hashes nothing. The zero value of T marks a free slot, so it cannot be a
+// member.
 type table[T comparable] struct {
 	slots []T
 	free  []int

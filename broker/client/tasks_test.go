@@ -13,8 +13,9 @@ import (
 	"testing"
 )
 
-// A table in the manual compares the lengths of our examples with the same tasks written with kgo.
-// This test checks the table's numbers, and that no example of ours is longer.
+// A table in the manual compares the lengths of our examples with the same tasks written with kgo,
+// the Kafka client of franz-go. This test checks the table's numbers, and that no example of ours
+// is longer.
 func TestTasksTakeNoMoreLines(t *testing.T) {
 	ours, theirs := linesOf(t, "example_*_test.go"), linesOf(t, "../../cmd/e2e/kgotasks/*.go")
 	page, err := os.ReadFile("../../docs/go-client.md")
@@ -51,7 +52,8 @@ type function struct {
 	lines int
 }
 
-// linesOf counts the lines of functions, without those that are empty or have only a comment.
+// linesOf counts the lines of each function in the files that match pattern. Blank lines and
+// comment lines do not count.
 func linesOf(t *testing.T, pattern string) map[string]function {
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {

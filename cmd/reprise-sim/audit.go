@@ -94,7 +94,7 @@ func (f *auditFlags) run(cmd *cobra.Command, first, last uint64) error {
 	return cmd.Context().Err()
 }
 
-// auditor runs the simulations that the ledger counts.
+// auditor runs the simulations of an audit, and counts their outcomes in the ledger.
 type auditor struct {
 	ledger *ledger
 	pool   pool

@@ -13,7 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// For each knob, some seed has a plan that uses the knob, and without() removes exactly one use.
+// For each knob (a kind of fault, operation or setting), some seed has a plan that uses the knob,
+// and without() removes exactly one use.
 func TestKnobs(t *testing.T) {
 	for _, k := range knobs() {
 		found := false
@@ -36,7 +37,7 @@ func TestKnobs(t *testing.T) {
 	}
 }
 
-// audited returns a ledger without any problem.
+// audited returns the counts of an audit that passes, as a copy that the test may change.
 func audited() *ledger {
 	l := *good()
 	l.seeds, l.marks, l.entries = maps.Clone(l.seeds), maps.Clone(l.marks), slices.Clone(l.entries)
@@ -72,8 +73,8 @@ var good = sync.OnceValue(func() *ledger {
 	return l
 })
 
-// The audit fails if a run failed, or if a fault or mark never occurred or had no effect. The
-// report names the fault or mark.
+// The audit fails if a run failed, if a kind of fault never occurred or had no effect, or if a rare
+// code path (a mark) was never taken. The report names the cause.
 func TestZeros(t *testing.T) {
 	if l := audited(); len(l.zeros()) != 0 || !strings.Contains(l.report(), "3 of 3") {
 		t.Fatal(l.report())
@@ -95,7 +96,8 @@ func TestZeros(t *testing.T) {
 	}
 }
 
-// If a plan without one fault gives the same messages, the fault had no effect.
+// A plan runs again with one fault removed, and nodes and clients receive the same messages. The
+// trial counts as tried, on top of the three from audited(), but not as effective.
 func TestNoEffect(t *testing.T) {
 	l := audited()
 	e := l.entries[0]

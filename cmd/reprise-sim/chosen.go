@@ -51,8 +51,8 @@ func (c *chosen) generate() (*plan.Plan, error) {
 	return p, nil
 }
 
-// recordedRun returns a recorded run. The file in args has the run itself, or its plan. Without a
-// file, the plan is that of the seed.
+// recordedRun returns a run with a recording of its events. If args names a saved run, recordedRun
+// reads it. Otherwise it runs the plan in the named file, or the seed's plan if args is empty.
 func (c *chosen) recordedRun(args []string, notes io.Writer) (p *plan.Plan, r *sim.Result, err error) {
 	if len(args) == 0 {
 		p, err = c.generate()

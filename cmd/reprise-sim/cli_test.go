@@ -175,8 +175,8 @@ const retained = `{"index":0,"time":0,"process":-1,"kind":"note","op":"retention
 {"index":6,"time":5,"process":0,"kind":"ok","op":"list_offsets","offset":1}
 `
 
-// The checker must know that a topic deletes old records by itself. The history says so, or else
-// the flag --retention.
+// In this history the log start advances although no client deletes records. It passes only if a
+// note in the history, or the flag --retention, says that the topic has retention.
 func TestRetentionOfHistory(t *testing.T) {
 	silent := strings.Replace(retained, `"note","op":"retention","topic":"t"`, `"note","op":"fault","name":"","target":"","phase":"point"`, 1)
 	for _, c := range []struct {
@@ -294,7 +294,8 @@ func TestCrashIsContained(t *testing.T) {
 	}
 }
 
-// Of a hundred seeds, one with the verdict weak is enough for the whole command to fail.
+// One weak seed in a hundred fails the whole command. A weak run found nothing wrong, but exercised
+// too little to count as a pass.
 func TestTally(t *testing.T) {
 	tally := newTally()
 	for range 99 {

@@ -23,7 +23,7 @@ import (
 // builds compares two builds of the simulator on one plan.
 type builds struct {
 	ctx    context.Context
-	folder string // for what the comparison needs
+	folder string // for temporary files
 	out    io.Writer
 }
 
@@ -135,7 +135,7 @@ var firstPartition = regexp.MustCompile(`\[(\S+) `)
 func millis(line string) int64 {
 	seconds, rest, _ := strings.Cut(line, ".")
 	nanos, _, _ := strings.Cut(rest, " ")
-	s, _ := strconv.ParseInt(seconds, 10, 64) // a line of another form counts as the start
+	s, _ := strconv.ParseInt(seconds, 10, 64) // a malformed line counts as time 0
 	n, _ := strconv.ParseInt(nanos, 10, 64)
 	return s*1000 + n/1_000_000
 }
@@ -150,7 +150,7 @@ func (b *builds) find(other string) (string, error) {
 	if text, err := b.run("", "git", "worktree", "add", "--detach", tree, other); err != nil {
 		return "", fmt.Errorf("%s is no file, and no commit of the repository in this folder: %w\n%s", other, err, text)
 	}
-	after := builds{ctx: context.WithoutCancel(b.ctx)} // an interrupted build leaves no worktree behind, either
+	after := builds{ctx: context.WithoutCancel(b.ctx)} // to clean up even after an interrupt
 	defer func() { _, _ = after.run("", "git", "worktree", "remove", "--force", tree) }()
 	if text, err := b.run(tree, "go", "build", "-o", program, "./cmd/reprise-sim"); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", other, err, text)

@@ -110,13 +110,13 @@ ends in .jsonl, the history of the clients is written, also of a run that passes
 	return cmd
 }
 
-// account is a run to describe.
+// account holds what inspect shows: a simulated run, or only a recorded history and its verdict.
 type account struct {
 	plan    *plan.Plan  // nil for a recorded history
 	result  *sim.Result // likewise
 	history *histories.History
 	report  checker.Report
-	// commands help to look into the run if it has failed.
+	// commands are the command lines that are suggested to the user if the run has failed.
 	commands []story.Command
 }
 
@@ -178,8 +178,8 @@ func (a *account) write(w io.Writer) error {
 	return checker.Explain(w, a.history, &a.report)
 }
 
-// If an oracle found a problem with a record, biography describes the life of this record. For
-// problems that the checker found, checker.Explain does that.
+// biography lists what clients saw of the record that an oracle's violation is about, if there is
+// one. For anomalies that the checker found, checker.Explain does that.
 func (a *account) biography(b *strings.Builder) {
 	record := a.result.Concerned
 	if record == nil {
@@ -191,8 +191,9 @@ func (a *account) biography(b *strings.Builder) {
 	}
 }
 
-// page writes the page of the run, or the run itself or its history if the file's suffix says so.
-// A recorded history has no story: its report explains what happened.
+// page writes the file for --out. The suffix chooses the content: the history for .jsonl, the saved
+// run for .run.gz, and otherwise an HTML page. The page of a recorded history has the checker's
+// report in place of the story of a run.
 func (a *account) page(name string) error {
 	if strings.HasSuffix(name, ".jsonl") {
 		return writeFile(name, a.history.Write)

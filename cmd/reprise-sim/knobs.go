@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// knob is a kind of fault, act or setting in plans. Each must have an effect on runs.
+// knob is something that a plan can contain: a kind of fault, an administrative operation, or a
+// setting. The audit checks that each knob has an effect on runs.
 type knob struct {
 	name string
 	// count returns how often a plan uses the knob.
@@ -80,8 +81,8 @@ type linkPart struct {
 	of   func(*netsim.Profile) *int64
 }
 
-// Bad properties of links. usual: the links of a plan can have these during the whole run. worse:
-// the fault "weather" can add these for a time.
+// The ways in which a link can be bad. A plan can set those in the list usual for a whole run. The
+// fault "weather" can add those in the list worse for a limited time.
 var (
 	usual = []linkPart{longTail, loss, duplicate, reorder, damage, breaks, halfOpen}
 	worse = []linkPart{latency, jitter, bandwidth, loss, duplicate, reorder, damage, breaks}

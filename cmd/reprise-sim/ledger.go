@@ -17,20 +17,23 @@ type ledger struct {
 	marks   map[string]int
 	trials  int
 	stages  int // scenarios run
-	// finds describes trials and scenarios that failed.
+	// finds has a line for each scenario that did not pass, and for each plan that failed with a
+	// fault removed.
 	finds []string
 }
 
-// entry holds the counts of one knob.
+// entry holds the audit's counts for one kind of fault, operation or setting.
 type entry struct {
 	knob
 	planned, fired int
-	// seeds has the seeds in whose runs the knob fired, in the order in which the runs ended.
+	// seeds has the seeds in whose runs the knob fired, except failed runs. tried counts the reruns
+	// with one use of the knob removed, and effective counts the reruns that differed.
 	seeds            []uint64
 	tried, effective int
 }
 
-// trial is a plan with one fault or act removed.
+// trial is a plan with one fault, operation or setting removed, to see whether that changes the
+// run.
 type trial struct {
 	entry *entry
 	plan  *plan.Plan
@@ -80,7 +83,8 @@ func (l *ledger) countScenario(t task, o *outcome) {
 	}
 }
 
-// trial returns the plan of a seed in which a knob fired, with one use of the knob removed.
+// trial returns the plan of a seed in which a's knob fired, with one use of the knob removed.
+// Successive rounds remove the first use from each of these seeds, then the second use, and so on.
 func (l *ledger) trial(a *entry, round int) (trial, bool) {
 	if len(a.seeds) == 0 {
 		return trial{}, false
@@ -91,7 +95,8 @@ func (l *ledger) trial(a *entry, round int) (trial, bool) {
 	return trial{entry: a, plan: p}, true
 }
 
-// countTrial counts the outcome of a trial.
+// countTrial counts the outcome of a plan with one fault removed. The fault was effective if nodes
+// and clients received something other than in the original run.
 func (l *ledger) countTrial(t trial, o *outcome) {
 	l.trials++
 	if !isComparable(o) {
@@ -104,7 +109,8 @@ func (l *ledger) countTrial(t trial, o *outcome) {
 	}
 }
 
-// zeros describes everything that never occurred or never had an effect.
+// zeros lists the reasons why the audit fails: faults that never occurred or had no effect, rare
+// code paths (marks) that were never taken, and failed runs.
 func (l *ledger) zeros() (found []string) {
 	for _, a := range l.entries {
 		switch {

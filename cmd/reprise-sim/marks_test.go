@@ -16,7 +16,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write marks.txt anew")
 
-// marks.txt lists every mark that the source can set, and no other.
+// marks.txt lists exactly the marks in the broker's source. A mark is a trace event on a rare code
+// path.
 func TestMarksAreListed(t *testing.T) {
 	want := strings.Join(sourceMarks(t), "\n") + "\n"
 	if *rewrite {
@@ -53,8 +54,8 @@ func sourceMarks(t *testing.T) []string {
 
 // gatherer finds where marks are set:
 //
-//	x.mark("name")
-//	x.note(trace.Mark, "name", ...)
+//	x.traceMark("name")
+//	x.traceEvent(trace.Mark, "name", ...)
 //	trace.Event{Level: trace.Mark, Name: "name"}
 type gatherer struct {
 	t     *testing.T

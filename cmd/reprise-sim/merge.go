@@ -71,8 +71,8 @@ func (m *merged) read(name string) error {
 	}
 }
 
-// add adds an outcome. If a seed stands in several files and failed in one of them, its failure
-// counts.
+// add adds an outcome. A seed that is in several files fails if it failed in any of them, or if its
+// traces differ.
 func (m *merged) add(o *outcome) {
 	before := m.bySeed[o.Seed]
 	switch {
@@ -83,7 +83,7 @@ func (m *merged) add(o *outcome) {
 		before.Anomalies = append([]string{nondeterminism}, before.Anomalies...)
 		before.Witness = fmt.Sprintf("trace %s in one file, %s in another: of one program, or of two?", before.Trace, o.Trace)
 	case before.Verdict != checker.Fail && o.Verdict == checker.Fail:
-		m.bySeed[o.Seed] = o // for example because only this run had the oracles
+		m.bySeed[o.Seed] = o // the earlier run may have missed the failure because of --black-box
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// The shards of a range are disjoint and cover the range, even up to the largest seed.
+// The parts into which --shard splits a range of seeds are disjoint and cover the range, even up to
+// the largest seed.
 func TestShards(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		first := rapid.OneOf(rapid.Uint64Range(0, 50), rapid.Just(^uint64(0)-40)).Draw(t, "first")
@@ -81,7 +82,7 @@ func TestMerge(t *testing.T) {
 	if code, stdout, _ := call("merge", a, jsonl(t, fail)); code != cli.Failed || !strings.Contains(stdout, "seed 4: fail: lost-write") {
 		t.Errorf("exit %d: %s", code, stdout)
 	}
-	fail.Seed, fail.Trace = 1, "one" // which passed in the file a, perhaps without the oracles
+	fail.Seed, fail.Trace = 1, "one" // seed 1 passed in the first file; the failure must win
 	for _, files := range [][]string{{a, jsonl(t, fail)}, {jsonl(t, fail), a}} {
 		if code, stdout, _ := call("merge", files[0], files[1]); code != cli.Failed || !strings.Contains(stdout, "seed 1: fail: lost-write") {
 			t.Errorf("exit %d: %s", code, stdout)

@@ -61,7 +61,8 @@ func newOutcome(r *sim.Result, wall time.Duration) *outcome {
 	return o
 }
 
-// setFirst notes the witness and the time of the finding that names the failure.
+// setFirst stores the description and the time of the run's main finding. The time is rounded up to
+// the next millisecond, so it is 0 only if unknown.
 func (o *outcome) setFirst(f sim.Finding) {
 	o.Witness = f.Message
 	if a := f.Anomaly; a != nil {
@@ -103,7 +104,7 @@ func (o *outcome) describe(again string) string {
 	return b.String()
 }
 
-// witnessLines bounds the lines of a witness that are shown.
+// witnessLines limits how many lines of a failure's description are shown.
 const witnessLines = 26
 
 // firstLines returns at most the given number of lines of a text.

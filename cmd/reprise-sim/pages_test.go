@@ -19,7 +19,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// tableRow finds a row whose first cell is a name of the code, and its next two cells.
+// tableRow matches a row of a Markdown table whose first cell is a name in backquotes. It captures
+// the name and the next two cells.
 var tableRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| ([^|]*) \\| ([^|]*)\\|")
 
 // sameRows checks that the tables under a heading list the same names as the code. The parameter

@@ -16,8 +16,8 @@ import (
 // hang is the run time after which a run counts as hung.
 const hang = 3 * time.Minute
 
-// pool runs tasks in child processes, a limited number at a time. One process runs one simulation,
-// so a crash or hang affects only its own seed.
+// pool runs tasks in child processes, a limited number at a time. Each process runs one simulation
+// at a time, so a crash or hang affects only one seed.
 type pool struct {
 	// program is the path of this command.
 	program string

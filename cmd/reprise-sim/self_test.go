@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// If its arguments are a command line, this test binary runs as the command itself. So no test has
-// to build the command.
+// TestMain makes the test binary act as reprise-sim if its first argument is a subcommand. So tests
+// can start the command without building it.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(cli.Run(context.Background(), newRoot(), os.Args[1:]))

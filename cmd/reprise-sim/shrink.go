@@ -254,8 +254,9 @@ func (r *reducer) report(p *plan.Plan, out string, asJSON bool) error {
 	return nil
 }
 
-// keep saves the plan as a test. The test requires that the same faults and marks occur again.
-// Marks that occur even without any faults and operations are not required.
+// keep saves the plan as a regression test. The test requires that the same faults fire and the
+// same rare code paths (marks) are taken again. It leaves out the marks that also occur in an idle
+// run of the plan, which has no faults and no operations.
 func (r *reducer) keep(p *plan.Plan, name string) error {
 	failed, err := r.play(p)
 	if err != nil {

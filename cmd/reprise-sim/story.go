@@ -27,8 +27,8 @@ type failure struct {
 	outcome *outcome
 }
 
-// tellStory shrinks the plan of a failure for a short time, and prints what happened in it. A run
-// that gave no result has no story.
+// tellStory spends up to storyBudget on shrinking a failed plan, and prints the events that led to
+// the failure. It prints nothing for a run that hung or crashed.
 func tellStory(cmd *cobra.Command, f *failure) error {
 	if f.outcome.Anomalies[0] == string(hung) || f.outcome.Anomalies[0] == string(crashed) {
 		return nil
@@ -38,14 +38,14 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 		return err
 	}
 	whole, file := p, f.task.Plan
-	if file == "" { // a saved plan was shrunk, or is meant as it is
+	if file == "" { // only a seed's plan is shrunk; a plan from a file is shown as it is
 		r, err := newReducer(cmd, f.task.BlackBox)
 		if err != nil {
 			return err
 		}
 		defer r.end()
 		if p, err = r.reduce(whole, storyBudget); err != nil {
-			return nil // it does not fail again; the outcome above says what there is to say
+			return nil // the failure did not repeat; its outcome is printed already
 		}
 		file = filepath.Join(cmp.Or(f.task.Save, os.TempDir()), fmt.Sprintf("seed-%d.small.plan.json", p.Seed))
 		if err := os.WriteFile(file, plan.Encode(p), 0o644); err != nil {
@@ -129,8 +129,8 @@ func (f *failures) add(t task, o *outcome) {
 	}
 }
 
-// first takes the name that was seen first, and returns the quickest failure with this name. It
-// returns nil if nothing failed.
+// first returns a failure of the kind that was reported first: the one that came soonest in its
+// run. It returns nil if nothing failed.
 func (f *failures) first() *failure {
 	if len(f.names) == 0 {
 		return nil
@@ -138,7 +138,8 @@ func (f *failures) first() *failure {
 	return &f.seen[f.names[0]].quickest
 }
 
-// summary lists the names. For each it gives the number of failed runs, and the quickest failure.
+// summary has a line for each kind of failure: its name, the number of runs, and the command that
+// repeats the run that failed soonest.
 func (f *failures) summary() (text string) {
 	for _, name := range f.names {
 		s := f.seen[name]

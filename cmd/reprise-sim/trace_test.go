@@ -49,7 +49,8 @@ func TestDiffOfBuilds(t *testing.T) {
 	if code, stdout, stderr := call("diff", kept, "--build", self(t)); code != 0 || !strings.Contains(stdout, "the same: ") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
-	// The script other stands for a build that behaves differently: it always runs another plan.
+	// A script stands in for a build that behaves differently: it runs the plan with a higher
+	// latency.
 	other := filepath.Join(t.TempDir(), "other")
 	plan := strings.Replace(read(t, kept), `"latency": 333000`, `"latency": 444000`, 1)
 	if err := os.WriteFile(other+".json", []byte(plan), 0o600); err != nil {

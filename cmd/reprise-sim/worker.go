@@ -121,7 +121,7 @@ func (t *task) run() (*outcome, error) {
 func (t *task) plan() (*plan.Plan, error) {
 	switch {
 	case t.Plan != "":
-		return readPlan(t.Plan, io.Discard) // whoever set the task has read the plan too
+		return readPlan(t.Plan, io.Discard) // the parent process has reported unknown fields
 	case t.Unrestricted:
 		return plan.GenerateUnrestricted(t.Seed), nil
 	case t.Scenario != "":
