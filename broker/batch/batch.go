@@ -1,6 +1,7 @@
 // Package batch reads and writes record batches: the unit that a producer sends, a partition stores
 // and a consumer fetches. The bytes are Kafka's format v2 (KIP-98). They pass through the broker
-// unchanged, except for the base offset. A partition sets it, and the CRC does not cover it.
+// unchanged, except for the base offset. The partition sets that field, which the CRC does not
+// cover.
 //
 // A batch, all numbers big-endian:
 //
@@ -53,7 +54,8 @@ var (
 	ErrUnsupportedCompression = errors.New("unsupported compression of a record batch")
 )
 
-// Producer has what identifies a batch, so that a partition can detect duplicates.
+// Producer identifies the sender of a batch and its place in the sender's sequence, so that a
+// partition can detect duplicates.
 type Producer struct {
 	ID    api.ProducerID
 	Epoch api.Epoch
@@ -63,7 +65,7 @@ type Producer struct {
 }
 
 // NoProducer marks a batch that is not idempotent. Its producer id is 0, which becomes -1 in the
-// bytes of the batch, as in Kafka. Bytes with the id 0 are corrupt.
+// bytes of the batch, as in Kafka. An encoded batch with the id 0 is corrupt.
 var NoProducer = Producer{}
 
 // Info is what the header of a batch says.

@@ -16,8 +16,8 @@ type cursor struct {
 	bad     bool
 }
 
-// open begins the record with the given offset delta, and returns its timestamp delta. The key, the
-// value and the headers are next.
+// open reads the start of the next record, which must have the given offset delta, and returns the
+// record's timestamp delta. The caller then reads the key, the value and the headers.
 func (c *cursor) open(offsetDelta int32) api.Milliseconds {
 	length := c.number()
 	c.end = c.at + length
@@ -66,7 +66,8 @@ func (c *cursor) bounded(n int64) int {
 	return int(n)
 }
 
-// varint reads a number. Nearly all numbers take one or two bytes.
+// varint reads a zigzag varint. It has fast paths for one and two bytes, because nearly all numbers
+// are that short.
 func (c *cursor) varint() int64 {
 	var zigzag int64
 	switch data, at := c.data, c.at; {

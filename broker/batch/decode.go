@@ -12,9 +12,9 @@ func Records(data []byte, codecs Codecs) ([]Record, error) {
 	return records, nil
 }
 
-// EstimateCount returns how many records to make room for before batches in a row are decoded. The
-// number is exact for valid batches without compression. It is bounded by the length of the data,
-// because the batches are not checked yet.
+// EstimateCount estimates the number of records in concatenated batches, so that the caller can
+// preallocate. The number is exact for valid batches without compression. A header may be corrupt,
+// so its count is capped at the number of records that would fit into the batch uncompressed.
 func EstimateCount(data []byte) int {
 	count := 0
 	for len(data) > 0 {
@@ -60,14 +60,16 @@ func Visit(data []byte, codecs Codecs, visit func(api.Offset, Record)) error {
 // headerReader reads the headers of a batch's records with few allocations. It expects that the
 // records have the same header keys, as they usually do.
 type headerReader struct {
-	// room is allocated and not used yet. previous are the headers that were read last.
+	// room is the unused rest of the last allocation. previous holds the headers that were read
+	// last, so that the next record can reuse their key strings.
 	room, previous []Header
 }
 
-// headersAtOnce is how many headers of several records share an allocation at most.
+// headersAtOnce is the most headers in an allocation that several records share.
 const headersAtOnce = 256
 
-// read reads the headers of one record. recordsLeft includes that record.
+// read reads the count headers of one record. When it allocates, it also makes room for the
+// following records, assuming that they have as many headers. recordsLeft includes this record.
 func (h *headerReader) read(c *cursor, count, recordsLeft int) []Header {
 	if len(h.room) < count {
 		h.room = make([]Header, count*max(1, min(recordsLeft, headersAtOnce/count)))

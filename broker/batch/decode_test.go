@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The headers of several records share an allocation, but a program may append to those of one.
+// The headers of several records share an allocation. Appending to one record's headers must not
+// overwrite those of the next record.
 func TestHeadersOfRecordsAreApart(t *testing.T) {
 	data := encode(t, Plain{}, NoProducer, Record{Headers: []Header{{Key: "a"}}}, Record{Headers: []Header{{Key: "b"}}})
 	records, err := Records(data, plain)

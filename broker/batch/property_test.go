@@ -152,8 +152,8 @@ func slowCRC(b []byte) uint32 {
 	return ^crc
 }
 
-// FuzzBatch checks that no bytes make a decoder panic or allocate far too much. If Validate accepts
-// a batch, its records must survive another encoding unchanged.
+// FuzzBatch checks that no input makes a decoder panic or allocate far too much. If Validate
+// accepts a batch, its records must survive another encoding unchanged.
 func FuzzBatch(f *testing.F) {
 	for _, c := range captured {
 		data := encode(f, Plain{}, NoProducer, c.records...)
@@ -184,8 +184,8 @@ func FuzzBatch(f *testing.F) {
 		info, invalid := Validate(data, codecs, limit)
 		before := allocated()
 		records, err := Records(data, codecs)
-		// A record of 7 bytes becomes a Record of 80 bytes, and gzip can expand data a
-		// thousandfold.
+		// The bound is generous: gzip can expand data about a thousandfold (1100), and a record of
+		// 7 bytes becomes a Record of 80 bytes (20). 128 KiB are for fixed costs.
 		if spent := allocated() - before; spent > uint64(len(data))*1100*20+1<<17 {
 			t.Fatalf("%d bytes made Records allocate %d", len(data), spent)
 		}

@@ -21,9 +21,9 @@ const maxWindow = 8 << 20
 
 type codec struct {
 	encoder *zstd.Encoder
-	// The decoder whole decodes a frame of known size into one buffer. The decoder stream decodes
-	// all other frames. One decoder for both would not do: after a frame that was not read to its
-	// end, it could not decode the next one.
+	// whole decodes a frame of known size into one buffer. stream decodes all other frames. One
+	// decoder for both would not do: after a frame that was not read to its end, it could not
+	// decode the next one.
 	whole, stream *zstd.Decoder
 }
 

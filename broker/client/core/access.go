@@ -60,8 +60,8 @@ func (c *Client) DescribeAcls(filter *api.Acl, timeout env.Time, done func(Resul
 	}, timeout)
 }
 
-// startChecked starts an operation if its check found nothing wrong. The check must come first,
-// because a text that is not UTF-8 cannot be encoded.
+// startChecked starts an operation, or refuses it if wrong, the result of validating its arguments,
+// is not nil. The client validates them itself, because protobuf cannot encode invalid UTF-8.
 func (c *Client) startChecked(wrong *api.Error, o *operation, timeout env.Time) {
 	if wrong != nil {
 		c.refuse(o.done, wrong)

@@ -249,9 +249,9 @@ func (c *Client) DescribeNode(node env.Endpoint, timeout env.Time, done func(Res
 	}, timeout)
 }
 
-// After calls a function in a Flush when the pause is over. Other code in the client's env.Process
-// must use After instead of env.Clock.WakeAt. A process has only one alarm, and the client needs
-// it.
+// After calls the function then in the first Flush after the pause. Other code in the client's
+// env.Process must use After instead of env.Clock.WakeAt. A process has only one alarm, and the
+// client needs it.
 func (c *Client) After(pause env.Time, then func()) {
 	t := &timers.Timer{Do: func() { c.callInNextFlush(then) }}
 	c.timers.Set(t, c.clock.Now()+max(0, pause))

@@ -94,9 +94,10 @@ func (a *assignment) notifyLost(list []TopicPartition) {
 	}
 }
 
-// setEpochs stores the epoch of each partition in an answer. It also stores whether the partition
-// was added after the group began. A partition keeps its first epoch. That is enough to fence
-// former owners, because their epochs are lower.
+// setEpochs gives each newly assigned partition the member's epoch from the coordinator's answer.
+// Later answers do not change a partition's epoch, because the first one is already higher than
+// those of former owners, and so fences them. setEpochs also marks the partitions that were added
+// after the consumer group began.
 func (a *assignment) setEpochs(answer *api.MembershipResponse) {
 	if a.closing {
 		return

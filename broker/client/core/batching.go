@@ -17,12 +17,12 @@ const (
 	growTime = 10 * env.Millisecond
 )
 
-// dueAt is when the queued records are sent even if they fill no batch. The queue must not be
+// dueAt is when the queued records are sent even if they do not fill a batch. The queue must not be
 // empty.
 //
-// The records wait for more while the queue is smaller than the batches in flight, because a small
-// batch costs the cluster nearly as much as a large one. A single caller never waits for this,
-// because it has no batch in flight.
+// While fewer bytes are queued than in flight, the writer waits up to growTime for more records,
+// because a small batch costs the cluster nearly as much as a large one. A lone caller that awaits
+// each result is never delayed, because nothing is in flight when it produces.
 func (w *partitionWriter) dueAt() env.Time {
 	wait, inflightBytes := w.client.config.Linger, 0
 	for _, b := range w.inflight {
@@ -34,8 +34,7 @@ func (w *partitionWriter) dueAt() env.Time {
 	return w.queue[0].queuedAt + wait
 }
 
-// batchBytes is the size up to which calls share a batch: the writer's limit, or the topic's if
-// that is lower.
+// batchBytes is the size of a full batch: the writer's limit, or the topic's if that is lower.
 func (w *partitionWriter) batchBytes() int {
 	t := w.client.cluster.topics[w.key.topic]
 	switch {
@@ -44,13 +43,14 @@ func (w *partitionWriter) batchBytes() int {
 	case w.client.config.Codec.ID() == batch.None:
 		return min(w.limit, t.batchBytes)
 	}
-	// A codec makes random bytes longer: by a header, and by a few bytes for each block.
+	// Leave a margin, because compression makes incompressible data longer: 64 bytes for the
+	// codec's header, and 1/128 for the overhead of its blocks.
 	return min(w.limit, t.batchBytes-64-t.batchBytes/128)
 }
 
-// adjustLimit doubles the writer's limit after a fast answer to a large batch, and halves it after
-// a slow attempt. A high limit is not safe from the start, because on a slow link the batches in
-// flight would time out before they are transmitted.
+// adjustLimit doubles the writer's batch size limit when a batch that is more than half full is
+// acknowledged quickly, and halves the limit after a slow attempt. The limit starts low, because on
+// a slow link large batches would time out before they are transmitted.
 func (w *partitionWriter) adjustLimit(b *inflightBatch, r *api.Response) {
 	config := &w.client.config
 	switch took := w.client.clock.Now() - b.sentAt; {
@@ -79,14 +79,15 @@ func (w *partitionWriter) takeCalls(maxBytes int) (calls []*produceCall, bytes i
 	return calls, bytes
 }
 
-// canSplit reports whether the calls of a batch that is too large may join smaller batches. A call
-// gets this chance once, because a node may take less than its metadata says.
+// canSplit reports whether a batch that was refused as too large may be split into smaller ones. A
+// batch that results from a split is not split again. Otherwise the client would keep retrying if a
+// node enforces a lower limit than its metadata reports.
 func (b *inflightBatch) canSplit() bool {
 	return b.notAppended() && len(b.calls) > 1 && !b.calls[0].wasSplit
 }
 
-// split returns the calls of a batch to the queue. It makes the client look the topic up before the
-// next batch, because the topic's limit was probably lowered.
+// split returns the calls of an oversized batch to the queue. It also drops the topic's cached
+// metadata, because max.message.bytes was probably lowered. So the next batches use the new limit.
 func (w *partitionWriter) split(b *inflightBatch) {
 	for _, p := range b.calls {
 		p.wasSplit = true

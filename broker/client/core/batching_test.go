@@ -27,7 +27,8 @@ func (s *scene) answerAfter(delay env.Time) {
 	})
 }
 
-// limitBatches makes the nodes name one limit in metadata, and enforce another.
+// limitBatches makes the nodes report named as max.message.bytes in metadata, and refuse batches of
+// more than enforced bytes.
 func (s *scene) limitBatches(named, enforced int) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if q.GetMetadata() == nil {
@@ -50,8 +51,8 @@ func (s *scene) batchCounts() (counts []int) {
 	return counts
 }
 
-// stream produces random values in one burst, and expects a code for all. Appended values must keep
-// their order.
+// stream produces count random values of the given size in one burst, and expects each to end with
+// the code want. Appended values must keep their order.
 func (s *scene) stream(mode core.Mode, count, bytes int, want api.Code) {
 	s.Helper()
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, bytes)
@@ -108,7 +109,8 @@ func TestConfiguredLimitDoesNotGrow(t *testing.T) {
 	}
 }
 
-// Two records fit into the topic's limit, but not after gzip has made them longer.
+// Two records of random bytes fit into max.message.bytes together, but not after gzip has made them
+// longer. The client must send them in separate batches, so that both succeed.
 func TestCodecDoesNotPassTheTopicsLimit(t *testing.T) {
 	s := newScene(t, core.Config{Codec: batch.NewGzip(), BatchBytes: 1 << 20})
 	s.limitBatches(1_000_150, 1_000_150)
@@ -121,7 +123,8 @@ func TestLoweredLimitFailsNoRecord(t *testing.T) {
 		s.produce(mode, "a")
 		s.limitBatches(50_000, 50_000)
 		s.stream(mode, 80, 10_000, api.Code_OK)
-		// If the look-up does not help, the client reports the node's error.
+		// Now the nodes enforce a lower limit than they report, so splitting the batches does not
+		// help. The client must pass the error on.
 		s.limitBatches(50_000, 1000)
 		s.stream(mode, 8, 10_000, api.Code_BATCH_TOO_LARGE)
 	}

@@ -55,7 +55,8 @@ func (n *instant) answer(q *api.Request) *api.Response {
 	return n.world.Answer(1, q)
 }
 
-// BenchmarkProduce measures one record of 1 KiB, in bursts of several sizes.
+// BenchmarkProduce measures the cost per record of producing 1 KiB records, in bursts of several
+// sizes.
 func BenchmarkProduce(b *testing.B) {
 	records := []batch.Record{{Value: make([]byte, 1024)}}
 	for _, burst := range []int{1, 16, 4096} {

@@ -41,12 +41,13 @@ type topic struct {
 	partitions []partition
 	// batchBytes is the topic's limit for a batch; 0 if unknown.
 	batchBytes int
-	// refreshing: a look-up is in flight. linearizable: the meta leader itself answers that
-	// look-up.
+	// refreshing: a look-up (a request for the topic's metadata) is in flight. linearizable: that
+	// look-up is a linearizable read, so its answer cannot be stale.
 	refreshing, linearizable bool
 	// lookUp is the look-up in flight, or else the last one; nil before the first.
 	lookUp *operation
-	// denied is the error of the last look-up, if the meta leader refused it for good.
+	// denied is the error of the last linearizable look-up, if that error is not retriable, such as
+	// a failed authorization.
 	denied *api.Error
 	// waiters are called when the look-up in flight ends. lateWaiters were added after that look-up
 	// began. If it does not find the topic, lateWaiters wait for another look-up, because the topic
@@ -60,7 +61,7 @@ type partition struct {
 	leader   api.NodeID
 	term     api.Term
 	replicas []api.NodeID
-	// avoidUntil: before this time, records that may go to any partition do not go to this one.
+	// avoidUntil: until this time, records with ProduceOptions.Anywhere go to other partitions.
 	avoidUntil env.Time
 	// nextReplica selects the replica to ask while the leader is unknown.
 	nextReplica int
@@ -223,9 +224,9 @@ func (k *cluster) sortEndpoints() {
 // skip chooses the endpoint to ask next, because a node failed to answer. Usually that is the next
 // one in the list.
 //
-// If another node had named the failed node as a leader, skip takes a random endpoint. That other
-// node may have been removed from the cluster. If it still runs, it names only leaders that are
-// gone. With fixed steps, the client could ask it again and again.
+// If the failed node is not the current endpoint, the client was directed to it as a leader, and
+// skip takes a random endpoint. The reason: a removed node that still runs keeps naming leaders
+// that are gone, and with fixed steps the client could return to that node again and again.
 func (k *cluster) skip(node env.Endpoint) {
 	step := 1
 	if k.anyNode() != node {

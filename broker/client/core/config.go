@@ -18,8 +18,8 @@ type Config struct {
 	// Codecs are used to decompress fetched batches.
 	Codecs batch.Codecs
 	// Linger is how long a record may wait for others to share its batch. Even at the default of 0,
-	// the records of one burst of calls share a batch. So do records that are produced while
-	// larger batches of their partition are in flight.
+	// the records of one burst of calls share a batch. Records also wait up to 10 ms while their
+	// partition has more bytes in flight than queued.
 	Linger env.Time
 	// BatchBytes limits the records of a batch before compression, in bytes. Only the records of a
 	// single call may exceed it. The default is 256 KiB, and grows to 1 MB while answers come fast.
@@ -71,8 +71,8 @@ const (
 	// maxOffsetsPerRequest limits the partitions in a request that reads or commits offsets. Each
 	// offset may have 4 KiB of metadata, and the size of an answer is limited.
 	maxOffsetsPerRequest = 500
-	// expirySlack is how much later than its deadline a produce may end. So a long queue is
-	// searched less often.
+	// expirySlack is how long after its deadline a produce may end. It is the shortest interval
+	// between two scans of a writer's queue for expired calls.
 	expirySlack = 10 * env.Millisecond
 )
 

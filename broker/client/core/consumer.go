@@ -89,7 +89,8 @@ func (k *Consumer) makeParts() {
 	k.partitionFailed = func(_ TopicPartition, err *api.Error) { k.reportError(err) }
 }
 
-// membershipLost stops what belongs to the membership that has ended.
+// membershipLost is called when the membership ends. It cancels the revocation in progress, and the
+// pause before the next request for committed offsets.
 func (k *Consumer) membershipLost() {
 	k.revocations.cancel()
 	k.starts.retryAt = 0

@@ -218,8 +218,8 @@ func (s *groupStory) step() {
 	}
 }
 
-// run plays the story: a time of faults, and then a time without, in which every record must be
-// consumed.
+// run takes random steps under faults for 120 s, and then goes on without faults. By the end, every
+// record must have been consumed.
 func (s *groupStory) run() {
 	f := &s.world.Faults
 	f.Delay = env.Time(s.random.Between(1, 300)) * env.Millisecond

@@ -18,7 +18,7 @@ import (
 type reader struct {
 	*core.Consumer
 	scene *scene
-	// story has a word for each callback that was called, in order.
+	// story logs the callbacks in order, one entry for each partition, such as "revoked t/0".
 	story []string
 	// release is the function that the last Revoked callback got.
 	release func()
@@ -170,7 +170,8 @@ func TestConsumerReadsAndCommits(t *testing.T) {
 	next.expectStory("assigned t/0@3", "assigned t/1@0", "assigned t/2@0")
 }
 
-// A worker that fails also calls Close. The next member gets its unfinished records again.
+// A consumer is closed without Done, as after a failure of the application. The records of its last
+// poll must not be committed, so the next member gets them again.
 func TestConsumerCloseLeavesUnfinishedWork(t *testing.T) {
 	s := withGroups(t)
 	s.fill(4)
@@ -257,7 +258,7 @@ func requestLetters(requests []*api.Request) string {
 	return all
 }
 
-// The longest durations mean "no limit", for example for the poll interval.
+// math.MaxInt64 in any duration of ConsumerOptions means "no limit", and must not overflow.
 func TestConsumerOfEndlessTimes(t *testing.T) {
 	s := withGroups(t)
 	s.fill(3)
@@ -291,7 +292,7 @@ func TestConsumerCommitsWhileRevoked(t *testing.T) {
 	r.begin(10, env.Second)
 	s.run(2 * env.Second)
 	if r.release == nil {
-		// The other member got partition 1 or 2, but not 0. So rebalance again.
+		// No partition was revoked from r yet, so force another rebalance.
 		s.world.Group("g").Rebalance()
 		s.run(5 * env.Second)
 		r.begin(10, env.Second)

@@ -162,8 +162,8 @@ func TestConsumerPattern(t *testing.T) {
 	r.expectStory("assigned logs.b/0@0")
 }
 
-// A removed node still runs and does not know new topics. A consumer that asks it first finds them
-// anyway.
+// A removed node still runs and does not know new topics. A consumer with a pattern must find a new
+// topic even if it asks that node first.
 func TestConsumerPatternBesideARemovedNode(t *testing.T) {
 	for removed := api.NodeID(1); removed <= 3; removed++ {
 		s := withGroups(t)

@@ -144,7 +144,8 @@ func (l *groupListing) addShard(shard api.Partition, r Result) {
 		l.shards = max(l.shards, len(t.partitions))
 	}
 	if l.shards == 0 {
-		// Another operation has just made the client forget what it knew of GroupsTopic. Ask again.
+		// The number of shards is unknown, because another operation has just dropped the cached
+		// metadata of GroupsTopic. Repeating the request looks the topic up again.
 		l.listShard(shard)
 		return
 	}

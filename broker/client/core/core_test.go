@@ -192,8 +192,8 @@ func (s *story) run() {
 	}
 	pace := r.Between(20, 200)
 	change := []int64{0, 3, 15, 60, 200}[r.Below(5)]
-	// Until the time quiet, the client uses no topic that it knows. It only tries a new topic from
-	// time to time.
+	// quiet is the end of a phase in which the client leaves its usual topics alone, so that their
+	// cached metadata goes stale. In that phase it only uses a new topic now and then.
 	var quiet env.Time
 	for s.world.Now() < chaos {
 		s.world.Run(s.world.Now() + env.Time(r.Between(1, 2*pace))*env.Millisecond)
@@ -285,14 +285,14 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// judged is a test of package testing or rapid.
+// judged is the part of *testing.T and *rapid.T that judge needs to report failures.
 type judged interface {
 	Errorf(format string, args ...any)
 }
 
 type tally struct{ ok, failed, unknown, retried int }
 
-// judge compares the results with the logs of every topic, deleted ones included.
+// judge checks the result of each Produce against the logs of all topics, deleted ones included.
 func (s *story) judge(t judged, total *tally) {
 	if s.asked != s.answered || s.client.Pending() != 0 {
 		t.Errorf("%d asked, %d answered, %d pending", s.asked, s.answered, s.client.Pending())

@@ -104,7 +104,7 @@ func TestRecordsUnsent(t *testing.T) {
 
 func isMetadata(q *api.Request) bool { return q.GetMetadata() != nil }
 
-// The longest duration means "no limit".
+// A timeout of math.MaxInt64 means "no limit", and must not overflow.
 func TestEndlessTimeout(t *testing.T) {
 	s := newScene(t, core.Config{AttemptTimeout: math.MaxInt64})
 	s.run(env.Second)

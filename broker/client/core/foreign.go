@@ -32,7 +32,7 @@ func (k *cluster) checkCluster(from env.Endpoint, r *api.Response) *api.Response
 	return localError(api.Code_WRONG_CLUSTER, "%s, which answered this client first; see which nodes run there, or make a new client to go over to the other cluster", why)
 }
 
-// allForeign reports whether another cluster answers at every known address.
+// allForeign reports whether the nodes at all known addresses belong to other clusters.
 func (k *cluster) allForeign() bool {
 	return !slices.ContainsFunc(k.endpoints, func(at env.Endpoint) bool { _, foreign := k.foreign[at]; return !foreign })
 }

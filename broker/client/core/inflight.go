@@ -14,7 +14,7 @@ import (
 type inflightBatch struct {
 	calls   []*produceCall
 	request *api.ProduceRequest
-	// bytes is the size of the calls.
+	// bytes is the estimated size of the batch's records before compression; see encodedSize.
 	bytes int
 	// number is 1 for the writer's first batch, 2 for the next, and so on. sequence is the sequence
 	// of the first record.
@@ -228,8 +228,8 @@ func (w *partitionWriter) handleGap(b *inflightBatch) {
 		w.failBatch(b, b.last)
 		return
 	}
-	// If the outcome of an earlier attempt is unknown, the batch fails. Otherwise settleBroken
-	// returns it to the queue.
+	// If an earlier attempt may have appended the batch, it fails, because sending it under a new
+	// producer id or epoch could duplicate it. Otherwise settleBroken returns it to the queue.
 	if b.doubt != nil {
 		w.failBatch(b, b.last)
 	}
@@ -328,7 +328,8 @@ func (b *inflightBatch) expire(w *partitionWriter, now env.Time) {
 
 // returnToQueue takes back a batch that was definitely not appended, so that its calls can join
 // other batches. If no later batch was made, the next one uses the same sequence numbers. Otherwise
-// the numbers leave a gap, and the writer is broken.
+// the numbers leave a gap, and the writer is broken: it must start again under a new producer
+// epoch.
 func (w *partitionWriter) returnToQueue(b *inflightBatch) {
 	if b.attempt != nil {
 		w.client.network.drop(b.attempt)
@@ -350,8 +351,9 @@ func (w *partitionWriter) removeInflight(b *inflightBatch) {
 	w.inflight = slices.DeleteFunc(w.inflight, func(other *inflightBatch) bool { return other == b })
 }
 
-// avoidPartition makes the client avoid the partition for some time, because the partition failed
-// to take records. After a redirect it does nothing, because the new leader may take the records.
+// avoidPartition steers records with ProduceOptions.Anywhere to other partitions for avoidTime,
+// after a retriable error from this partition. After a redirect it does nothing, because the new
+// leader may take the records.
 func (w *partitionWriter) avoidPartition(err *api.Error) {
 	p := w.client.cluster.topics[w.key.topic].partition(w.key.partition)
 	if p != nil && err.Code.Retriable() && err.LeaderAddress == "" {

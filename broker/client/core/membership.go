@@ -99,8 +99,8 @@ func (m *membership) join(now env.Time) {
 	}
 	m.subscriptionChanged = false
 	m.send(now, func(done func(Result)) {
-		// The timeout is half of the lease, so that after a late answer the other half is left for
-		// reading.
+		// The lease counts from when the join is sent. With half the lease as the timeout, even a
+		// late answer leaves the member the other half for reading.
 		m.client.JoinGroup(request, m.options.leaseTime()/2, done)
 	}, func(r Result) {
 		if r.Err != nil {
@@ -282,7 +282,8 @@ func (m *membership) fence(err *api.Error) {
 	m.end(false)
 }
 
-// reset forgets the membership and ignores answers to it.
+// reset clears the membership's state, so that late answers to its requests are ignored. former is
+// the member id that has ended.
 func (m *membership) reset(former uint64) {
 	m.memberState = memberState{ended: m.ended + 1, former: former}
 }

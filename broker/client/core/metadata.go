@@ -51,8 +51,8 @@ func (m *metadata) evictTopics() {
 }
 
 // awaitLookUp calls the callback after a look-up of the topic. If confirmed is true, the look-up
-// began after this call, and the meta leader answered it. In this case, even the answer "no such
-// topic" is final.
+// began after this call and was linearizable. In this case, even the answer "no such topic" is
+// final.
 func (m *metadata) awaitLookUp(t *topic, then func(confirmed bool)) {
 	if t.refreshing {
 		t.lateWaiters = append(t.lateWaiters, then)
@@ -174,7 +174,7 @@ func (m *metadata) topicLookedUp(t *topic, r Result) {
 	}
 	if doubted && t.id != 0 {
 		// The node that does not know the topic may have old metadata. But the topic may also be
-		// deleted, so ask the meta leader.
+		// deleted, so check with a linearizable look-up.
 		m.refreshTopic(t, true)
 	}
 	m.resumeWaiters(t)
@@ -214,8 +214,8 @@ func (m *metadata) notePartitionError(ref *api.TopicRef, number api.Partition, f
 	if p == nil || t.id != api.TopicID(ref.Id) {
 		return
 	}
-	// Forget p.leader if that node itself has refused the request, or if it was removed from the
-	// cluster. After its removal, the client has no address for it.
+	// Take the leader that the error names. If it names none, forget the cached leader only if the
+	// error came from that node, or if that node has no address any more because it was removed.
 	if held, known := k.nodes[p.leader]; leader != 0 || held == from || !known {
 		p.leader = leader
 	}

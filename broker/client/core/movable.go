@@ -8,9 +8,8 @@ import (
 )
 
 const (
-	// avoidTime is how long a partition is avoided after it failed to take records. Only records
-	// that may go to any partition avoid it. If metadata names a newer leader, this time ends
-	// early.
+	// avoidTime is how long records with ProduceOptions.Anywhere avoid a partition after a produce
+	// to it has failed. If metadata names a newer leader, this time ends early.
 	avoidTime = 5 * env.Second
 	// linkTimeout is how long the link to a partition's leader may take to open. After that,
 	// records that may go to any partition avoid this partition.

@@ -34,7 +34,8 @@ type attempt struct {
 	timer   timers.Timer
 	// held: the request is not sent yet, because it waits for its link to open; see link.
 	held bool
-	// watch is set if the request is for a partition's leader; see silence.
+	// watch is set for a request to a partition's leader. The client uses it to find a new leader
+	// if this one stops answering; see silence.go.
 	watch leaderWatch
 	// begunAt, retry and answered are for the observer; see EndedAttempt.
 	begunAt         env.Time

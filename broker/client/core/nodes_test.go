@@ -33,8 +33,8 @@ func TestNodesAreKept(t *testing.T) {
 			s.run(7 * env.Second)
 			s.expect(result, api.Code_OK, true)
 		}
-		// The client does not ask before the first interval is over, because it has just looked up
-		// the topic.
+		// Three operations, 7 s apart, cause two refreshes at the leader, node 2. The first
+		// operation causes none, because the client has just looked up the topic.
 		if !slices.Equal(asked, []api.NodeID{2, 2}) {
 			t.Errorf("nodes asked: %v, want the leader twice", asked)
 		}
@@ -206,8 +206,8 @@ func TestAddressOfNobody(t *testing.T) {
 	}
 }
 
-// strand makes one node name a leader that is gone, while a third node is the only member of the
-// cluster.
+// strand makes the node live lead everything, and the node gone unreachable. The remaining node,
+// removed, answers from stale metadata, and names gone as the leader.
 func (s *scene) strand(removed, gone, live api.NodeID) {
 	s.world.LeadMeta(live)
 	for _, p := range s.world.Topic("t").Partitions {

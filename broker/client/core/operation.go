@@ -83,8 +83,8 @@ type operation struct {
 	maxWait env.Time
 
 	timer timers.Timer
-	// confirmed: the meta leader has looked up the topic for this operation. If it did not find the
-	// topic, that is final.
+	// confirmed: a linearizable look-up of the topic was made for this operation. If the look-up
+	// did not find the topic, that is final.
 	confirmed bool
 	// redirect is the node that the last answer named.
 	redirect  env.Endpoint
@@ -277,8 +277,8 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 	}
 	code := r.Error.Code
 	o.attempt = nil
-	// If the deadline has cut this attempt short, the error of the attempt before it says more. But
-	// an error that leaves the outcome in doubt always counts.
+	// Keep the previous attempt's error if the deadline has cut this attempt short, because that
+	// error is more informative. But always record an error that leaves the outcome in doubt.
 	if doubt := !code.Definite() && o.effect != readOnly; o.last == nil || doubt || o.client.clock.Now() < o.deadline {
 		o.last = r.Error
 	}

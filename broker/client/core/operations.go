@@ -11,8 +11,8 @@ type operations struct {
 	// the bytes of their records, up to config.BufferedBytes.
 	waiting  int
 	buffered int
-	// finished has the results that the next Flush delivers. spare is empty. The two slices swap
-	// places, so that neither has to grow again.
+	// finished has the results that the next Flush delivers. spare is an empty buffer that deliver
+	// swaps with finished, so that both arrays are reused.
 	finished, spare []completion
 }
 
@@ -60,8 +60,8 @@ func (o *operations) finish(bytes int, done func(Result), result Result) {
 	o.finished = append(o.finished, completion{done, result})
 }
 
-// deliver passes the collected results to their functions. Results that arise meanwhile wait for
-// the next call.
+// deliver passes the collected results to their callbacks. Results that these callbacks cause wait
+// for the next call of deliver.
 func (o *operations) deliver() {
 	finished := o.finished
 	o.finished, o.spare = o.spare, nil

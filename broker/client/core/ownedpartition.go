@@ -37,8 +37,8 @@ type ownedPartition struct {
 	retryAt  env.Time
 	failures int
 
-	// These are offsets, in ascending order. The application has processed all records below the
-	// first, and received all below the second. The client has fetched all below the third.
+	// processed <= delivered <= fetchFrom. The application has processed the records below
+	// processed, and received those below delivered. The next fetch begins at fetchFrom.
 	processed, delivered, fetchFrom api.Offset
 	// committed is the offset that the coordinator has stored, -1 if there is none.
 	committed api.Offset
@@ -86,8 +86,8 @@ func uncommitted(partitions []*ownedPartition) []position {
 	return list
 }
 
-// seek sets the position. While the application is processing records, the field processed stays as
-// it is. The next poll updates it.
+// seek sets the offset of the next record to fetch and hand out. If the application is still
+// processing records, p.processed advances only at the next poll, so that no commit skips them.
 func (p *ownedPartition) seek(to api.Offset) {
 	if p.processed == p.delivered {
 		p.processed = to
@@ -176,7 +176,7 @@ func (p *ownedPartition) delayAfterError(err *api.Error) {
 	p.partitionFailed(p.key, err)
 }
 
-// otherIncarnation is the error for an answer from another incarnation of the topic.
+// otherIncarnation is the error for an answer about a topic with the same name but another id.
 var otherIncarnation = api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "the topic was deleted and made again")
 
 // isOtherIncarnation reports whether an answer is about another topic of the same name, because the
@@ -273,7 +273,8 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	})
 }
 
-// addRecords buffers fetched records. It may keep and overwrite the slice.
+// addRecords buffers fetched records. It takes ownership of the slice: if nothing is buffered, the
+// slice is filtered in place and becomes the buffer.
 func (p *ownedPartition) addRecords(records []Record) {
 	if len(p.records) == 0 {
 		p.records = records[:0]

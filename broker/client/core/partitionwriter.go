@@ -44,7 +44,8 @@ type partitionWriter struct {
 	// queuedBytes is the size of the queue. lastCall is the number of the latest call.
 	queuedBytes int
 	lastCall    uint64
-	// limit is the size of a full batch, unless the topic takes less; see adjustLimit.
+	// limit is the size of a full batch in bytes, unless the topic's max.message.bytes is lower.
+	// adjustLimit adapts it to the speed of the answers.
 	limit int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
@@ -181,16 +182,17 @@ func (w *partitionWriter) lookUpTopic(t *topic) {
 	})
 }
 
-// abandonTopic gives up the deleted topic to which the writer has written so far, if there is one.
+// abandonTopic marks the writer's topic as deleted, so that the writer starts again with a new
+// producer id. It does nothing if the writer has no topic id yet.
 func (w *partitionWriter) abandonTopic() {
 	if w.topic != 0 {
 		w.topicGone, w.broken, w.needsNewID = true, true, true
 	}
 }
 
-// settleBroken clears the batches of a broken writer. Batches that were definitely not appended
-// return to the queue. If the topic was deleted, the others fail instead of being retried. Once no
-// batch is in flight, settleBroken calls restart.
+// settleBroken clears the batches of a broken writer, one whose sequence numbers have a gap.
+// Batches that were definitely not appended return to the queue. If the topic was deleted, the
+// others fail instead of being retried. Once no batch is in flight, settleBroken calls restart.
 func (w *partitionWriter) settleBroken() {
 	if !w.broken {
 		return
@@ -209,7 +211,8 @@ func (w *partitionWriter) settleBroken() {
 	}
 }
 
-// restart prepares a broken writer for new batches. It is called when no batch is in flight.
+// restart lets a writer start again under a new producer epoch or id, after a gap in its sequence
+// numbers. It is called when no batch is in flight.
 func (w *partitionWriter) restart() {
 	if len(w.requeue) > 0 {
 		w.client.config.traceMark("client queued records again under a new identity")

@@ -44,7 +44,8 @@ func TestOrphansKeepTheirOrder(t *testing.T) {
 }
 
 // A batch is refused because the one before it is missing. The refusal arrives only after the
-// missing batch was sent again and appended. The client must then ignore the refusal.
+// missing batch was sent again and appended. The client must then retry the refused batch instead
+// of failing it.
 func TestRefusalFromBeforeIsNoGap(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)

@@ -14,10 +14,10 @@ import (
 type producer struct {
 	client  *Client
 	writers map[writerKey]*partitionWriter
-	// scheduled lists the writers to pump in the next Flush, each once. spare is empty. The two
-	// slices swap places, so that neither has to grow again.
+	// scheduled lists the writers to pump in the next Flush, each once. spare is an empty buffer
+	// that pump swaps with scheduled, so that both arrays are reused.
 	scheduled, spare []*partitionWriter
-	// records is the room in which encode collects the records of a batch; empty between calls.
+	// records is a scratch buffer in which encode collects the records of a batch.
 	records []batch.Record
 }
 
@@ -68,8 +68,9 @@ func (p *producer) pump() {
 	p.spare = writers[:0]
 }
 
-// encode makes one batch of the records of calls, and counts the records. Nothing may change or
-// reuse the bytes, because the network may still read them after the attempt has ended.
+// encode encodes the records of the given calls as one batch, and returns it with the number of
+// records. data must never be changed or reused, because the network may still be reading it after
+// the request has timed out.
 func (p *producer) encode(calls []*produceCall, identity batch.Producer) (data []byte, count int) {
 	records := p.records
 	for _, call := range calls {

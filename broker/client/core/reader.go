@@ -88,8 +88,8 @@ type ReadResult struct {
 const (
 	// readWait is how long a fetch of a Reader waits at the leader for records.
 	readWait = 5 * env.Second
-	// The Reader looks for added partitions every topicMaxAge. After an error it looks every
-	// troubledMaxAge, because the topic may be deleted.
+	// topicMaxAge is the interval at which a Reader looks its topic up to find added partitions.
+	// troubledMaxAge is the interval after an error, which may mean that the topic was deleted.
 	topicMaxAge    = 30 * env.Second
 	troubledMaxAge = env.Second
 )

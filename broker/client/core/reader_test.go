@@ -99,7 +99,8 @@ func TestReaderOfPartitions(t *testing.T) {
 	s.put(1, "b")
 	r := s.client.Read(core.ReadRequest{Topic: "t", Partitions: []api.Partition{1}})
 	s.expectRead(r, "b")
-	// This reader stops at the end, because its next look-up, after 30 s, reports the error again.
+	// Partition 3 does not exist. UntilEnd stops this reader before it looks the topic up again
+	// after 30 s, which would report the error a second time.
 	r = s.client.Read(core.ReadRequest{Topic: "t", Partitions: []api.Partition{1, 3}, UntilEnd: true})
 	s.expectRead(r, "UNKNOWN_TOPIC_OR_PARTITION")
 	s.expectRead(r, "b END")

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// lookUpTopic regularly looks for added partitions. It asks the leader of the meta group, because
-// other nodes may have old metadata that lacks partitions.
+// lookUpTopic regularly looks for added partitions. The request is linearizable, because a node's
+// own metadata may be stale and lack partitions.
 func (r *Reader) lookUpTopic(now env.Time) {
 	if r.inFlight || now < r.lookUpAt {
 		return
@@ -84,8 +84,8 @@ func (r *Reader) findStart(p *ownedPartition) {
 	})
 }
 
-// seekStart begins to read a partition at the given start. Only some kinds of start need the end of
-// the log.
+// seekStart begins to read a partition at the given start. end is the end of the log; only
+// StartLatest and StartLast use it.
 func (r *Reader) seekStart(p *ownedPartition, start Start, end api.Offset) {
 	switch start.From {
 	case StartEarliest:
@@ -125,7 +125,8 @@ func (r *Reader) noteFailure(p TopicPartition, err *api.Error) {
 }
 
 // report queues an error for the next poll. An outage concerns all partitions, so equal errors are
-// queued only once. OFFSET_OUT_OF_RANGE errors are all kept.
+// queued only once. OFFSET_OUT_OF_RANGE errors are all kept, because each names the offsets of one
+// partition.
 func (r *Reader) report(trouble ReadResult) {
 	isKnown := func(t ReadResult) bool {
 		return t.Err.Code == trouble.Err.Code && t.Successor == trouble.Successor && t.Err.Code != api.Code_OFFSET_OUT_OF_RANGE

@@ -23,7 +23,8 @@ type scene struct {
 	network  leakyNetwork
 }
 
-// leakyNetwork loses all messages to one node. Unlike a script, it loses pings too.
+// leakyNetwork drops all messages to the node cutOff. That includes the pings that open a link,
+// which World.Script cannot intercept.
 type leakyNetwork struct {
 	env.Network
 	cutOff env.Endpoint

@@ -9,7 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// fates are the possible outcomes of a request; each is a step of a script.
+// fates lists the ways in which a node may treat a request; see applyFate. "act" means that the
+// node executes the request. "answer" is listed three times to make it more likely.
 var fates = []string{"answer", "answer", "answer", "refuse", "lose", "act and lose", "doubt", "act and doubt", "act late", "cut", "act and cut"}
 
 // TestScripts runs a client with random events, which the library rapid chooses. If a run fails,
@@ -51,7 +52,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// applyFate lets a request end as the given fate says.
+// applyFate makes node id treat a request in the way that fate names: execute it ("act") or not,
+// and then answer, lose the answer, or cut the link. Its results are those of World.Script.
 func (s *story) applyFate(fate string, id api.NodeID, q *api.Request) (*api.Response, bool) {
 	w := s.world
 	switch fate {

@@ -11,33 +11,35 @@ import (
 
 const (
 	// silenceTime is how long a leader may be silent before the client asks other nodes who leads.
-	// Followers call an election no earlier than that.
+	// Asking sooner is useless, because followers wait at least that long before an election.
 	silenceTime = 500 * env.Millisecond
-	// askPause is the time between two questions about a silent leader.
+	// askPause is the interval between metadata requests while a leader stays silent.
 	askPause = 100 * env.Millisecond
 )
 
-// silence finds the successor of a leader that is frozen, or cut off without a broken link. It asks
-// the partition's other replicas who leads. The attempt continues meanwhile, because the leader may
-// only be slow.
+// silence finds a partition's new leader when the old one stops answering but its connection stays
+// open, as after a freeze. It asks the partition's other replicas who leads. The request to the old
+// leader stays in flight meanwhile, because that node may only be slow.
 type silence struct {
 	clock   env.Clock
 	timers  *timers.Queue
 	cluster *cluster
 	network *networkClient
-	// timer runs check at checkAt, which is never while the timer is not set. All attempts share the
-	// timer, because nearly all are answered in time.
+	// timer runs check at checkAt. While the timer is not set, checkAt is the constant never. One
+	// timer serves all attempts, because nearly all are answered before they need a check.
 	timer   timers.Timer
 	checkAt env.Time
-	// checks counts the calls of check. It selects the replica to ask.
+	// checks counts the calls of check. otherReplica uses it to rotate through the replicas.
 	checks int
 }
 
-// leaderWatch describes an attempt for a partition's leader. Other attempts have the zero value.
+// leaderWatch holds the facts about a request to a partition's leader that are needed to notice a
+// silent leader and retry at its successor. For other requests it is the zero value.
 type leaderWatch struct {
 	topic     *api.TopicRef
 	partition api.Partition
-	// maxWait is how long the request lets the node wait. This time does not count as silence.
+	// maxWait is how long a fetch lets the node wait for records. This time does not count as
+	// silence.
 	maxWait env.Time
 	// repeatable: the request may happen twice without harm.
 	repeatable bool
@@ -45,13 +47,14 @@ type leaderWatch struct {
 	term api.Term
 }
 
-// question is a request for a topic's metadata to a node.
+// question identifies a metadata request: the topic to ask about, and the node to ask.
 type question struct {
 	topic string
 	to    env.Endpoint
 }
 
-// watch is called when an attempt for a partition's leader has begun.
+// watch is called when a request to a partition's leader begins. It records the leader's term, and
+// schedules a check for the time at which that node would count as silent.
 func (s *silence) watch(a *attempt, w leaderWatch) {
 	a.watch = w
 	if p := s.partitionOf(a); p != nil {
@@ -60,7 +63,8 @@ func (s *silence) watch(a *attempt, w leaderWatch) {
 	}
 }
 
-// partitionOf returns the partition of an attempt, nil if it has none or the topic is forgotten.
+// partitionOf returns the cached metadata of the partition that an attempt addresses. It returns
+// nil if the attempt is not for a partition, or if the topic is no longer cached under the same id.
 func (s *silence) partitionOf(a *attempt) *partition {
 	t := s.cluster.topics[a.watch.topic.GetName()]
 	if t == nil || t.id != api.TopicID(a.watch.topic.GetId()) {
@@ -69,8 +73,8 @@ func (s *silence) partitionOf(a *attempt) *partition {
 	return t.partition(a.watch.partition)
 }
 
-// silentAt is when the node of an attempt counts as silent. Answers to other requests postpone this
-// time, so that an overloaded cluster gets no questions on top.
+// silentAt is when the node of an attempt counts as silent. Any answer from that node postpones
+// this time, so that a cluster that is merely overloaded gets no extra metadata requests.
 func (s *silence) silentAt(a *attempt) env.Time {
 	since := a.begunAt + a.watch.maxWait
 	if l := s.network.links[a.to]; l != nil {
@@ -86,7 +90,8 @@ func (s *silence) checkBy(at env.Time) {
 	}
 }
 
-// visit calls f with each watched attempt in flight, oldest first. f may begin and end attempts.
+// visit calls f with each attempt in flight to a partition's leader, oldest first. f may begin and
+// end attempts.
 func (s *silence) visit(f func(*attempt, *partition)) {
 	for _, id := range slices.Sorted(maps.Keys(s.network.inflight)) {
 		if a := s.network.inflight[id]; a != nil {
@@ -97,8 +102,8 @@ func (s *silence) visit(f func(*attempt, *partition)) {
 	}
 }
 
-// check asks who leads the partitions whose nodes are silent. Partitions of one topic share their
-// questions.
+// check asks another replica for metadata about each partition whose leader is silent, and
+// schedules the next check. It sends at most one request for each topic and node.
 func (s *silence) check() {
 	now, asked := s.clock.Now(), map[question]bool{}
 	s.checkAt = never
@@ -130,8 +135,9 @@ func (s *silence) otherReplica(p *partition, silent env.Endpoint) env.Endpoint {
 	return others[s.checks%len(others)]
 }
 
-// ask sends a question once. It does not use the topic's look-up, because that may be waiting for
-// the silent node.
+// ask sends one metadata request, without retries. If the answer names new leaders, it redirects
+// the attempts that wait for the silent node. ask bypasses metadata.lookUpTopic, which allows one
+// look-up for a topic at a time, because that look-up may itself be waiting for the silent node.
 func (s *silence) ask(q question, silent env.Endpoint) {
 	request := api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: q.topic}}})
 	s.network.send(q.to, request, s.network.config.AttemptTimeout, func(r *api.Response) {

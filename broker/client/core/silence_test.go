@@ -17,7 +17,7 @@ func newSilentScene(t *testing.T, mode core.Mode) *scene {
 	return s
 }
 
-// muteUpTo makes the first nodes carry requests out without answering them.
+// muteUpTo makes the nodes 1 to last execute requests without answering them.
 func (s *scene) muteUpTo(last api.NodeID) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if id <= last {
@@ -29,7 +29,8 @@ func (s *scene) muteUpTo(last api.NodeID) {
 
 func (s *scene) succeeds(r core.Result) { s.expect(r, api.Code_OK, true) }
 
-// expectLog expects that all operations end within a time, and leave a log.
+// expectLog runs the world for the given time. All operations must have ended by then, and
+// partition 0 must hold the values in want.
 func (s *scene) expectLog(within env.Time, want string) {
 	s.Helper()
 	if s.run(within); s.log() != want || s.client.Pending() != 0 {
@@ -80,7 +81,8 @@ func TestSilenceRepeatsNothingUnsafe(t *testing.T) {
 	s.expectLog(3*env.Second, "a b ")
 }
 
-// A batch that waits for its link was not sent, so it may go to the new leader in any mode.
+// The link to the old leader never opens, so the batch is never sent there. It must go to the new
+// leader even in mode Plain, which has no duplicate detection.
 func TestUnsentPlainBatchLeavesSilentLeader(t *testing.T) {
 	s := newSilentScene(t, core.Plain)
 	s.network.cutOff = s.world.Endpoints()[0]

@@ -29,8 +29,8 @@ func sortedSet(names []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// refresh regularly looks for topics that match the pattern. It asks the leader of the meta group,
-// because other nodes may have old metadata that lacks topics.
+// refresh regularly looks for topics that match the pattern. The request is linearizable, because a
+// node's own metadata may be stale and lack topics.
 func (s *subscription) refresh(now env.Time) {
 	if s.options.Pattern == nil || s.inFlight || s.closing || now < s.refreshAt {
 		return

@@ -29,13 +29,14 @@ type Group struct {
 	// Owners has the owner of each partition, and the owner's epoch when it got the partition.
 	Owners  map[Key]Owner
 	Offsets map[Key]int64
-	// old are the partitions that existed when the group began.
+	// old holds the partitions that existed when the first member joined.
 	old map[Key]bool
 	// due: the next request begins a new generation.
 	due bool
 }
 
-// Owner of a partition.
+// Owner is the id of the member that owns a partition, and that member's epoch when it got the
+// partition.
 type Owner struct{ Member, Since uint64 }
 
 // Member of a group.

@@ -35,7 +35,7 @@ type World struct {
 	groups map[string]*Group
 	// Deleted are the deleted topics.
 	Deleted []*Topic
-	// The last id of each kind.
+	// The topic id, producer id, member epoch and member id that were handed out last.
 	lastTopic    api.TopicID
 	lastProducer api.ProducerID
 	lastEpoch    uint64
