@@ -41,7 +41,7 @@ func workUntilSignal(ctx context.Context, bootstrap []string, handle func(order 
 	defer s.Close(context.WithoutCancel(ctx))
 	for {
 		records, err := s.Poll(ctx)
-		if ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil {
 			s.Done()
 			return s.Commit(context.WithoutCancel(ctx))
 		}
