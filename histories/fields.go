@@ -181,7 +181,7 @@ func enum[T ~uint8 | ~int32](name string, names []string, at func(*Event) *T) fi
 		put:  func(b []byte, e *Event) []byte { return strconv.AppendQuote(b, names[*at(e)]) },
 		get: func(raw []byte, e *Event) error {
 			for i, n := range names {
-				if len(raw) == len(n)+2 && string(raw[1:len(raw)-1]) == n {
+				if len(raw) == len(n)+2 && raw[0] == '"' && string(raw[1:len(raw)-1]) == n {
 					*at(e) = T(i)
 					return nil
 				}

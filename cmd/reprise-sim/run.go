@@ -166,6 +166,9 @@ func parseSeeds(text string) (first, last uint64, err error) {
 	if !ok || errA != nil || errB != nil || last < first {
 		return 0, 0, cli.Usagef("--seeds %q: it has the form A..B, where A is not above B", text)
 	}
+	if count := last - first + 1; count == 0 {
+		return 0, 0, cli.Usagef("--seeds %q: so many cannot be counted; begin at 1", text)
+	}
 	return first, last, nil
 }
 

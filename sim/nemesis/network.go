@@ -71,6 +71,9 @@ func (w *network) networkFault(i *injection) netsim.Fault {
 	case plan.Bridge, plan.Ring:
 		return netsim.Fault{Sides: notTransitive(f.Kind, node, others), OneWay: f.OneWay, Cut: true}
 	case plan.CutPair:
+		if len(others) == 0 {
+			return netsim.Fault{} // a single node has no link to cut
+		}
 		other := others[draw(w.run, f, drawPeer, int64(len(others)))]
 		return netsim.Fault{Sides: [][]string{{node}, {other}}, Cut: true}
 	case plan.Flap:

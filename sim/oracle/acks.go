@@ -163,7 +163,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			break
 		}
 	}
-	t.fail(AckNotDurable, "%s acknowledges offset %d of group %d, entry %d of term %d, which is on the platters of %v only; %s",
+	t.fail(AckNotDurable, "%s acknowledges offset %d of group %d, entry %d of term %d, which is synced on %v only; %s",
 		a.from, a.offset, g.id, index, g.term(index), t.holders(g, index), confText(g.conf(g.last())))
 }
 

@@ -16,7 +16,7 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if in := u.Install; in != nil && in.Index > 0 && !h.disk.HadDamage() {
 		folder := folderName(u.Group, in.Replica, in.Folder)
 		if last := lastOnPlatter(h, u.Group, folder); last < in.Index {
-			o.fail(MarkNotDurable, "%s: the journal says that group %d stands in %s up to index %d, and the platter has it up to %d",
+			o.fail(MarkNotDurable, "%s: the journal says that group %d stands in %s up to index %d, and the synced segments have it up to %d",
 				h.name, u.Group, folder, in.Index, last)
 		}
 	}

@@ -80,11 +80,11 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 	index, term := api.Index(m.GetIndex()), api.Term(m.GetTerm())
 	im := h.durable.image(id)
 	if im == nil {
-		p.fail(PromiseBroken, "%s answers an append of group %d, and its platter has nothing of the group", h.name, id)
+		p.fail(PromiseBroken, "%s answers an append of group %d, and its synced journal has nothing of the group", h.name, id)
 		return
 	}
 	if im.hard.Term < term {
-		p.fail(PromiseBroken, "%s answers an append of group %d in term %d, and its platter has term %d",
+		p.fail(PromiseBroken, "%s answers an append of group %d in term %d, and its synced journal has term %d",
 			h.name, id, term, im.hard.Term)
 	}
 	if index == 0 || index <= im.lastInSegments() {
@@ -100,7 +100,7 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 		if have > 0 {
 			there = fmt.Sprintf("has one of term %d there", have)
 		}
-		p.fail(PromiseBroken, "%s acknowledges group %d up to index %d, an entry of term %d, in term %d, and its platter %s",
+		p.fail(PromiseBroken, "%s acknowledges group %d up to index %d, an entry of term %d, in term %d, and its synced journal %s",
 			h.name, id, index, want, term, there)
 	}
 }
@@ -130,9 +130,9 @@ func (p *promises) checkVote(h *host, id api.GroupID, m *raftpb.Message) {
 	im := h.durable.image(id)
 	switch {
 	case im == nil:
-		p.fail(PromiseBroken, "%s votes for replica %d of group %d in term %d, and its platter has nothing of the group", h.name, to, id, term)
+		p.fail(PromiseBroken, "%s votes for replica %d of group %d in term %d, and its synced journal has nothing of the group", h.name, to, id, term)
 	case im.hard.Term < term || im.hard.Term == term && im.hard.Vote != to:
-		p.fail(PromiseBroken, "%s votes for replica %d of group %d in term %d, and its platter has %s", h.name, to, id, term, voteText(im.hard))
+		p.fail(PromiseBroken, "%s votes for replica %d of group %d in term %d, and its synced journal has %s", h.name, to, id, term, voteText(im.hard))
 	}
 }
 
@@ -143,7 +143,7 @@ func (p *promises) checkCandidate(h *host, id api.GroupID, m *raftpb.Message) {
 	term, own := api.Term(m.GetTerm()), api.ReplicaID(m.GetFrom())
 	im := h.durable.image(id)
 	if im == nil || im.hard.Term < term || im.hard.Term == term && im.hard.Vote != own {
-		p.fail(PromiseBroken, "%s asks for votes for replica %d of group %d in term %d, and its own is not on its platter", h.name, own, id, term)
+		p.fail(PromiseBroken, "%s asks for votes for replica %d of group %d in term %d, and its own is not in its synced journal", h.name, own, id, term)
 	}
 }
 

@@ -163,7 +163,7 @@ const (
 	// OldImage: a node that was lost and removed from the cluster starts on its old disk.
 	OldImage Kind = "old-image"
 	// FailWrite: a write to a node's disk fails. Sooner or later this ends the node, which restarts
-	// after Length.
+	// after a pause.
 	FailWrite Kind = "fail-write"
 	// FailSync: a sync of a node's disk fails, and the data that it should make durable is lost.
 	FailSync Kind = "fail-sync"

@@ -104,7 +104,7 @@ func families(p *plan.Plan) plan.Families {
 			f.Clock = true
 		case "load":
 			f.Load = true
-		case "topics": // always on
+		case "topics", "groups": // no field of Families turns these off
 		default:
 			f.Membership = true
 		}
