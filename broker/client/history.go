@@ -53,8 +53,8 @@ type event struct {
 	history *History
 	process *process
 	op      histories.Op
-	// lent: the caller named no process, so the history supplied one. That process goes to
-	// History.free once the outcome of the operation is known.
+	// lent: invoke was given no process (in Jepsen's sense), so it took an idle or a new one. end
+	// returns the process to the idle ones, unless the operation's outcome is unknown.
 	lent bool
 }
 

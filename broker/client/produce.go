@@ -51,7 +51,8 @@ func (c *Client) ProduceMode(ctx context.Context, mode Mode, topic string, parti
 type Produced struct {
 	operation
 	topic string
-	// partition that was named or chosen, or AnyPartition if none was.
+	// partition is the one that the caller asked for. If that is AnyPartition, choosePartition
+	// replaces it with the client's choice.
 	partition int32
 	mode      Mode
 	// chosen: the client has chosen the partition. anywhere: the core may choose another one.
@@ -66,9 +67,9 @@ type Produced struct {
 	// ended, if set, receives the result, once. It must not block.
 	ended func(Appended)
 
-	// Once the operation is done, either result or failure holds its outcome. failure is a failed
-	// result of the core. Each call of Wait or Result makes its own error from it, because that
-	// error may wrap the error of the call's context.
+	// When the produce is done, result is set if it succeeded, and failure if not. failure is not
+	// stored as an error, because the error may wrap the caller's ctx.Err(): each call of Wait or
+	// Result builds its own.
 	result  Appended
 	failure *core.Result
 }

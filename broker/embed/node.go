@@ -131,7 +131,8 @@ func (n *Node) await(what string, is func() bool) error {
 	return nil
 }
 
-// Stop shuts the node down after it has transferred its leadership. A stopped node stays as it is.
+// Stop transfers the node's leadership and shuts it down. It does nothing if the node is already
+// stopped.
 func (n *Node) Stop(ctx context.Context) error {
 	if n.server == nil {
 		return nil

@@ -21,8 +21,8 @@ type Reader struct {
 	// may read when no other fetch is reading.
 	MaxBytes int
 
-	// taken is the number of reserved bytes. Fetches that do not have to wait may raise it above
-	// MaxBytes.
+	// taken is the number of reserved bytes. It can exceed MaxBytes: fetches of records that are in
+	// memory skip the limit, and so does a fetch while no other is reading.
 	taken int
 	// queue has the fetches that wait for their turn, oldest first. Some may be answered already.
 	queue []*fetch

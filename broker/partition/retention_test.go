@@ -25,9 +25,10 @@ type modelLog struct {
 
 type modelAppended struct{ end, age, time int64 }
 
-// checkLogStart checks the log start after a command. Retention must have dropped every overdue
-// batch (mustGo), and only batches beyond a limit (mayGo). got is the log start. If the command was
-// a trim, before is its argument: an offset, or -1 for the end of the log. Otherwise before is 0.
+// checkLogStart checks got, the log start after a command. Retention may drop a batch once it is
+// past the time or size limit (mayGo), and must have dropped it once it is past the limit by a
+// margin (mustGo). If the command was a trim, before is its argument: an offset, or -1 for the end
+// of the log. Otherwise before is 0.
 func (m *model) checkLogStart(t *rapid.T, got api.Offset, before int64) {
 	start := m.start
 	if before == -1 {

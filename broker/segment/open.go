@@ -187,7 +187,8 @@ func (r *recovery) matchesPrevious(fr *Frame, starts []termStart) bool {
 		slices.Equal(starts, r.s.startsAbove(before.index))
 }
 
-// addSegment adds a segment to the store, with the terms that began in the previous one.
+// addSegment adds a segment to the store. starts, from its state frame, lists the raft terms that
+// began in the previous segment. They are needed only if recovery skipped that segment's entries.
 func (r *recovery) addSegment(h header, starts []termStart) {
 	s, fr := r.s, &h.frame
 	if r.at == 0 {

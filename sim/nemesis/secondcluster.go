@@ -38,9 +38,9 @@ type secondNode struct {
 	broker *broker.Node
 	// knowsFirst: a node of the first cluster has sent a message to this node.
 	knowsFirst bool
-	// isolation is the id of a network cut that lasts until knowsFirst is set. The cut keeps away
-	// clients and nodes that belong to no cluster yet, because they could legitimately join the
-	// second cluster.
+	// isolation is the id of a network cut that lasts until knowsFirst is set. It cuts this node
+	// off from nodes that have not joined the first cluster yet, and from clients that have had no
+	// successful answer from it yet. Both could rightly take the second cluster for theirs.
 	isolation int
 	// named maps each unanswered request to the cluster that the request is meant for.
 	named map[testbed.RequestKey]string

@@ -24,8 +24,8 @@ type view struct {
 	host   *host
 	read   func(*disk.Disk, string) []byte
 	images map[api.GroupID]*image
-	// number and salt come from the last batch's header. The salt identifies the life of the node
-	// that wrote the batch.
+	// number and salt come from the last batch's header. The node picks a new salt each time it
+	// opens its journal, so the salt tells batches from before and after a restart apart.
 	number, salt uint64
 	// stale: the images must be rebuilt from the files.
 	stale bool

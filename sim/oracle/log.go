@@ -349,8 +349,7 @@ func (g *group) nextAfter(index api.Index) api.Offset {
 	return f.Base + api.Offset(f.Count)
 }
 
-// Level returns the level of a group's log. The level says which commands the log may have; see
-// api.Level.
+// Level returns the format version (api.Level) of the commands in a group's log.
 func (l *logs) Level(id api.GroupID) api.Level {
 	if g := l.groups[id]; g != nil && !g.machine.isNew() {
 		return g.machine.level()

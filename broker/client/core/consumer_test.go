@@ -220,7 +220,9 @@ func TestConsumerGivesUpAtPoll(t *testing.T) {
 	for range 5 {
 		if a.begin(10, 20*env.Second); owner() == a.Member() {
 			s.run(20 * env.Second)
-			s.world.Group("g").Rebalance() // the other member may only have partitions 1 or 2
+			// Partition 0 may still be assigned to a. Each rebalance rotates the assignment, so b
+			// gets its turn.
+			s.world.Group("g").Rebalance()
 		}
 	}
 	kinds := requestLetters(s.requests[from:])
