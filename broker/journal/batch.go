@@ -57,26 +57,6 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // sectors is the space that a batch of n bytes, header and records, takes up.
 func sectors(n int) int64 { return int64(n+chunk-1) / chunk * sector }
 
-// seal completes a batch and appends it to out, in tagged sectors. plain has the batch's records,
-// after headerBytes of free space for the header.
-func seal(out, plain []byte, h Header) []byte {
-	b := append(plain[:0], magic...)
-	b = append(b, 0, 0, 0, 0)
-	for _, v := range [...]uint64{uint64(len(plain) - headerBytes), h.Number, h.Salt, h.Start, h.Synced, h.Oldest, h.Size} {
-		b = codec.AppendFixed(b, v)
-	}
-	binary.LittleEndian.PutUint32(plain[4:], crc32.Checksum(plain[checkedFrom:], castagnoli))
-	tag := byte(tagHead)
-	for len(plain) > 0 {
-		n := min(len(plain), chunk)
-		out = append(out, tag)
-		out = append(out, plain[:n]...)
-		out = append(out, zeros[:chunk-n]...)
-		plain, tag = plain[n:], tagRest
-	}
-	return out
-}
-
 var zeros [chunk]byte
 
 // readHeader returns the header of the batch at the start of data, and the size of the batch on the
@@ -121,7 +101,8 @@ func claimedSize(data []byte) int64 {
 // syncMark makes the sector which records that a batch was synced.
 func syncMark(h Header) []byte {
 	h.Synced = h.Number
-	out := seal(nil, emptyBatch(nil), h)
+	empty := draft{plain: emptyBatch(nil)}
+	out := empty.seal(nil, h)
 	out[0] = tagSyncMark
 	return out
 }

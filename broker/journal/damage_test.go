@@ -199,7 +199,7 @@ func TestForgedBatchInsideARecord(t *testing.T) {
 	first := Update{Group: 1, Install: &Install{Replica: 1}, Hard: &HardState{Term: 1}}
 	fx.sync(first)
 	evil := Update{Group: 1, reset: true, Install: &Install{Replica: 9}}
-	forged := seal(nil, evil.append(emptyBatch(nil)), Header{Number: 2, Salt: 1 << 60, Start: 2, Synced: 1, Oldest: 1})
+	forged := seal(evil.append(emptyBatch(nil)), Header{Number: 2, Salt: 1 << 60, Start: 2, Synced: 1, Oldest: 1})
 	var data []byte
 	for range 64 {
 		data = append(data, forged[:300]...)
@@ -208,7 +208,7 @@ func TestForgedBatchInsideARecord(t *testing.T) {
 	for pad := range sector {
 		u := Update{Group: 1, Entries: []*raftpb.Entry{entry(1, 1, string(make([]byte, pad))+string(data))}}
 		plain := u.append(emptyBatch(nil))
-		out := seal(nil, plain, Header{Number: 2, Salt: fx.j.salt, Start: 1, Synced: 1, Oldest: 1})
+		out := seal(plain, Header{Number: 2, Salt: fx.j.salt, Start: 1, Synced: 1, Oldest: 1})
 		torn := append(make([]byte, sector), out[sector:]...)
 		for at := 0; at < len(torn); at += sector {
 			if _, size := readHeader(torn[at:]); size != 0 {

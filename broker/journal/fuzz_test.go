@@ -26,7 +26,7 @@ func encode(h Header, updates []Update) []byte {
 	for _, u := range updates {
 		plain = u.append(plain)
 	}
-	return seal(nil, plain, h)
+	return seal(plain, h)
 }
 
 // FuzzDecodeBatch checks that bad bytes cannot make the decoder allocate much memory. It also
@@ -67,7 +67,7 @@ func FuzzDecodeBatch(f *testing.F) {
 // sealRecords returns a batch with the given data as its records, and with a correct CRC. With a
 // wrong CRC the fuzzer would test only the check of the CRC.
 func sealRecords(data []byte) []byte {
-	return seal(nil, append(emptyBatch(nil), data...), Header{Number: 1, Salt: 1 << saltShift, Start: 1, Oldest: 1})
+	return seal(append(emptyBatch(nil), data...), Header{Number: 1, Salt: 1 << saltShift, Start: 1, Oldest: 1})
 }
 
 // FuzzOpen opens journals whose batches have a correct CRC but records that no journal wrote. Open

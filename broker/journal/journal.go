@@ -47,7 +47,7 @@ type Journal struct {
 	// These fields describe the next batch. gathering has its encoded updates. mustSync is set once
 	// an update changes more than a commit index. waiting has the callbacks to run after the sync.
 	// newImages lists the images whose first update is in this batch.
-	gathering []byte
+	gathering draft
 	mustSync  bool
 	waiting   []func()
 	newImages []*Image
@@ -77,7 +77,7 @@ const (
 	// If the updates of the next batch have at least maxIdleBytes, they are written even if no
 	// caller waits for them.
 	maxIdleBytes = 256 << 10
-	// maxKeptBuffer is the largest buffer that is kept for the next batch.
+	// maxKeptBuffer is the largest buffer that a quiet journal keeps.
 	maxKeptBuffer = 8 << 20
 )
 
@@ -116,7 +116,7 @@ func (j *Journal) add(u *Update) (promise bool) {
 		panic(fmt.Sprintf("journal: group %d: %v: %s", u.Group, err, i.describeMisfit(u)))
 	}
 	promise = i.mustSync(u)
-	j.gathering = u.append(j.gathering)
+	j.gathering.add(u)
 	j.uncounted += totalBytes(u.Entries)
 	before := i.bytes
 	i.apply(u)
@@ -140,14 +140,14 @@ func (j *Journal) Flush() {
 	if j.inFlight || !j.due() {
 		return
 	}
-	if j.needsRoll(sectors(len(j.gathering))) {
+	if j.needsRoll(sectors(j.gathering.size())) {
 		j.roll()
 	}
 	j.write()
 }
 
 func (j *Journal) due() bool {
-	records := len(j.gathering) - headerBytes
+	records := j.gathering.size() - headerBytes
 	if len(j.waiting) > 0 || records >= maxIdleBytes {
 		return true
 	}
@@ -169,11 +169,11 @@ func (j *Journal) write() {
 	j.newImages = j.newImages[:0]
 	j.header = Header{
 		Number: j.next, Salt: j.salt, Start: j.start, Synced: j.synced, Oldest: j.oldestNeeded(),
-		Size: uint64(max(f.slot.size, j.position+sectors(len(j.gathering))+sector)), // with room for a sync mark
+		Size: uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)), // with room for a sync mark
 	}
-	j.sealed = seal(j.sealed[:0], j.gathering, j.header)
-	j.syncUnrecorded = len(j.gathering) > headerBytes
-	j.gathering = emptyBatch(j.gathering)
+	j.sealed = j.gathering.seal(j.sealed, j.header)
+	j.syncUnrecorded = j.gathering.size() > headerBytes
+	j.gathering.reset()
 	j.waiting, j.inFlightWaiters = j.inFlightWaiters[:0], j.waiting
 	j.mustSync, j.idleFlushes = false, 0
 	f.last = j.next
@@ -192,8 +192,8 @@ func (j *Journal) batchSynced(err error) {
 	j.synced = j.next - 1
 	j.writeSyncMark()
 	j.releaseFiles(j.header.Oldest)
-	if cap(j.sealed) > maxKeptBuffer {
-		j.sealed = nil
+	if cap(j.sealed) > maxKeptBuffer && len(j.sealed) == sector {
+		j.sealed = nil // the load that needed so much is over
 	}
 	// The callbacks may call Append and Flush, so the journal must be ready for the next batch
 	// first.

@@ -32,7 +32,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 	r := &recovery{
 		disk: f, opts: opts, done: done,
 		journal: &Journal{
-			disk: f, opts: opts, images: make(map[api.GroupID]*Image), gathering: emptyBatch(nil),
+			disk: f, opts: opts, images: make(map[api.GroupID]*Image), gathering: draft{plain: emptyBatch(nil)},
 			slots: slots{limit: opts.Files},
 		},
 	}

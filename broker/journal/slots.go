@@ -150,7 +150,7 @@ func (j *Journal) rewriteImages(f *file) {
 			continue
 		}
 		for _, u := range i.asUpdates() {
-			j.gathering = u.append(j.gathering)
+			j.gathering.add(&u)
 		}
 		i.detach()
 		j.newImages = append(j.newImages, i)

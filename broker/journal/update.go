@@ -85,9 +85,9 @@ func (u *Update) fields() byte {
 	return fields
 }
 
-// append encodes the update as one record.
-func (u *Update) append(b []byte) []byte {
-	b = codec.AppendUvarint(b, uint64(u.Group))
+// add encodes an update as one record.
+func (d *draft) add(u *Update) {
+	b := codec.AppendUvarint(d.plain, uint64(u.Group))
 	b = append(b, u.fields())
 	if in := u.Install; in != nil {
 		b = codec.AppendUvarint(b, uint64(in.Replica))
@@ -101,7 +101,7 @@ func (u *Update) append(b []byte) []byte {
 		b = codec.AppendUvarint(b, uint64(hard.Commit))
 	}
 	if len(u.Entries) > 0 {
-		b = appendEntries(b, u.Entries)
+		b = d.appendEntries(b, u.Entries)
 	}
 	if c := u.Checkpoint; c != nil {
 		b = codec.AppendUvarint(b, uint64(c.Index))
@@ -111,16 +111,16 @@ func (u *Update) append(b []byte) []byte {
 	if u.Destroyed != 0 {
 		b = codec.AppendUvarint(b, uint64(u.Destroyed))
 	}
-	return b
+	d.plain = b
 }
 
-func appendEntries(b []byte, entries []*raftpb.Entry) []byte {
+func (d *draft) appendEntries(b []byte, entries []*raftpb.Entry) []byte {
 	b = codec.AppendUvarint(b, uint64(len(entries)))
 	b = codec.AppendUvarint(b, entries[0].GetIndex())
 	for _, e := range entries {
 		b = codec.AppendUvarint(b, e.GetTerm())
 		b = append(b, byte(e.GetType()))
-		b = codec.AppendBytes(b, e.GetData())
+		b = d.appendData(b, e.GetData())
 	}
 	return b
 }

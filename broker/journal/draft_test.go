@@ -1,0 +1,45 @@
+package journal
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// seal makes the sectors of a batch whose bytes are all in plain.
+func seal(plain []byte, h Header) []byte { return (&draft{plain: plain}).seal(nil, h) }
+
+// append appends the whole record of an update to b.
+func (u *Update) append(b []byte) []byte {
+	d := draft{plain: b}
+	d.add(u)
+	return slices.Concat(slices.Collect(d.pieces(0))...)
+}
+
+// Small and large entries come back as they were. A reused draft and a dirty buffer leave no trace.
+func TestDraftIsSealedLikeItsCopy(t *testing.T) {
+	var d draft
+	rapid.Check(t, func(t *rapid.T) {
+		u, h := Update{Group: 1, Destroyed: rapid.SampledFrom([]api.ReplicaID{0, 1}).Draw(t, "last field")}, Header{Number: 1}
+		for i, size := range rapid.SliceOfN(rapid.IntRange(0, 3*largeBytes), 1, 6).Draw(t, "sizes") {
+			u.Entries = append(u.Entries, entry(api.Index(i+1), 1, strings.Repeat(string(rune('a'+i)), size)))
+		}
+		d.reset()
+		d.add(&u)
+		sealed := d.seal(bytes.Repeat([]byte{0xdb}, 8*largeBytes), h)
+		b, rest, err := DecodeBatch(sealed)
+		if err != nil || len(rest) > 0 || !bytes.Equal(sealed, seal(u.append(emptyBatch(nil)), h)) {
+			t.Fatalf("the sectors differ; %d bytes are left over, error %v", len(rest), err)
+		}
+		for i, e := range u.Entries {
+			if !bytes.Equal(b.Updates[0].Entries[i].Data, e.Data) {
+				t.Fatalf("entry %d has changed", i)
+			}
+		}
+	})
+}
