@@ -54,13 +54,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		return report
 	}
 	report.Counts = run.counts(len(h.Events))
-	for _, p := range run.partitions {
-		p.judge()
-		report.Partitions = append(report.Partitions, p.report)
-		if len(run.groups) == 0 {
-			p.contents, p.sends = contents{}, nil // large, and only consumer groups need them
-		}
-	}
+	report.Partitions = run.judgePartitions(options.Each)
 	for _, p := range run.groups {
 		p.judge()
 		report.Groups = append(report.Groups, p.summary())
@@ -73,6 +67,31 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	report.Anomalies = run.findings.sorted()
 	report.Verdict, report.Reasons = conclude(&report, options)
 	return report
+}
+
+// judgePartitions judges each partition by itself. Meanwhile each has findings of its own, so that
+// partitions share nothing that changes.
+func (r *run) judgePartitions(each histories.Each) []PartitionReport {
+	if each == nil {
+		each = histories.InOrder
+	}
+	reports := make([]PartitionReport, len(r.partitions))
+	each(len(r.partitions), func(i int) {
+		p := r.partitions[i]
+		p.findings = newFindings()
+		p.judge()
+		reports[i] = p.report
+		if len(r.groups) == 0 {
+			p.contents, p.sends = contents{}, nil // large, and only consumer groups need them
+		}
+	})
+	for _, p := range r.partitions {
+		for _, a := range p.findings.list {
+			r.findings.add(p.key, a)
+		}
+		p.findings = r.findings
+	}
+	return reports
 }
 
 // conclude derives the verdict from the anomalies and the other results, and gives reasons for it.

@@ -78,6 +78,9 @@ type Options struct {
 	// Retention: the broker deletes old records of every topic by itself. For a single topic, a
 	// note in the history can say this.
 	Retention bool
+	// Each runs the judging of the partitions; nil means histories.InOrder. The report does not
+	// depend on it.
+	Each histories.Each
 }
 
 // shortfalls returns a message for each threshold that the run missed.

@@ -23,30 +23,20 @@ func (h *History) Append(e Event) { h.Events = append(h.Events, e) }
 
 // Read reads a whole history in JSON Lines or EDN, and returns an error if an event breaks a rule
 // of the format.
-func Read(from io.Reader) (*History, error) {
+func Read(from io.Reader) (*History, error) { return ReadWith(from, InOrder) }
+
+// ReadWith is like Read, but parses the lines of JSON in parts, by each.
+func ReadWith(from io.Reader, each Each) (*History, error) {
 	text := bufio.NewReader(textfile.NewReader(textfile.Unpack(from)))
 	if isEDN(text) {
 		return readEDN(text)
 	}
 	r := newReader(text)
-	// Collect the events in chunks and join them once at the end, because one large slice would be
-	// copied every time it grows.
-	const part = 1 << 14
-	var parts [][]Event
-	for {
-		e, err := r.Next()
-		if err == io.EOF {
-			return &History{Events: slices.Concat(parts...), Unknown: slices.Sorted(maps.Keys(r.unknown))}, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if n := len(parts); n == 0 || len(parts[n-1]) == part {
-			parts = append(parts, nil)
-		}
-		last := &parts[len(parts)-1]
-		*last = append(*last, e)
+	events, err := r.readAll(each)
+	if err != nil {
+		return nil, err
 	}
+	return &History{Events: events, Unknown: slices.Sorted(maps.Keys(r.unknown))}, nil
 }
 
 // Write writes the whole history.

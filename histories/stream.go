@@ -46,42 +46,54 @@ func newReader(text io.Reader) *Reader {
 // Next returns the next event, or io.EOF after the last one. The error for an invalid line wraps
 // ErrMalformed.
 func (r *Reader) Next() (Event, error) {
+	line, err := r.nextLine()
+	if err != nil {
+		return Event{}, err
+	}
+	e, parsed := r.plain.parsePlain(line)
+	if err := r.accept(&e, parsed, line, r.line); err != nil {
+		return Event{}, err
+	}
+	return e, nil
+}
+
+// nextLine returns the next line that is not blank. It is valid until the next call.
+func (r *Reader) nextLine() ([]byte, error) {
 	// If reading fails, the scanner still returns the text before the failure. Ignore this text,
 	// because it may be half a line.
 	for r.line++; r.scanner.Scan() && r.scanner.Err() == nil; r.line++ {
 		if line := r.scanner.Bytes(); len(bytes.TrimSpace(line)) > 0 {
-			return r.parseAndCheck(line)
+			return line, nil
 		}
 	}
 	switch err := r.scanner.Err(); {
 	case err == nil:
-		return Event{}, io.EOF
+		return nil, io.EOF
 	case errors.Is(err, bufio.ErrTooLong):
-		return Event{}, fmt.Errorf("%w: line %d: longer than %d bytes", ErrMalformed, r.line, MaxLine)
+		return nil, fmt.Errorf("%w: line %d: longer than %d bytes", ErrMalformed, r.line, MaxLine)
 	default:
-		return Event{}, fmt.Errorf("line %d: %w", r.line, err)
+		return nil, fmt.Errorf("line %d: %w", r.line, err)
 	}
 }
 
-// parseAndCheck parses a line, and checks that its event may follow the events before it.
-func (r *Reader) parseAndCheck(line []byte) (Event, error) {
-	var err error
-	e, plain := r.plain.parsePlain(line)
-	if !plain {
-		e, err = parseLine(line, r.unknown)
+// accept checks that the event of a line may follow the events before it. If the fast parser has
+// not parsed the line into e, the general parser does that first.
+func (r *Reader) accept(e *Event, parsed bool, line []byte, number int) (err error) {
+	if !parsed {
+		*e, err = parseLine(line, r.unknown)
 	}
 	if err != nil {
 		// Few files have numbers such as 1000.0. To save time, rewrite them as integers only after
 		// parsing has failed.
-		e, err = parseLine(textfile.WholeNumbers(line), r.unknown)
+		*e, err = parseLine(textfile.WholeNumbers(line), r.unknown)
 	}
 	if err == nil {
-		err = r.rules.step(&e)
+		err = r.rules.step(e)
 	}
 	if err != nil {
-		return Event{}, fmt.Errorf("%w: line %d: %w", ErrMalformed, r.line, err)
+		return fmt.Errorf("%w: line %d: %w", ErrMalformed, number, err)
 	}
-	return e, nil
+	return nil
 }
 
 // Writer writes events, one per line.

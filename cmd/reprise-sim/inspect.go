@@ -30,7 +30,7 @@ func (j *judging) addJudgingFlags(cmd *cobra.Command) {
 }
 
 func (j *judging) options() checker.Options {
-	return checker.Options{Thresholds: checker.Recorded(), Retention: j.retention}
+	return checker.Options{Thresholds: checker.Recorded(), Retention: j.retention, Each: inPairs}
 }
 
 // givenHistory reads a history from a file, or from standard input if its name is "-".
@@ -52,7 +52,7 @@ func readHistory(name string, notes io.Writer) (*histories.History, error) {
 
 // historyFrom reads a history from a stream. The name of the stream stands in errors and notes.
 func historyFrom(from io.Reader, name string, notes io.Writer) (*histories.History, error) {
-	h, err := histories.Read(from)
+	h, err := histories.ReadWith(from, inPairs)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
