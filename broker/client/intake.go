@@ -17,17 +17,17 @@ type intake struct {
 	// its memory. answered counts the produces that have finished since the last startAll. Only the
 	// driver's goroutine may use these three fields.
 	clock    heldClock
-	spare    []*Produced
+	spare    []*production
 	answered int
 
 	mu sync.Mutex
 	// queue has the produces that wait for the driver; Client.budget bounds their number. Whenever
 	// the queue has entries, a call of startAll is pending.
-	queue []*Produced
+	queue []*production
 }
 
 // add queues a produce. It returns false if it finds that the driver has stopped.
-func (n *intake) add(p *Produced) bool {
+func (n *intake) add(p *production) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	// Post may block while this goroutine holds n.mu. That cannot deadlock: the driver takes n.mu

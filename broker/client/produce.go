@@ -48,7 +48,13 @@ func (c *Client) ProduceMode(ctx context.Context, mode Mode, topic string, parti
 }
 
 // Produced stands for a call of ProduceAsync. Its methods wait for the result.
-type Produced struct {
+type Produced struct{ state *production }
+
+// production is the state of a produce. It is not part of Produced, because programs may compare
+// values of that type.
+type production struct {
+	// handle is what ProduceAsync returns. As a field, it needs no allocation of its own.
+	handle Produced
 	operation
 	topic string
 	// partition is the one that the caller asked for. If that is AnyPartition, choosePartition
@@ -90,7 +96,9 @@ type Appended struct {
 // partition keep their order. ctx limits the whole operation, even after ProduceAsync has returned.
 // Do not change keys, values and headers before the answer.
 func (c *Client) ProduceAsync(ctx context.Context, mode Mode, topic string, partition int32, records ...Record) *Produced {
-	return c.newProduced(ctx, mode, topic, partition).produce(records, nil)
+	p := c.newProduced(ctx, mode, topic, partition)
+	p.handle.state = p
+	return &p.produce(records, nil).handle
 }
 
 // Wait returns the offset of the first record once the records are synced on a majority.
@@ -100,7 +108,9 @@ func (p *Produced) Wait(ctx context.Context) (int64, error) {
 }
 
 // Result waits like Wait, and also returns the partition. The error is also in Appended.
-func (p *Produced) Result(ctx context.Context) (Appended, error) {
+func (p *Produced) Result(ctx context.Context) (Appended, error) { return p.state.awaitResult(ctx) }
+
+func (p *production) awaitResult(ctx context.Context) (Appended, error) {
 	ctx = p.await(ctx)
 	if !p.isDone() {
 		err := unansweredError(p.describe(), ctx)
@@ -111,7 +121,7 @@ func (p *Produced) Result(ctx context.Context) (Appended, error) {
 }
 
 // appended returns the result of a produce that is done.
-func (p *Produced) appended(ctx context.Context) Appended {
+func (p *production) appended(ctx context.Context) Appended {
 	if p.failure != nil {
 		return notAppended(p.partition, errorOf(p.describe(), ctx, *p.failure))
 	}
@@ -123,20 +133,20 @@ func notAppended(partition int32, err error) Appended {
 }
 
 // describe names the operation in errors.
-func (p *Produced) describe() string {
+func (p *production) describe() string {
 	if p.anywhere {
 		return "produce to " + p.topic
 	}
 	return fmt.Sprintf("produce to %s partition %d", p.topic, p.partition)
 }
 
-func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, partition int32) *Produced {
-	return &Produced{operation: operation{client: c, ctx: ctx}, mode: mode, topic: topic, partition: partition}
+func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, partition int32) *production {
+	return &production{operation: operation{client: c, ctx: ctx}, mode: mode, topic: topic, partition: partition}
 }
 
 // produce starts to append records, and returns p. spread chooses the partition if the call names
 // none. If spread is nil, produce looks up the topic's partitioner.
-func (p *Produced) produce(records []Record, spread *partitioner) *Produced {
+func (p *production) produce(records []Record, spread *partitioner) *production {
 	p.records, p.bytes = append(p.one[:0], records...), size(records)
 	p.ended = p.client.observer.timeProduce(p.topic, p.records, p.ended)
 	err := p.choosePartition(spread)
@@ -154,7 +164,7 @@ func (p *Produced) produce(records []Record, spread *partitioner) *Produced {
 }
 
 // choosePartition chooses the partition if the call names none.
-func (p *Produced) choosePartition(spread *partitioner) (err error) {
+func (p *production) choosePartition(spread *partitioner) (err error) {
 	if len(p.records) == 0 {
 		return &Error{Op: "produce to " + p.topic, Code: api.Code_INVALID_REQUEST, Definite: true, Message: "no record was given"}
 	}
@@ -175,7 +185,7 @@ func (p *Produced) choosePartition(spread *partitioner) (err error) {
 }
 
 // admit waits until the budget has room for the records.
-func (p *Produced) admit() error {
+func (p *production) admit() error {
 	if err := p.ctx.Err(); err != nil {
 		return neverBegunError(p.describe(), err)
 	}
@@ -190,7 +200,7 @@ func (p *Produced) admit() error {
 }
 
 // handOver passes an admitted produce to the driver's goroutine.
-func (p *Produced) handOver() error {
+func (p *production) handOver() error {
 	c := p.client
 	p.event = c.config.History.invoke(func() histories.Call { return produceCall(p.mode, p.topic, p.partition, p.records) }, nil)
 	if c.intake.add(p) {
@@ -202,13 +212,13 @@ func (p *Produced) handOver() error {
 }
 
 // start begins the produce in the core.
-func (p *Produced) start(timeout env.Time, done func(core.Result)) {
+func (p *production) start(timeout env.Time, done func(core.Result)) {
 	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout}
 	p.client.core.Produce(p.topic, api.Partition(p.partition), p.records, options, done)
 }
 
 // finish receives the core's result.
-func (p *Produced) finish(r core.Result) {
+func (p *production) finish(r core.Result) {
 	if p.chosen {
 		p.client.checkPartitionCount(p.topic, r)
 	}
@@ -229,7 +239,7 @@ func (p *Produced) finish(r core.Result) {
 
 // report passes the result to p.ended and wakes the waiting goroutines. It drops the references to
 // the records, because the caller may keep p for a long time.
-func (p *Produced) report() {
+func (p *production) report() {
 	if p.ended != nil {
 		p.ended(p.appended(p.ctx))
 	}

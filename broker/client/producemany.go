@@ -19,13 +19,13 @@ func (c *Client) ProduceAll(ctx context.Context, topic string, records ...Record
 		all := slices.Repeat([]Appended{notAppended(AnyPartition, err)}, len(records))
 		return all, firstError(all)
 	}
-	sent := make([]*Produced, len(records))
+	sent := make([]*production, len(records))
 	for i := range records {
 		sent[i] = c.newProduced(ctx, Idempotent, topic, AnyPartition).produce(records[i:i+1], spread)
 	}
 	all := make([]Appended, len(records))
 	for i, p := range sent {
-		all[i], _ = p.Result(ctx)
+		all[i], _ = p.awaitResult(ctx)
 	}
 	return all, firstError(all)
 }
