@@ -270,8 +270,13 @@ func (d *Disk) Damaged(name string, below int64) bool {
 	f := d.files[name]
 	//detvet:allow maporder one is enough, whichever comes first
 	for at, w := range d.damaged {
-		if at.file != f || at.willBeRepaired(w) {
+		if at.file != f {
 			continue
+		}
+		for _, c := range f.pending {
+			if c.data != nil {
+				w.repair(c, at.sector) // w is a copy
+			}
 		}
 		inside := w.lost && at.sector*sector < below
 		for i := int64(0); i < sector && at.sector*sector+i < below; i++ {
