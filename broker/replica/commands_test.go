@@ -115,13 +115,17 @@ var commands = map[string]func(c *cluster, words []string){
 	"checkpoint": forEachNode(func(n *node) { n.do((*replica.Replica).Checkpoint) }),
 	// scrub NODE...: these nodes look for damage in all of their segments.
 	"scrub": forEachNode(func(n *node) { n.do(func(r *replica.Replica) { r.Scrub(1 << 20) }) }),
-	// damage NODE FILE: flips a bit in the last record of a segment.
+	// damage NODE FILE [first]: flips a bit in the last byte of a segment, or in its first byte.
 	//
 	// lose NODE FILE: removes a segment.
 	"damage": func(c *cluster, words []string) {
 		n := c.node(words[0])
 		file := n.file(words[1])
-		n.disk.Flip(file, int64(len(n.disk.Contents(file))-1), 0)
+		position := len(n.disk.Contents(file)) - 1
+		if slices.Contains(words, "first") {
+			position = 0
+		}
+		n.disk.Flip(file, int64(position), 0)
 	},
 	"lose": func(c *cluster, words []string) {
 		n := c.node(words[0])

@@ -22,6 +22,8 @@ type segmentRepair struct {
 	// asked in turn. refusals counts the replicas in a row that had none of the log's files.
 	// failures counts the failed attempts since a file was last repaired.
 	attempt, refusals, failures int
+	// hasWritten: a copy has written to a file since the queue was last empty.
+	hasWritten bool
 	// cancelled reports whether the repair is no longer needed. dropped reports whether a file is
 	// no longer in the log.
 	cancelled func() bool
@@ -94,6 +96,7 @@ func (s *segmentRepair) copyNext(file *segment.Repair) {
 			return
 		}
 		if err == nil {
+			s.hasWritten = true
 			err = file.Write(data)
 		}
 		if err != nil {
@@ -186,11 +189,21 @@ func (s *segmentRepair) retry() {
 	}
 	segment.CheckFile(s.log(), s.queue[0], func(file segment.DamagedFile, before api.Index, whole bool) {
 		if whole {
-			s.fileRepaired(file, before, nil)
+			s.fileIntact(file, before)
 			return
 		}
 		s.repairNext()
 	})
+}
+
+// fileIntact ends the repair of a file that has passed its check. A copy that broke off may have
+// overwritten the damage, and these writes are not synced yet.
+func (s *segmentRepair) fileIntact(file segment.DamagedFile, before api.Index) {
+	if !s.hasWritten {
+		s.fileRepaired(file, before, nil)
+		return
+	}
+	segment.SyncFile(s.cfg.Files, s.folder, file.Segment, func(err error) { s.fileRepaired(file, before, err) })
 }
 
 // fileRepaired ends the repair of the first file in the queue.
@@ -213,6 +226,7 @@ func (s *segmentRepair) removeFirst(before api.Index) {
 	file := s.queue[0]
 	s.queue = s.queue[1:]
 	s.failures = 0
+	s.hasWritten = s.hasWritten && len(s.queue) > 0
 	s.repaired(file, before)
 	s.repairNext()
 }

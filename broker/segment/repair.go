@@ -168,13 +168,18 @@ func (r *Repair) Finish(done func(file DamagedFile, before api.Index, err error)
 			r.f.Truncate(r.name, r.file.Length)
 		}
 	}
-	r.f.Sync(r.name, func(err error) {
+	SyncFile(r.f, r.folder, r.file.Segment, func(err error) { done(r.file, r.previous, err) })
+}
+
+// SyncFile syncs a file of a log, and then the folder, because a repair may have created the file.
+func SyncFile(f *files.Files, folder string, index api.Index, done func(error)) {
+	name := fileName(folder, index)
+	f.Sync(name, func(err error) {
 		if err != nil {
-			done(r.file, r.previous, wrap("sync", r.name, err))
+			done(wrap("sync", name, err))
 			return
 		}
-		// If the file was missing, its name has to be synced, too.
-		r.f.Sync(r.folder, func(err error) { done(r.file, r.previous, wrap("sync", r.folder, err)) })
+		f.Sync(folder, func(err error) { done(wrap("sync", folder, err)) })
 	})
 }
 
