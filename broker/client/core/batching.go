@@ -61,6 +61,18 @@ func (w *partitionWriter) adjustLimit(b *inflightBatch, r *api.Response) {
 	}
 }
 
+// attemptTimeout is how long the next attempt for a batch may take. If a batch has grown beyond
+// Config.BatchBytes, its retries get more time in proportion. The link may have become slower, and
+// the batch cannot be split, because it may have been appended.
+func (w *partitionWriter) attemptTimeout(b *inflightBatch) env.Time {
+	config := &w.client.config
+	if b.doubt == nil {
+		return config.AttemptTimeout
+	}
+	factor := 1 + (min(b.bytes, config.maxBatchBytes)-1)/config.BatchBytes
+	return config.AttemptTimeout * env.Time(factor)
+}
+
 // takeCalls removes calls from the head of the queue: as many as fit into maxBytes, but at least
 // one.
 func (w *partitionWriter) takeCalls(maxBytes int) (calls []*produceCall, bytes int) {

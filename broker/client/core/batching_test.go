@@ -14,12 +14,17 @@ import (
 
 // answerAfter makes the nodes append batches at once, but answer late.
 func (s *scene) answerAfter(delay env.Time) {
+	s.delayAnswers(func(int) env.Time { return delay })
+}
+
+// delayAnswers is answerAfter with a delay that depends on the size of the batch.
+func (s *scene) delayAnswers(delay func(bytes int) env.Time) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if !isProduce(q) {
 			return nil, false
 		}
 		answer := &api.Message{Body: &api.Message_Response{Response: s.world.Answer(id, q)}}
-		s.world.At(s.world.Now()+delay, func() {
+		s.world.At(s.world.Now()+delay(len(q.GetProduce().GetBatch())), func() {
 			s.client.Receive(s.world.Endpoints()[id-1], answer)
 			s.client.Flush()
 		})
@@ -99,6 +104,14 @@ func TestLimitFollowsTheSpeedOfAnswers(t *testing.T) {
 			t.Errorf("answers after %d ms: batches of %v", step.delay/env.Millisecond, got)
 		}
 	}
+}
+
+func TestGrownBatchPassesALinkThatBecameSlow(t *testing.T) {
+	s := newScene(t, core.Config{})
+	s.stream(core.Idempotent, 800, 10_000, api.Code_OK)
+	const bytesPerSecond = 200_000 // enough to send 256 KiB in one attempt, but not 1 MB
+	s.delayAnswers(func(bytes int) env.Time { return env.Time(bytes) * env.Second / bytesPerSecond })
+	s.stream(core.Idempotent, 99, 10_000, api.Code_OK)
 }
 
 func TestConfiguredLimitDoesNotGrow(t *testing.T) {
