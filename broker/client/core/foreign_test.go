@@ -118,3 +118,15 @@ func TestFirstAnswerBinds(t *testing.T) {
 		}
 	}
 }
+
+func TestMetadataWithoutTheNamedTopicIsAskedForAgain(t *testing.T) {
+	s := newScene(t, core.Config{})
+	empty := api.NewResponse(&api.MetadataResponse{ClusterId: coretest.Cluster})
+	s.script(answerFirst(func(q *api.Request) bool { return q.GetMetadata() != nil }, empty))
+	r := s.await(func(done func(core.Result)) {
+		s.client.Metadata(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: "t"}}}, 0, done)
+	})
+	if len(r.Response.GetMetadata().GetTopics()) != 1 || r.Attempts != 2 {
+		t.Errorf("%v, %v after %d attempts", r.Response, r.Err, r.Attempts)
+	}
+}

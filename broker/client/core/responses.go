@@ -11,7 +11,8 @@ import (
 func hasExpectedBody(request *api.Request, response *api.Response) bool {
 	switch request.Body.(type) {
 	case *api.Request_Metadata:
-		return response.GetMetadata() != nil
+		told, asked := response.GetMetadata(), len(request.GetMetadata().GetTopics())
+		return told != nil && (asked == 0 || len(told.Topics) > 0)
 	case *api.Request_CreateTopic:
 		return response.GetCreateTopic() != nil
 	case *api.Request_AlterTopic:
