@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
@@ -171,35 +173,39 @@ func checkOffsets(name string, list []*api.GroupOffset, may func(Need) bool) (Ne
 // Filter returns the answer r without the topics and groups that the client may not see. It does
 // not change r.
 func Filter(r *api.Response, may func(Need) bool) *api.Response {
-	switch body := r.GetBody().(type) {
-	case *api.Response_Metadata:
-		if may(cluster(api.Acl_ALTER)) {
-			return r
-		}
-		m := body.Metadata
-		return &api.Response{Id: r.Id, Error: r.Error, Body: &api.Response_Metadata{Metadata: &api.MetadataResponse{
-			ClusterId: m.ClusterId, NodeId: m.NodeId, Nodes: m.Nodes, MetaLeader: m.MetaLeader,
-			Topics: without(m.Topics, func(t *api.TopicInfo) bool {
-				return !canSeeTopic(t.Name, may)
-			}),
-		}}}
-	case *api.Response_ListGroups:
-		if may(cluster(api.Acl_DESCRIBE)) {
-			return r
-		}
-		return &api.Response{Id: r.Id, Error: r.Error, Body: &api.Response_ListGroups{ListGroups: &api.ListGroupsResponse{
-			Groups: without(body.ListGroups.Groups, func(g *api.GroupSummary) bool {
-				return !may(group(api.Acl_DESCRIBE, g.Group))
-			}),
-		}}}
-	case *api.Response_FetchOffsets:
-		return &api.Response{Id: r.Id, Error: r.Error, Body: &api.Response_FetchOffsets{FetchOffsets: &api.FetchOffsetsResponse{
-			Offsets: without(body.FetchOffsets.Offsets, func(o *api.GroupOffset) bool {
-				return !may(topic(api.Acl_DESCRIBE, o.GetPartition().GetTopic()))
-			}),
-		}}}
+	switch {
+	case r.GetMetadata() != nil && !may(cluster(api.Acl_ALTER)):
+		m := shallowCopy(r.GetMetadata())
+		m.Topics = without(m.Topics, func(t *api.TopicInfo) bool { return !canSeeTopic(t.Name, may) })
+		r = shallowCopy(r)
+		r.Body = &api.Response_Metadata{Metadata: m}
+	case r.GetListGroups() != nil && !may(cluster(api.Acl_DESCRIBE)):
+		m := shallowCopy(r.GetListGroups())
+		m.Groups = without(m.Groups, func(g *api.GroupSummary) bool { return !may(group(api.Acl_DESCRIBE, g.Group)) })
+		r = shallowCopy(r)
+		r.Body = &api.Response_ListGroups{ListGroups: m}
+	case r.GetFetchOffsets() != nil:
+		m := shallowCopy(r.GetFetchOffsets())
+		m.Offsets = without(m.Offsets, func(o *api.GroupOffset) bool {
+			return !may(topic(api.Acl_DESCRIBE, o.GetPartition().GetTopic()))
+		})
+		r = shallowCopy(r)
+		r.Body = &api.Response_FetchOffsets{FetchOffsets: m}
 	}
 	return r
+}
+
+// shallowCopy copies all fields of a message, but shares its lists and nested messages. A deep copy
+// would be expensive for metadata with thousands of partitions.
+func shallowCopy[M proto.Message](m M) M {
+	from := m.ProtoReflect()
+	to, fields := from.New(), from.Descriptor().Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); from.Has(f) {
+			to.Set(f, from.Get(f))
+		}
+	}
+	return to.Interface().(M)
 }
 
 // without returns a copy of a list without the elements for which drop returns true.

@@ -175,12 +175,13 @@ func TestFilterLeavesOut(t *testing.T) {
 	may := func(n Need) bool { return n.Operation == api.Acl_DESCRIBE && n.Name == "mine" }
 	for _, r := range []*api.Response{
 		{Id: 1, Body: &api.Response_Metadata{Metadata: &api.MetadataResponse{
-			ClusterId: "c", NodeId: 2, MetaLeader: 3, Nodes: []*api.NodeInfo{{Id: 2}},
+			ClusterId: "c", NodeId: 2, MetaLeader: 3, Level: 1, Nodes: []*api.NodeInfo{{Id: 2}},
 			Topics: []*api.TopicInfo{{Name: "other"}, {Name: "mine"}, {Name: "__groups"}}}}},
 		{Id: 2, Body: &api.Response_ListGroups{ListGroups: &api.ListGroupsResponse{Groups: []*api.GroupSummary{{Group: "other"}, {Group: "mine"}}}}},
 		{Id: 3, Body: &api.Response_FetchOffsets{FetchOffsets: &api.FetchOffsetsResponse{Offsets: []*api.GroupOffset{
 			{Partition: &api.GroupPartition{Topic: "other"}}, {Partition: &api.GroupPartition{Topic: "mine"}}, {Partition: &api.GroupPartition{}}}}}},
 	} {
+		r.ClusterId = "c"
 		before := proto.CloneOf(r)
 		got := Filter(r, may)
 		if !proto.Equal(r, before) {
@@ -189,7 +190,7 @@ func TestFilterLeavesOut(t *testing.T) {
 		if text := fmt.Sprint(got); strings.Contains(text, "other") || !strings.Contains(text, "mine") {
 			t.Errorf("%v is shown as %v", r, got)
 		}
-		if all := Filter(r, func(Need) bool { return true }); !proto.Equal(all, before) {
+		if all := Filter(r, func(n Need) bool { return n.Resource != api.Acl_CLUSTER }); !proto.Equal(all, before) {
 			t.Errorf("who may describe all is shown %v of %v", all, before)
 		}
 	}
