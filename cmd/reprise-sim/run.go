@@ -246,17 +246,19 @@ func (b *board) show(t task, o *outcome, one bool) {
 
 // commandToRepeat is the command that repeats a task.
 func commandToRepeat(t task) string {
-	if t.Plan != "" {
+	command := "reprise-sim run"
+	if t.BlackBox {
+		command += " --black-box"
+	}
+	switch {
+	case t.Plan != "":
 		return "reprise-sim replay " + t.Plan
+	case t.Unrestricted:
+		command += " --unrestricted"
+	case t.Scenario != "":
+		command += " --scenario " + t.Scenario
+	case t.Workload != "":
+		command += " --workload " + t.Workload
 	}
-	if t.Unrestricted {
-		return fmt.Sprintf("reprise-sim run --unrestricted --seed %d", t.Seed)
-	}
-	if t.Scenario != "" {
-		return fmt.Sprintf("reprise-sim run --scenario %s --seed %d", t.Scenario, t.Seed)
-	}
-	if t.Workload != "" {
-		return fmt.Sprintf("reprise-sim run --workload %s --seed %d", t.Workload, t.Seed)
-	}
-	return fmt.Sprintf("reprise-sim run --seed %d", t.Seed)
+	return fmt.Sprintf("%s --seed %d", command, t.Seed)
 }
