@@ -79,10 +79,13 @@ func TestFoundUnlessThereIsACluster(t *testing.T) {
 	one := func() bool {
 		clusters := make(map[string]bool)
 		for _, name := range three {
+			if !c.Nodes[name].Serves() {
+				return false
+			}
 			cluster, _ := c.Nodes[name].Identity()
-			clusters[cluster] = c.Nodes[name].Serves()
+			clusters[cluster] = true
 		}
-		return len(clusters) == 1 && !clusters[""]
+		return len(clusters) == 1
 	}
 	c.waitFor("one cluster", one)
 	c.prepareTopic(three...)
