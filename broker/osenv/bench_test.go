@@ -35,7 +35,7 @@ func BenchmarkSync(b *testing.B) {
 		b.Fatal(err)
 	}
 	driver := NewDriver()
-	disk := NewDisk(folder, driver)
+	disk := NewDisk(folder, folder.Free, driver)
 	w := &writer{tally: *newTally(), disk: disk, block: make([]byte, 4096), left: b.N, done: make(chan struct{})}
 	driver.Start(w)
 	driver.Do(func() {

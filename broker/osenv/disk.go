@@ -29,7 +29,8 @@ type Disk struct {
 	syncs   atomic.Uint64
 	workers sync.WaitGroup
 	making  sync.Mutex // held while folders are created
-	free    atomic.Int64
+	askFree func() (int64, error)
+	free    atomic.Int64 // the last result of askFree
 	// poolFiles limits how many files of one top folder stay open.
 	poolFiles int
 	// measuring: a query of the free space is under way.
@@ -51,11 +52,13 @@ type Disk struct {
 
 var _ env.Disk = (*Disk)(nil)
 
-// NewDisk makes the disk of the process that the driver will run.
-func NewDisk(fs FS, d *Driver) *Disk {
+// NewDisk makes the disk of the process that the driver will run. askFree returns the free bytes
+// of fs, as Folder.Free does.
+func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 	disk := &Disk{
 		fs:         &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
 		driver:     d,
+		askFree:    askFree,
 		poolFiles:  poolFilesOf(fileLimit()),
 		queues:     make(map[string]*fileQueue),
 		pools:      make(map[string]*pool),
@@ -156,7 +159,7 @@ func (d *Disk) Free() int64 {
 // measure finds out how much space is free. If the file system does not say, Free reports unlimited
 // space.
 func (d *Disk) measure() {
-	free, err := d.fs.Free()
+	free, err := d.askFree()
 	if err != nil {
 		free = math.MaxInt64
 	}

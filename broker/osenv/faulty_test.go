@@ -64,20 +64,20 @@ func (f *faulty) opened(n int) {
 	f.most = max(f.most, f.open)
 }
 
-func (f *faulty) Open(name string, create bool) (File, error) {
+func (f *faulty) Open(name string, create bool) (File, int64, error) {
 	doing := "open"
 	if create {
 		doing = "create"
 	}
 	if err := f.logAndCheckFault(doing, name); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	file, err := f.FS.Open(name, create)
+	file, size, err := f.FS.Open(name, create)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	f.opened(1)
-	return &faultyFile{file, f, name}, nil
+	return &faultyFile{file, f, name}, size, nil
 }
 
 func (f *faulty) MakeFolder(name string) error {
@@ -156,7 +156,7 @@ func newRig(t *testing.T) *rig {
 	}
 	r := &rig{t: t, driver: NewDriver(), tally: newTally(), faults: make(map[string]error)}
 	r.fs = &faulty{FS: folder, ask: r.ask}
-	r.disk = NewDisk(r.fs, r.driver)
+	r.disk = NewDisk(r.fs, folder.Free, r.driver)
 	r.driver.Start(r.tally)
 	t.Cleanup(func() {
 		r.driver.Stop()

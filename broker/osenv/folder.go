@@ -56,16 +56,20 @@ func (f *Folder) Close() error {
 }
 
 // Open opens a file; see FS.
-func (f *Folder) Open(name string, create bool) (File, error) {
+func (f *Folder) Open(name string, create bool) (File, int64, error) {
 	flags := os.O_RDWR
 	if create {
 		flags |= os.O_CREATE | os.O_EXCL
 	}
 	file, err := f.root.OpenFile(name, flags, fileMode)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return osFile{file}, nil
+	info, err := file.Stat()
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return osFile{file}, info.Size(), nil
 }
 
 // MakeFolder makes a folder; see FS.
@@ -130,7 +134,7 @@ func (f *Folder) SyncFolder(name string) error {
 	return d.Sync()
 }
 
-// Free returns the free space; see FS.
+// Free returns the number of free bytes, or ErrRoomUnknown if the file system does not report it.
 func (f *Folder) Free() (int64, error) {
 	room, err := roomOf(f.lock)
 	return room.Bytes, err
@@ -145,14 +149,6 @@ func rootName(name string) string {
 }
 
 type osFile struct{ *os.File }
-
-func (f osFile) Size() (int64, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return info.Size(), nil
-}
 
 // Sync makes the file's data and size durable, but not its time stamps.
 func (f osFile) Sync() error { return syncData(f.File) }

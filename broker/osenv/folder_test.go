@@ -90,10 +90,10 @@ func TestLinksDoNotLeadOut(t *testing.T) {
 	os.WriteFile(filepath.Join(outside, "secret"), []byte("secret"), 0o600)
 	os.Symlink(outside, filepath.Join(path, "out"))
 	f := mustOpen(t, path)
-	if _, err := f.Open("out/secret", false); err == nil {
+	if _, _, err := f.Open("out/secret", false); err == nil {
 		t.Error("opened a file outside")
 	}
-	if _, err := f.Open("out/new", true); err == nil {
+	if _, _, err := f.Open("out/new", true); err == nil {
 		t.Error("created a file outside")
 	}
 	if err := f.Remove("out/secret"); err == nil {
@@ -109,7 +109,7 @@ func TestRemoveTellsFilesFromFolders(t *testing.T) {
 	if err := f.MakeFolder("folder/"); err != nil {
 		t.Fatal(err)
 	}
-	file, err := f.Open("file", true)
+	file, _, err := f.Open("file", true)
 	if err != nil {
 		t.Fatal(err)
 	}

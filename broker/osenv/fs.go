@@ -14,9 +14,9 @@ import (
 // in front of a Folder, to make calls fail. Names are like the names in env.Disk, and were already
 // checked. Errors come from the operating system.
 type FS interface {
-	// Open opens a file for reading and writing. If create is true, Open makes the file, and fails
-	// if it exists.
-	Open(name string, create bool) (File, error)
+	// Open opens a file for reading and writing, and returns its size. If create is true, Open makes
+	// the file, and fails if it exists.
+	Open(name string, create bool) (file File, size int64, err error)
 	// MakeFolder makes a folder in an existing one.
 	MakeFolder(name string) error
 	// Remove removes a file, or an empty folder.
@@ -27,9 +27,6 @@ type FS interface {
 	List(folder string) ([]env.FileInfo, error)
 	// SyncFolder makes the names in a folder durable.
 	SyncFolder(name string) error
-	// Free returns the number of free bytes. The error is ErrRoomUnknown if the file system does
-	// not tell.
-	Free() (int64, error)
 }
 
 // File is an open file of an FS.
@@ -37,8 +34,6 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Size is the file's size in bytes.
-	Size() (int64, error)
 	// Truncate cuts the file, or extends it with zeros.
 	Truncate(size int64) error
 	// Sync makes contents and size durable.

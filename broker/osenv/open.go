@@ -22,13 +22,8 @@ func (d *Disk) open(l *fileQueue) error {
 		d.markUsed(l)
 		return nil
 	}
-	file, err := d.fs.Open(l.name, false)
+	file, size, err := d.fs.Open(l.name, false)
 	if err != nil {
-		return explain(err, "open", l.name)
-	}
-	size, err := file.Size()
-	if err != nil {
-		file.Close()
 		return explain(err, "open", l.name)
 	}
 	d.noteOpen(l, file, size)

@@ -123,7 +123,7 @@ func (d *Disk) create(l *fileQueue, size int64) error {
 	if err := d.makeFolder(env.Above(l.name)); err != nil {
 		return err
 	}
-	file, err := d.fs.Open(l.name, true)
+	file, _, err := d.fs.Open(l.name, true)
 	if err != nil {
 		return explain(err, "create", l.name)
 	}

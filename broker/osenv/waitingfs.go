@@ -50,15 +50,15 @@ func (p *waitingFS) wait(f func() error) error {
 	}
 }
 
-func (p *waitingFS) Open(name string, create bool) (file File, err error) {
+func (p *waitingFS) Open(name string, create bool) (file File, size int64, err error) {
 	err = p.wait(func() error {
-		file, err = p.FS.Open(name, create)
+		file, size, err = p.FS.Open(name, create)
 		return err
 	})
 	if isDenied(err) {
 		p.denied(explain(err, "open", name))
 	}
-	return file, err
+	return file, size, err
 }
 
 // MakeFolder may have to wait, too, because it must open the folder above the new one.

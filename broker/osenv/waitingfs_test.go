@@ -45,7 +45,7 @@ func TestNoMoreFiles(t *testing.T) {
 			if err := folder.MakeFolder("x/"); err != nil {
 				t.Fatal(err)
 			}
-			f, err := folder.Open("x/f", true)
+			f, _, err := folder.Open("x/f", true)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -45,7 +45,7 @@ func (h *host) begin(start envtest.Start) {
 		h.t.Fatal(err)
 	}
 	h.folder, h.driver = folder, NewDriver()
-	h.disk = NewDisk(folder, h.driver)
+	h.disk = NewDisk(folder, folder.Free, h.driver)
 	h.driver.Start(start(h.driver.Clock(), h.disk, nil))
 }
 

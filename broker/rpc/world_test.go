@@ -89,7 +89,7 @@ func (h *node) begin(start envtest.Start) {
 	l := listen(h.t, h.address)
 	h.address = l.Addr().String()
 	h.folder, h.driver = folder, osenv.NewDriver()
-	h.disk = osenv.NewDisk(folder, h.driver)
+	h.disk = osenv.NewDisk(folder, folder.Free, h.driver)
 	h.network = NewNetwork(h.Address(), h.driver, Credentials{})
 	h.driver.Start(start(h.driver.Clock(), h.disk, h.network))
 	h.served = make(chan error, 1)

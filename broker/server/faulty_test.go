@@ -59,20 +59,27 @@ func (d *faultyDisk) spaceError(doing, name string) error {
 
 func (d *faultyDisk) wrap(below osenv.FS) osenv.FS { return faultyFS{below, d} }
 
+func (d *faultyDisk) free() (int64, error) {
+	if d.little.Load() {
+		return 0, nil
+	}
+	return 1 << 40, nil
+}
+
 type faultyFS struct {
 	osenv.FS
 	disk *faultyDisk
 }
 
-func (f faultyFS) Open(name string, create bool) (osenv.File, error) {
+func (f faultyFS) Open(name string, create bool) (osenv.File, int64, error) {
 	if err := f.disk.accessError("open", name); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	file, err := f.FS.Open(name, create)
+	file, size, err := f.FS.Open(name, create)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return faultyFile{file, f.disk, name}, nil
+	return &faultyFile{file, f.disk, name, size}, size, nil
 }
 
 func (f faultyFS) MakeFolder(name string) error {
@@ -92,13 +99,6 @@ func (f faultyFS) Remove(name string) error {
 	return f.FS.Remove(name)
 }
 
-func (f faultyFS) Free() (int64, error) {
-	if f.disk.little.Load() {
-		return 0, nil
-	}
-	return f.FS.Free()
-}
-
 func (f faultyFS) List(name string) ([]env.FileInfo, error) {
 	if err := f.disk.accessError("list", name); err != nil {
 		return nil, err
@@ -110,34 +110,27 @@ type faultyFile struct {
 	osenv.File
 	disk *faultyDisk
 	name string
+	size int64
 }
 
-func (f faultyFile) WriteAt(data []byte, position int64) (int, error) {
-	size, err := f.File.Size()
-	if err != nil {
-		return 0, err
-	}
-	fits := max(0, min(int64(len(data)), size-position))
-	if fits == int64(len(data)) {
-		return f.File.WriteAt(data, position)
-	}
-	if err := f.disk.spaceError("write", f.name); err != nil {
-		n, writeErr := f.File.WriteAt(data[:fits], position)
-		return n, errors.Join(writeErr, err)
+func (f *faultyFile) WriteAt(data []byte, position int64) (int, error) {
+	if end := position + int64(len(data)); end > f.size {
+		if err := f.disk.spaceError("write", f.name); err != nil {
+			n, writeErr := f.File.WriteAt(data[:max(0, f.size-position)], position)
+			return n, errors.Join(writeErr, err)
+		}
+		f.size = end
 	}
 	return f.File.WriteAt(data, position)
 }
 
-func (f faultyFile) Truncate(size int64) error {
-	old, err := f.File.Size()
-	if err != nil {
-		return err
-	}
-	if size > old {
+func (f *faultyFile) Truncate(size int64) error {
+	if size > f.size {
 		if err := f.disk.spaceError("truncate", f.name); err != nil {
 			return err
 		}
 	}
+	f.size = size
 	return f.File.Truncate(size)
 }
 
@@ -162,7 +155,7 @@ func (m *machine) begin(change func(*broker.Config)) {
 	// Another connection of this computer may use the node's former port for a while.
 	for begun := time.Now(); errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < patience; {
 		s, err = server.Start(server.Config{
-			Node: node, Data: m.folder, Listen: m.address, Log: slog.New(slog.DiscardHandler), Disk: m.disk.wrap,
+			Node: node, Data: m.folder, Listen: m.address, Log: slog.New(slog.DiscardHandler), Disk: m.disk.wrap, Free: m.disk.free,
 		})
 	}
 	if err != nil {

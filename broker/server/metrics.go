@@ -163,12 +163,12 @@ type timedFS struct {
 }
 
 // Open implements osenv.FS.
-func (t timedFS) Open(name string, create bool) (osenv.File, error) {
-	f, err := t.FS.Open(name, create)
+func (t timedFS) Open(name string, create bool) (osenv.File, int64, error) {
+	f, size, err := t.FS.Open(name, create)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return timedFile{f, t.syncs}, nil
+	return timedFile{f, t.syncs}, size, nil
 }
 
 // SyncFolder implements osenv.FS.

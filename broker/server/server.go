@@ -48,6 +48,8 @@ type Config struct {
 	Auth Auth
 	// Disk, if not nil, wraps the node's file system, so that tests can inject faults.
 	Disk func(osenv.FS) osenv.FS
+	// Free, if not nil, reports the free bytes in place of the file system, for the same tests.
+	Free func() (int64, error)
 	// Wire, if not nil, wraps the node's connections, so that tests can cut them.
 	Wire Wire
 }
@@ -112,17 +114,7 @@ func Start(cfg Config) (*Server, error) {
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)
-	var fs osenv.FS = timedFS{folder, s.metrics.syncs}
-	if cfg.Disk != nil {
-		fs = cfg.Disk(fs)
-	}
-	s.disk = osenv.NewDisk(fs, s.driver)
-	s.disk.TellShortage(s.shortOfFiles)
-	s.disk.TellDenied(func(err error) { s.driver.Post(func() { s.node.Fail(err) }) })
-	if _, err := fs.Free(); err != nil && cfg.Node.ReserveBytes > 0 {
-		s.log.Warn("the node keeps no reserve of room on its disk", "data", cfg.Data, "error", err,
-			"try", "watch the room there by other means: a node whose disk is full stops")
-	}
+	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
 	s.limitConnections()
@@ -147,6 +139,25 @@ func Start(cfg Config) (*Server, error) {
 		}
 	}()
 	return s, nil
+}
+
+// openDisk makes the node's disk on the data folder.
+func (s *Server) openDisk(cfg *Config) {
+	var fs osenv.FS = timedFS{s.folder, s.metrics.syncs}
+	if cfg.Disk != nil {
+		fs = cfg.Disk(fs)
+	}
+	free := cfg.Free
+	if free == nil {
+		free = s.folder.Free
+	}
+	s.disk = osenv.NewDisk(fs, free, s.driver)
+	s.disk.TellShortage(s.shortOfFiles)
+	s.disk.TellDenied(func(err error) { s.driver.Post(func() { s.node.Fail(err) }) })
+	if _, err := free(); err != nil && cfg.Node.ReserveBytes > 0 {
+		s.log.Warn("the node keeps no reserve of room on its disk", "data", cfg.Data, "error", err,
+			"try", "watch the room there by other means: a node whose disk is full stops")
+	}
 }
 
 const (

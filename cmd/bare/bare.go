@@ -163,7 +163,7 @@ func loopback() (out, in net.Conn, err error) {
 }
 
 func zeroFilled(folder *osenv.Folder, name string) (osenv.File, error) {
-	file, err := folder.Open(name, true)
+	file, _, err := folder.Open(name, true)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/server"
 )
 
-// room is the free space that a fullDisk reports. It is more than any real disk has.
+// room is the free space that the node of a trial sees. It is more than any real disk has.
 const room = 1 << 60
 
 // fullDisk is a file system whose writes fail with ENOSPC while full is true.
@@ -28,12 +28,10 @@ type fullDisk struct {
 	full *atomic.Bool
 }
 
-func (d fullDisk) Open(name string, create bool) (osenv.File, error) {
-	f, err := d.FS.Open(name, create)
-	return fullFile{f, d.full, name}, err
+func (d fullDisk) Open(name string, create bool) (osenv.File, int64, error) {
+	f, size, err := d.FS.Open(name, create)
+	return fullFile{f, d.full, name}, size, err
 }
-
-func (d fullDisk) Free() (int64, error) { return room, nil }
 
 type fullFile struct {
 	osenv.File
@@ -97,6 +95,7 @@ func newTrial(t *testing.T, reserve int64) *trial {
 	r := &trial{starts: hear("node started"), waits: hear("starts again when there is room")}
 	r.cfg = server.Config{Node: server.NodeConfig("test"), Data: t.TempDir(), Listen: freeAddress(t), Log: slog.New(slog.NewTextHandler(io.MultiWriter(r.starts, r.waits), nil))}
 	r.cfg.Node.Init, r.cfg.Node.JournalFileBytes, r.cfg.Node.ReserveBytes = true, 1<<20, reserve
+	r.cfg.Free = func() (int64, error) { return room, nil }
 	r.cfg.Disk = func(below osenv.FS) osenv.FS {
 		r.lives.Add(1)
 		return fullDisk{below, &r.full}
