@@ -18,7 +18,8 @@ func (n *Node) AccessVersion() (version uint64, ok bool) {
 func (n *Node) Access() access.View { return n.meta.state.Access() }
 
 // ConfirmAccess waits until this node knows every change of users and ACLs that was committed
-// before the call. Then it calls done(nil). If that fails, it calls done() with an error.
+// before the call. Then it calls done(nil). If it cannot find out what was committed, done gets an
+// error.
 func (n *Node) ConfirmAccess(done func(*api.Error)) {
 	n.meta.confirm(done)
 }

@@ -87,8 +87,8 @@ func TestUsersAndACLs(t *testing.T) {
 	}
 }
 
-// A node without a majority does not answer questions about users, because its state may be
-// outdated.
+// A node that cannot reach a majority of the meta group refuses to list users, because its own list
+// may be outdated.
 func TestUsersWithoutAMajority(t *testing.T) {
 	c := newCluster(t, 2, three...)
 	c.waitFor("three voters", func() bool {

@@ -33,7 +33,7 @@ func (c *cluster) restartElsewhere(hub env.Endpoint, to map[env.Endpoint]env.End
 	}
 }
 
-// locate asks the node at the address by for the current address of the named node.
+// locate returns the named node's current address, according to the node at address "by".
 func (c *cluster) locate(name, by env.Endpoint) env.Endpoint {
 	_, id := c.Nodes[name].Identity()
 	for _, n := range c.metadata(by).GetNodes() {
@@ -191,8 +191,9 @@ func TestUnknownAddressesAreAskedInTurn(t *testing.T) {
 	}
 }
 
-// A node announces its address only when the address is on its disk. Otherwise it could crash,
-// forget the address, and later announce another address with the same revision.
+// A node loses power and restarts at another address, four times. Each move must be announced with
+// a new revision (the count of address changes). That requires the node to sync the revision to its
+// disk before announcing it.
 func TestRevisionOutlivesPower(t *testing.T) {
 	c := newCluster(t, 43, three...)
 	c.prepareTopic(three...)

@@ -60,8 +60,8 @@ func (a *announcer) load(then func()) {
 			a.Fail(fmt.Errorf("read %s: %w", addressFile, err))
 		case last.at == "" && a.identity.Founded == "" && a.journal.Image(api.MetaGroup) == nil:
 			// The node has just joined, and its address may have changed since it asked to join. It
-			// has no metadata yet to check that. So it stores revision 1, which overrides the
-			// address in the join request.
+			// has no metadata yet to check that. So it stores its current address with revision 1,
+			// which overrides the address in the join request (revision 0).
 			a.store(1, then)
 		case last.at == "":
 			then()

@@ -59,7 +59,8 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 	}
 	h.meta.propose(q, func(response *api.Response) {
 		if q.GetJoin() != nil {
-			// Even an error names the cluster, because it may redirect the joiner to the leader.
+			// Set the cluster id on errors, too: a joiner that is redirected to the leader sends
+			// the id along, so that it cannot join a different cluster at that address.
 			response.ClusterId = h.identity.Cluster
 		}
 		h.reply(c, response)

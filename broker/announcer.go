@@ -51,8 +51,9 @@ func (a *announcer) watch() {
 }
 
 // announce sends this node's address to every node that it knows. It also sends each node of the
-// cluster an empty PeerBatch, which names the cluster and the receiver. If a different node is at
-// that address now, it sees that the message is not for it.
+// cluster an empty PeerBatch, which names the cluster and the receiver. If a node of another
+// cluster has that address now, the batch tells it that this cluster expects a node there (see
+// noteStranger).
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
 	for _, node := range a.meta.state.Nodes() {
@@ -93,9 +94,8 @@ func (a *announcer) checkSender(id api.NodeID, from env.Endpoint) {
 	}
 }
 
-// introduce handles an announcement of another node that this node cannot check, because it has no
-// state of the cluster yet. This node announces itself at the other node's address. The answer says
-// which node is there.
+// introduce is called when a peer announces an address, but this node has no metadata yet to verify
+// the peer's token. If the address is new, this node asks it which node is there.
 func (a *announcer) introduce(to env.Endpoint) {
 	if !slices.Contains(a.targets(), to) {
 		a.ask(to)
@@ -157,8 +157,8 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 		}
 		a.directory.newer[id] = location{at: at, revision: revision, before: node.Address}
 	case revision == a.directory.locationOf(node).revision:
-		// At cluster level 0 meta stores no revisions, so nothing shows which address is newer. Ask
-		// the node at this address.
+		// Equal revisions can name different addresses, because meta stores no revisions at cluster
+		// level 0. If the reported address differs from the known one, ask which node is there.
 		a.checkSender(id, at)
 	}
 }

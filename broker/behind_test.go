@@ -68,9 +68,9 @@ func TestMessagesForAnotherNodeAreDropped(t *testing.T) {
 	}
 }
 
-// Raft groups are told of a broken link only if it led to a node, not to a client. An endpoint
-// counts as a node if the metadata has it as a node's address. For a node that the metadata lacks
-// (here node 9), the address of its last message counts.
+// isNode tells nodes from clients, because only a broken link to a node concerns raft groups. Node
+// 1 is in the metadata, so only its address there (n1:1) counts. Node 9 is not, so the source
+// address of its last message counts.
 func TestWhoIsANode(t *testing.T) {
 	n := newOutdatedNode(t)
 	n.directory.sightings[1] = sighting{at: "before:1"}
@@ -80,6 +80,6 @@ func TestWhoIsANode(t *testing.T) {
 			t.Errorf("%s is a node: %t", peer, !want)
 		}
 	}
-	n.serving, n.local.order = true, []*group{nil} // a visit to the nil group would panic
+	n.serving, n.local.order = true, []*group{nil} // panics if unreachable loops over groups
 	n.host.unreachable("client")
 }

@@ -57,14 +57,15 @@ func (c *nodeClock) uptime() api.Milliseconds {
 	return api.Milliseconds(c.upFor.until(c.source.Now()) / env.Millisecond)
 }
 
-// uptimeClock measures how long the node has been up. It adds up the steps of the monotonic clock,
-// but counts at most maxStep for each. Otherwise, if the clock stood still and then leapt ahead,
-// recent events would seem long ago.
+// uptimeClock measures how long the node has been up. It adds up the intervals between readings of
+// the monotonic clock, each capped at maxStep. Without the cap, a clock that stood still and then
+// leapt ahead would make recent events seem old.
 type uptimeClock struct {
 	sum, at env.Time
 }
 
-// maxStep is longer than the usual time between two ticks. Only a pause of the node takes longer.
+// maxStep is the most uptime that is counted between two wakes. Ticks are much closer together, so
+// the cap applies only after a pause of the node.
 const maxStep = env.Second
 
 func (u *uptimeClock) advance(now env.Time) { u.sum, u.at = u.until(now), now }

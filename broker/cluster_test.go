@@ -271,8 +271,9 @@ func TestLongPoll(t *testing.T) {
 	}
 }
 
-// A follower that has lost acknowledged entries refuses every append. The leader waits before it
-// sends the same append again. Otherwise the two would repeat this as fast as the network allows.
+// A follower that has lost acknowledged entries rejects every append. The test forges 50 such
+// rejections within a millisecond. The leader must pause before it retries, or the two would
+// exchange appends and rejections as fast as the network allows.
 func TestForgetfulFollowerIsNotAskedAtOnce(t *testing.T) {
 	c := newCluster(t, 17, three...)
 	c.prepareTopic(three...)

@@ -40,8 +40,9 @@ type Config struct {
 	// them for new replicas, for replicas that were away too long, and to repair damage. 0 means no
 	// limit. The highest possible value is MaxCopyRate.
 	CopyRate int64
-	// HoldCommits lets the leader of a partition tell its followers of a commit with the next append,
-	// or after two ticks at the latest. That saves half of the messages of a single produce.
+	// HoldCommits lets a partition's leader piggyback a new commit index on its next append,
+	// instead of sending it at once. The delay is at most two ticks. This halves the raft messages
+	// for produces that arrive one at a time.
 	HoldCommits bool
 	// Tick is raft's unit of time. Followers call an election after 10 to 20 ticks without a
 	// leader.
@@ -66,9 +67,9 @@ type Config struct {
 	// The number cannot change later, because a group's name and this number determine the group's
 	// partition.
 	GroupShards int
-	// GroupSegmentBytes is the segment size of the topic that stores the consumer groups. Each segment
-	// begins with the whole state. So with small segments recovery is short, and old commands can be
-	// deleted soon.
+	// GroupSegmentBytes is the segment size of the topic that stores the consumer groups. Each
+	// segment begins with a snapshot of its shard's consumer groups. So small segments shorten the
+	// replay at recovery, and let old commands be deleted sooner.
 	GroupSegmentBytes uint64
 	// FirstUser is created if the cluster has no user; nil for none.
 	FirstUser *api.PutUserRequest

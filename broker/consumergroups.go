@@ -11,8 +11,8 @@ import (
 // groups.
 type shardLog struct {
 	group *group
-	// shard is the coordinator that uses this shardLog. Installing a snapshot gives the raft group
-	// a new coordinator with a new shardLog; Lost detects that by this field.
+	// shard is the coordinator that uses this shardLog. Installing a snapshot replaces group.shard,
+	// so Lost compares the two to detect that this coordinator is obsolete.
 	shard *coordinator.Shard
 }
 

@@ -93,8 +93,8 @@ func (c *cluster) committed(at ...*api.GroupPartition) []int64 {
 // members are the members of a group, each with the last answer that its client got.
 type members []*api.MembershipResponse
 
-// beat sends a heartbeat for each member. The member gives up the partitions that the answer
-// demands. The test fails if a partition has two owners.
+// beat sends a heartbeat for each member. The heartbeat releases the partitions that the member's
+// previous answer revoked. The test fails if a partition has two owners.
 func (c *cluster) beat(ms members) {
 	c.t.Helper()
 	for i, m := range ms {
@@ -166,8 +166,8 @@ func TestGroupIsBalanced(t *testing.T) {
 }
 
 // A member without heartbeats is removed when its session ends: its partitions go to the other
-// members, and its later commits are refused. A member that gives up its partitions too slowly gets
-// no more answers, and is removed, too.
+// members, and its later commits are refused. A member that keeps revoked partitions past its
+// rebalance timeout has its heartbeats refused, so its session ends, too.
 func TestSilentAndSlowMembersAreEnded(t *testing.T) {
 	c := newGroupCluster(t, 42, 4)
 	ms := c.joinMembers("a", "b")
@@ -446,7 +446,8 @@ func TestBadRequestsOfGroups(t *testing.T) {
 	c.expectFine()
 }
 
-// An administrator may create the topic that stores the consumer groups, with any valid settings.
+// An administrator may create the topic that stores the consumer groups by hand, here with two
+// partitions, and groups then work. Setting retention.ms on that topic is refused.
 func TestGroupsTopicMadeByHand(t *testing.T) {
 	c := newCluster(t, 48, "n1:1")
 	q := createTopic(api.GroupsTopic, 2)
@@ -464,7 +465,8 @@ func TestGroupsTopicMadeByHand(t *testing.T) {
 	c.expectFine()
 }
 
-// A coordinator drops old commands from its log, and can recover from the rest.
+// A coordinator keeps only the last 4096 commands in its log. After 5500 offset commits and a power
+// failure, it must still know the last committed offset.
 func TestShardsLogIsTrimmed(t *testing.T) {
 	c := newCluster(t, 49, "n1:1")
 	q := createTopic(api.GroupsTopic, 1)

@@ -25,7 +25,7 @@ type piece struct {
 // MaxCopyRate is the highest limit, in bytes per second.
 const MaxCopyRate = 1 << 40
 
-// copyBurst sets the size of the bucket: as many bytes as the rate allows in 1/copyBurst seconds.
+// copyBurst divides the rate to give the token bucket's capacity: a fifth of a second's bytes.
 const copyBurst = 5
 
 // queuePiece queues a piece of a segment. When the limit allows, copyLimiter calls the function

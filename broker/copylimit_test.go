@@ -104,8 +104,9 @@ func TestCopyShowsHowFarItIs(t *testing.T) {
 	}
 }
 
-// If the leader changes, a copy continues from the next leader at the same position, even if some
-// time passes without a leader.
+// The leader, or every existing replica, is killed for 10 s when a new replica has copied half of
+// the log. The copy must resume rather than start over: it may request at most 20% more bytes than
+// an undisturbed copy.
 func TestCopyGoesOnFromAnotherLeader(t *testing.T) {
 	whole, _ := joinsAtRate(t, 46, 64<<10, nil)
 	for name, others := range map[string][]env.Endpoint{"the source is killed": nil, "all are killed": three} {

@@ -25,8 +25,8 @@ type directory struct {
 	sightings map[api.NodeID]sighting
 	// newer has the addresses that are newer than those in the metadata.
 	newer map[api.NodeID]location
-	// hints has the leaders, as reported by other nodes, of raft groups without a replica on this
-	// node.
+	// hints has the latest announced leader of each raft group. It is how this node knows the
+	// leaders of groups that have no replica here.
 	hints map[api.GroupID]*api.LeaderHint
 }
 
@@ -59,7 +59,8 @@ func (d *directory) locationOf(node *meta.Node) location {
 }
 
 // isNewer reports whether the address that a node has announced is newer than its address in the
-// metadata. At cluster level 0, the metadata has no revisions to compare.
+// metadata. The caller has compared the revisions, but at cluster level 0 the metadata has none.
+// There the announcement wins unless the metadata has since changed to a third address.
 func (d *directory) isNewer(told location, node *meta.Node) bool {
 	switch {
 	case node.Revision > 0:
@@ -171,8 +172,8 @@ func (d *directory) nodeOf(id api.GroupID, r api.ReplicaID) (api.NodeID, bool) {
 	return 0, false
 }
 
-// addressOf returns the latest known address of a node. If another node's latest known address is
-// now this node's own, the other node must have moved, and its new address is unknown.
+// addressOf returns the latest known address of a node. It returns false if there is none, or if
+// this node has since taken over that address from the other node.
 func (d *directory) addressOf(id api.NodeID) (env.Endpoint, bool) {
 	at := d.sightings[id].at
 	if node := d.meta.state.Node(id); node != nil {

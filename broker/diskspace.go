@@ -44,7 +44,8 @@ func (s *diskSpace) watch() {
 	free, reserve := s.disk.Free(), s.cfg.ReserveBytes
 	was := s.low
 	s.low = free < reserve || was && free < reserve+reserve/4
-	// No replicas are created while space is critical, so the keeper has to try again.
+	// replicaKeeper creates no replicas while space is critical. Keep replicasDue set, so that it
+	// creates them once there is room.
 	s.meta.replicasDue = s.meta.replicasDue || s.critical
 	s.critical = free < reserve/2
 	switch {

@@ -69,9 +69,9 @@ func TestInstanceIsTakenOnce(t *testing.T) {
 	c.expectFine()
 }
 
-// A member numbers its commits. A commit with a lower number than the last one gets STALE_COMMIT. A
-// commit with the same number gets OK. Neither changes the committed offset. A commit with a higher
-// number can lower the offset, because a member may seek back.
+// A member's offset commits carry a sequence number. A lower number than the last gets
+// STALE_COMMIT, and the same number gets OK; neither changes the offset. A higher number sets the
+// offset, even backwards, because a member may seek back. Sequence 0 skips the check.
 func TestCommitsComeInOrder(t *testing.T) {
 	c := newGroupCluster(t, 92, 1)
 	m := c.joinMembers("a")[0]

@@ -73,8 +73,9 @@ func TestReadOfDeletedTopic(t *testing.T) {
 	}
 }
 
-// A fetch times out while its records are being read and retention deletes them. It is answered
-// exactly once, with an error.
+// A fetch's MaxWaitMs expires during its disk read, and DeleteRecords removes the records at the
+// same time. The fetch must get exactly one answer, OFFSET_OUT_OF_RANGE. (The test's client panics
+// on a second answer.)
 func TestFetchIsAnsweredOnce(t *testing.T) {
 	c := newColdCluster(t)
 	c.send(trim("t", 79))
@@ -107,8 +108,8 @@ func TestLeastBytesAreThere(t *testing.T) {
 	}
 }
 
-// A fetch that waits for many bytes is answered when the last of them arrives. It does not read the
-// earlier records again for each new one.
+// A fetch with a large MinBytes is answered once that many bytes are produced. While it waits, it
+// must not reread the log after every produce; the test would see that as allocated memory.
 func TestLeastBytesAreWaitedFor(t *testing.T) {
 	const least = 400_000
 	c := newCluster(t, 1, lone)

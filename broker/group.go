@@ -49,11 +49,12 @@ type group struct {
 	// campaigns is how many more elections this replica starts without waiting for raft's election
 	// timeout. It drops to 0 once there is a leader.
 	campaigns int
-	// reconciled tells when this group's raft configuration last agreed with the state of the meta
-	// group. The two are compared again only after one of them has changed.
+	// reconciled holds the log indexes at which this group last had the replicas that meta wants.
+	// reconcileReplicas skips the group until one of the indexes changes.
 	reconciled reconciledAt
-	// metaConfirmed is the last term of this group in which the node made sure that its metadata is
-	// new enough (see confirmMeta). metaConfirming: it is doing that now.
+	// metaConfirmed is the last term in which this node, as the group's leader, brought its
+	// metadata up to date with a linearizable read (see confirmMeta). metaConfirming is set while
+	// that read is in flight.
 	metaConfirmed  api.Term
 	metaConfirming bool
 	// reportedConf is the log index of the last committed configuration that was reported to the meta
@@ -84,12 +85,12 @@ const maxWaiting = 16384
 // partitionMachine is the state machine of a partition. While this node leads, it also counts the
 // log's age: the time since the log began. Retention uses it to delete old records.
 //
-// A new leader continues from the latest age that is written in the log. It does not count the time
-// since then. So records are kept longer, never shorter.
+// A new leader resumes counting from the latest age written in the log, and skips the time since
+// that entry. Skipping time can only delay a deletion.
 //
-// The new leader must not add that time, even if its own clock has measured it. An earlier leader
-// may have left out the same time when it noted the log's age for its new records. If the time were
-// added now, these records would seem older than they are, and expire too early.
+// Adding the skipped time would be unsafe. A previous leader may have skipped the same interval
+// before it stamped new records with the log's age. These records would then seem older than they
+// are, and expire too early.
 type partitionMachine struct {
 	group   *group
 	state   *partition.State
@@ -104,8 +105,8 @@ func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
 
 func (m *partitionMachine) serves() bool { return m.group.replica != nil && m.group.replica.Serves() }
 
-// age returns the log's age. A leader counts the age itself. Any other replica knows only the
-// latest age that is written in the log.
+// age returns the time since the log began, which retention uses as its clock. A leader derives it
+// from its uptime. Other replicas know only the latest age written in the log.
 func (m *partitionMachine) age() api.Milliseconds {
 	if !m.serves() {
 		return m.state.Age()
@@ -113,8 +114,8 @@ func (m *partitionMachine) age() api.Milliseconds {
 	return m.group.host.clock.uptime() + m.ageOffset
 }
 
-// noteAge sets ageOffset so that counting continues from the latest age written in the log. It does
-// nothing on a leader, which is counting already.
+// noteAge updates ageOffset on a follower, so that after an election it resumes from the latest age
+// written in the log. A leader keeps its ageOffset.
 func (m *partitionMachine) noteAge() {
 	if !m.serves() {
 		m.ageOffset = m.state.Age() - m.group.host.clock.uptime()

@@ -98,7 +98,7 @@ func (h *groupHost) Dirty(r *replica.Replica) { h.dirty = append(h.dirty, r) }
 
 // Transmit implements replica.Host. The message leaves together with the others for the same node,
 // at the end of the flush at the latest. It is dropped if the receiver's node is unknown, or if the
-// group is silent because of a stalled disk.
+// group is frozen because this node's disk hangs (see diskStall).
 func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	to, ok := h.directory.nodeOf(group, api.ReplicaID(m.GetTo()))
 	if !ok || h.stall.frozen[group] {

@@ -53,7 +53,7 @@ func (n *Node) Inspect() []GroupView {
 	return views
 }
 
-// ReplicaView is the state of one replica in raft.
+// ReplicaView is one replica's raft status, with counts of the requests that wait on it.
 type ReplicaView struct {
 	Group           api.GroupID
 	Replica         api.ReplicaID

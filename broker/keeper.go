@@ -146,7 +146,8 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 	replica.Join(cfg, made)
 }
 
-// start lets a replica that was opened or created begin its work in the group g.
+// start attaches a newly opened or created replica to its group g, and schedules its first raft
+// work.
 func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 	g.replica = r
 	if g.id != api.MetaGroup {
@@ -170,7 +171,8 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		cfg.Machine = k.meta
 	} else {
 		cfg.Machine = groupMachine{g}
-		// The meta group does not delay commit notices, because its followers answer clients.
+		// Only partitions may delay telling followers the commit index. Followers of the meta group
+		// need it at once, because they answer clients from their own state.
 		cfg.HoldCommits = k.cfg.HoldCommits
 	}
 	return cfg

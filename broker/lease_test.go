@@ -37,7 +37,8 @@ func (m *tenant) reads() []*api.GroupPartition {
 	return m.now.GetKeeps()
 }
 
-// step takes the answer, if one has come, and then sends the next request to a random node.
+// step handles the response to the member's last request, if it has arrived. Then it sends the next
+// join or heartbeat to a random node.
 func (m *tenant) step() {
 	c, now := m.cluster, m.cluster.World.Agenda.Now()
 	if r := c.client.answers[m.asked]; m.asked != 0 && r != nil {

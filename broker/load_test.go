@@ -23,7 +23,8 @@ type load struct {
 
 const producers = 20
 
-// pump counts the answers that have come, and sends a new request for each of them.
+// pump counts the acknowledged produces, and replaces each answered request with a new one, so that
+// every producer has one in flight.
 func (l *load) pump() {
 	var left []uint64
 	for _, id := range l.sent {

@@ -17,8 +17,8 @@ type memoryShares struct {
 	// fetches limits the records that fetches are reading from the disk. At the limit, further
 	// fetches queue.
 	fetches int
-	// recovery limits one read of the journal at startup. It borrows from the share of the fetches,
-	// because no fetch runs yet.
+	// recovery limits the size of one journal read at startup. The other three shares add up to all
+	// of the memory, but the share of the fetches is still unused at that time.
 	recovery int
 }
 

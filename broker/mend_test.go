@@ -14,8 +14,8 @@ import (
 )
 
 // syncedSegments returns the names of a raft group's segment files on a node, oldest first. It
-// leaves out files with no synced bytes (Platter returns a file's synced bytes). A partition's file
-// needs 2100 of them, because tests damage bytes up to position 2000.
+// lists only files with synced bytes, which Disk.Platter returns. A partition's file must have at
+// least 2100 synced bytes, because tests damage positions up to 2000.
 func (c *cluster) syncedSegments(name env.Endpoint, group string) []string {
 	c.t.Helper()
 	d := c.Hosts[name].Disk
@@ -97,8 +97,8 @@ func TestFetchMeetsDamage(t *testing.T) {
 }
 
 // While a node is down, its newest segment is damaged. The node repairs the segment and takes part
-// again. This also works for the meta group's log, although the node learns only from that log
-// which other nodes exist.
+// again. This must also work for the meta group's log (group 0), although that log holds the list
+// of the nodes to repair it from.
 func TestDamageFoundAtTheStart(t *testing.T) {
 	for _, group := range []string{"0", "1"} {
 		for _, name := range three[:2] {
@@ -172,8 +172,8 @@ func TestGivenUpWhileRestored(t *testing.T) {
 	}
 }
 
-// A disk may return old data once, from before a write. Then the log does not open, and the node
-// reads it again, several times if needed.
+// A node restarts on a disk that returns outdated data for 0 to 5 reads. The node must reread its
+// log until the log opens, and then be able to lead.
 func TestStaleReadAtTheStart(t *testing.T) {
 	for times := range 6 {
 		c := filled(t, 36)

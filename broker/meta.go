@@ -21,7 +21,8 @@ type metaGroup struct {
 	replicasDue bool
 	// removals is the number of replicas that were removed in this tick.
 	removals int
-	// spreadAt is the tick from which the leader may spread the preferred leaders more evenly.
+	// spreadAt is the earliest tick at which spreadLeaders next tries to balance partition leaders
+	// across the nodes.
 	spreadAt uint64
 	// tombstones are groups whose topic was deleted and whose replica here was destroyed. The
 	// journal marks each of them, so that a restart does not create the replica again. The mark can

@@ -122,8 +122,8 @@ func TestMissingSegmentThatIsGivenUp(t *testing.T) {
 	c.expectFine()
 }
 
-// A segment in the middle of a log is missing, or has another length. The node finds this when it
-// starts or while it runs, and copies only this segment again.
+// A segment in the middle of a log is deleted, truncated or extended, while the node is down or
+// running. The node must restore the segment from a peer, and then stop copying.
 func TestOlderSegmentIsMissingOrOfAnotherLength(t *testing.T) {
 	for _, down := range []bool{true, false} {
 		for _, what := range []string{"gone", "cut", "cut at a frame's end", "longer"} {
@@ -280,8 +280,9 @@ func TestSegmentsOfTwoPartitionsChangePlaces(t *testing.T) {
 	c.expectFine()
 }
 
-// Two of three nodes repair a segment. Meanwhile retention deletes its records, and all nodes lose
-// power. Then the two nodes can open their logs without the third.
+// Two of three nodes are slowly repairing their oldest segment when DeleteRecords removes its
+// records and those of later segments. Then all nodes are killed. The two must reopen their logs
+// and serve a fetch without the third node.
 func TestCrashWhileWhatIsRestoredIsGivenUp(t *testing.T) {
 	c, files := longLog(t, 43)
 	base := func(i int) string { return files[i][len(files[i])-24:] }
@@ -350,8 +351,9 @@ func TestMissingSegmentHoldsNoOtherUp(t *testing.T) {
 	}
 }
 
-// An old segment was cut after its first frame, which is the saved state. No client reads this
-// segment, but the node still finds the damage and repairs it. A new replica can copy the log.
+// An old segment is truncated right after its first frame (the saved state, plus 42 bytes of
+// framing). No client reads this segment, but the node must still find the damage and repair it, so
+// that a new replica can copy the log.
 func TestSegmentOfItsStateAlone(t *testing.T) {
 	c, files := longLog(t, 44)
 	d, file := c.Hosts["n1:1"].Disk, files[1]
@@ -396,7 +398,7 @@ func TestLogIsLostBeforeMetaIsOpen(t *testing.T) {
 	stray.Create(files[1][:len(files[1])-len("0.seg")]+"9.seg", 0)
 	meta := newest(c.syncedSegments("n1:1", "0"))
 	size := int64(len(host.Disk.Platter(meta)))
-	if !host.Disk.Flip(meta, size*9/10, 3) { // damage behind the entry that creates topic t
+	if !host.Disk.Flip(meta, size*9/10, 3) { // damage after the entry that creates topic t
 		t.Fatal("no such byte")
 	}
 	for _, peer := range three[1:] {

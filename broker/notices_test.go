@@ -79,8 +79,8 @@ func TestNoticesOfAnOutage(t *testing.T) {
 	c.expectFine()
 }
 
-// A node that comes and goes does not fill the logs of the others. An event about a partition
-// contains the partition's name.
+// A node is killed and restarted 40 times. Each other node may log at most 20 "node lost" and "node
+// back" events. The test also checks that a "became leader" event names its partition.
 func TestNoticesAreFew(t *testing.T) {
 	c := newCluster(t, 82, three...)
 	c.ok(func() *api.Request { return createTopic("t", 3) }, three...)

@@ -75,8 +75,8 @@ func (n *Node) openData() {
 	})
 }
 
-// serve begins normal operation once all replicas are open. It also rebuilds the list of deleted
-// groups that still have a mark in the journal.
+// serve begins normal operation once all replicas are open. It also rebuilds metaGroup.tombstones,
+// the list of deleted raft groups that the journal still remembers.
 func (n *Node) serve() {
 	n.serving = true
 	for _, id := range n.journal.Groups() {

@@ -41,8 +41,8 @@ func TestOrderOfGroups(t *testing.T) {
 	})
 }
 
-// A group remembers from which nodes its latest messages came. It remembers at most maxRoutes
-// senders, and forgets the oldest first.
+// A raft group remembers from which node each peer replica last sent a message. It keeps at most
+// maxRoutes such routes, and drops the oldest first.
 func TestRoutesAreBounded(t *testing.T) {
 	g := &group{}
 	for r := api.ReplicaID(1); r <= 2*maxRoutes; r++ {

@@ -27,9 +27,8 @@ func producersText(r *api.DescribeProducersResponse) (words string) {
 	return words + fmt.Sprintf("%d known", r.GetKnown())
 }
 
-// Every leader describes the producers in the same way, even after a restart. The description
-// includes batches that were appended but not acknowledged. The producer that was used last comes
-// first.
+// DescribeProducers lists each producer's epoch, last sequence and last offset, the most recently
+// used producer first. The list must be the same whichever node leads, and after all nodes restart.
 func TestDescribeProducers(t *testing.T) {
 	c := newCluster(t, 70, three...)
 	c.prepareTopic(three...)

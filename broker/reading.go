@@ -16,9 +16,9 @@ func (r partitionLog) Serves() bool                  { return r.group.replica.Se
 func (r partitionLog) State() *partition.State       { return r.group.partition.state }
 func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
 
-// Lost implements fetch.Log. The files of a log may disappear at any time: the topic was deleted,
-// the replica has moved, or a snapshot has replaced the log. If a read fails for this reason, the
-// disk is not damaged.
+// Lost implements fetch.Log. It returns NOT_LEADER if the given log is no longer in use: the topic
+// was deleted, the replica has moved, or a snapshot has replaced the log. A failed read of such a
+// log is not disk damage, because its files were removed on purpose.
 func (r partitionLog) Lost(log *segment.Store) *api.Error {
 	g := r.group
 	if g.host.local.groups[g.id] == g && g.replica.Store() == log {

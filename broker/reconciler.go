@@ -121,7 +121,8 @@ func (r *reconciler) confirmMeta(g *group) bool {
 	return g.metaConfirmed == term
 }
 
-// reconcileMeta gives the meta group the voters that its own state asks for.
+// reconcileMeta moves the meta group's raft configuration towards the voters and learners listed in
+// the metadata. It also raises the cluster's level and balances the leaders.
 func (r *reconciler) reconcileMeta(g *group) {
 	g.prefer(api.ReplicaID(r.meta.state.PreferredMeta()))
 	if !g.replica.Serves() {
@@ -148,8 +149,8 @@ func (r *reconciler) reconcileMeta(g *group) {
 // chosen that replica, it transfers leadership at once. Otherwise it first waits for BalanceTicks,
 // so that leadership does not follow a replica that keeps failing and returning.
 //
-// It also waits while the group's configuration changes, because a replica that has not applied the
-// change does not campaign.
+// Callers skip it during a configuration change, because a replica that has not applied the change
+// does not campaign.
 func (r *reconciler) transferToPreferred(g *group) {
 	to := g.preferred
 	if to == 0 || to == g.replica.ID() || !g.transferNow && r.clock.ticks < g.balanceAt || !g.replica.CanLead(to) || !r.space.hasRoom(g.id, to) {
@@ -216,8 +217,8 @@ const (
 	// reconcileEvery is the number of ticks between two comparisons of a group with the state of
 	// the meta group. It must be a multiple of tickEvery, and so must campaignEvery.
 	reconcileEvery = 4
-	// A leader announces itself again after every announceEvery comparisons. Nodes that have no
-	// replica of the group may have missed the first announcement.
+	// announceEvery is the number of reconcile rounds after which a leader again tells all nodes
+	// that it leads. Nodes without a replica of the group may have missed the last announcement.
 	announceEvery = 25
 	// The first founder of a new group calls an election every campaignEvery ticks, until there is
 	// a leader or maxCampaigns is reached. One election may not be enough, because the other

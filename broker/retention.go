@@ -10,8 +10,9 @@ import (
 // Retention deletes records only when a replica applies an entry; see package partition. So the
 // leader has to propose entries with the topic's settings, and with the age of the log.
 
-// proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
-// Otherwise it proposes an entry with the log's age, if it is time for one.
+// proposeRetention proposes the topic's settings to the partition, if the partition has older ones.
+// Otherwise, when State.Due says so, it proposes the log's age: the clock by which all replicas
+// expire records.
 func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
 	if g.retentionProposed {
 		return

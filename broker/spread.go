@@ -6,12 +6,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// spreadRetryTicks is how long spreadLeaders waits if no node can lead more partitions now. Each
-// attempt looks at every partition, so attempts must not be too frequent.
+// spreadRetryTicks is how long spreadLeaders waits if leaders are unbalanced, but no node is ready
+// to take one over. It does not retry every tick, because each attempt scans all partitions.
 //
 // raft clears its followers' RecentActive flags every ten ticks, so a healthy node looks inactive
-// for a tick or two. The wait does not divide ten, so that the attempts do not always fall on these
-// ticks.
+// for a tick or two. A wait of 3 drifts against that period, so the attempts do not always fall on
+// those ticks.
 const spreadRetryTicks = 3
 
 // spreadLeaders makes all nodes lead equally many partitions. The meta group's leader changes one

@@ -103,8 +103,8 @@ func TestAbsentNodeGetsNoMoreToLead(t *testing.T) {
 	c.expectFine()
 }
 
-// An administrator has elected some leaders. They stay until the elections are undone. The cluster
-// moves only the other leaders, so that all nodes lead equally many partitions.
+// An administrator pins node 1 as the leader of four of six partitions. Balancing must leave those
+// alone, and give nodes 2 and 3 one partition each. Once the pins are removed, each node leads two.
 func TestElectedLeadersStay(t *testing.T) {
 	c := newSpreadingCluster(t, 44, 20)
 	c.electAll(4, 1)

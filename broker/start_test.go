@@ -150,7 +150,8 @@ func TestJoinerWithoutCluster(t *testing.T) {
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, "n1:1", "n2:1")
 }
 
-// loseBatches removes the last batches of a journal, as if the last write had been incomplete.
+// loseBatches corrupts the last batches of a journal by flipping a bit in each, so that recovery
+// takes them for a torn write and drops them.
 func loseBatches(d *disk.Disk, lost int) {
 	type place struct {
 		journal.Header
@@ -195,8 +196,9 @@ func TestJournalBehindWhatIsApplied(t *testing.T) {
 	}
 }
 
-// A node starts with an old copy of its journal. The copy lacks entries that the node has
-// acknowledged. When a leader relies on these entries, the node stops.
+// A follower restarts without its last three journal batches, as if from an old backup, so it lacks
+// entries that it has acknowledged. It must fail with ErrDamaged when the leader's commit index
+// reveals that.
 func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 	c := newCluster(t, 8, three...)
 	c.prepareTopic(three...)
@@ -215,8 +217,9 @@ func TestJournalBehindWhatWasAcknowledged(t *testing.T) {
 }
 
 // A node joins with a token, deletes the token file, and loses power before the deletion is synced.
-// After the restart it must delete the file again. Otherwise, if the node later lost its data, the
-// token would get it its old id without its votes and entries.
+// After the restart it must delete the file again. Otherwise a node that later lost its data would
+// rejoin with the same token, and get its old id back although it has forgotten its votes and
+// entries.
 func TestTokenGoesForGood(t *testing.T) {
 	c := newCluster(t, 29, three...)
 	c.prepareTopic(three...)

@@ -15,8 +15,8 @@ import (
 // node, start it with --join on an empty folder.
 var ErrRemoved = errors.New("the node was removed from its cluster, and its data is of no use any more")
 
-// maxClusterChecks is how many times a node checks the cluster of an address in --join, before it
-// gives up.
+// maxClusterChecks limits how often this node asks an address in --join which cluster it belongs
+// to.
 const maxClusterChecks = 60
 
 // errAside is the error of a node that refuses all requests, because it has founded a second
@@ -140,7 +140,8 @@ func (x *strangers) noteStranger(from env.Endpoint, cluster string) {
 // maxStrangers limits the number of other clusters that the node warns about.
 const maxStrangers = 16
 
-// stepAside makes the node answer no client from now on. Clients then try the next address.
+// stepAside makes a node that founded a second cluster by mistake refuse all requests from now on.
+// Clients then try their next address.
 func (x *strangers) stepAside(from env.Endpoint, cluster string) {
 	x.aside = cluster
 	x.trace(trace.Event{Level: trace.Warn, Name: "the node has founded a second cluster and stands aside", Detail: fmt.Sprintf(
@@ -151,8 +152,8 @@ func (x *strangers) stepAside(from env.Endpoint, cluster string) {
 }
 
 // checkMembership is called when another node does not know this one. Either that node is behind,
-// or this one was removed from the cluster. To find out, this node asks for the list of nodes that
-// a quorum confirms.
+// or this one was removed from the cluster. To find out, this node reads the list of nodes
+// linearizably, and stops with ErrRemoved if it is not listed.
 func (x *strangers) checkMembership(to env.Endpoint) {
 	q := api.NewRequest(&api.MetadataRequest{Linearizable: true})
 	x.calls.send(to, q, func(response *api.Response) {

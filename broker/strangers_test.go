@@ -98,8 +98,8 @@ func TestFoundUnlessThereIsACluster(t *testing.T) {
 	c.expectFine()
 }
 
-// An address in --join now belongs to another cluster. If a node hears others of its own cluster,
-// it continues. If it hears none, it stops.
+// A node restarts with a --join address that belongs to another cluster. It must keep running if it
+// hears from peers of its own cluster, and fail with ErrWrongCluster if they are all down.
 func TestJoinNamesAnotherCluster(t *testing.T) {
 	c := newCluster(t, 48, three...)
 	c.prepareTopic(three...)

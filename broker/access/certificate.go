@@ -73,8 +73,8 @@ func leavesOut(c *x509.Certificate) bool {
 	return kept < 0
 }
 
-// hasNameField reports whether pkix.Name has a field for an attribute. When package pkix writes a
-// subject, it can drop only such attributes. It always writes all others.
+// hasNameField reports whether pkix.Name has a field for an attribute. Only these attributes can be
+// missing from the output of pkix.Name.String.
 func hasNameField(t asn1.ObjectIdentifier) bool {
 	fields := []int{3, 5, 6, 7, 8, 9, 10, 11, 17}
 	return len(t) == 4 && t[0] == 2 && t[1] == 5 && t[2] == 4 && slices.Contains(fields, t[3])

@@ -15,8 +15,8 @@ type Need struct {
 	Operation api.Acl_Operation
 	Resource  api.Acl_Resource
 	Name      string
-	// Some: the permission for any one resource of this kind is enough, such as for any one topic.
-	// The field Name is then empty.
+	// Some means that permission on at least one resource of this kind is enough, no matter which.
+	// Name is then empty.
 	Some bool
 }
 
@@ -157,7 +157,8 @@ func canSeeTopic(name string, may func(Need) bool) bool {
 }
 
 // checkOffsets checks a request that sets offsets: it needs READ on the group and on the topics.
-// The coordinator checks that each topic's name belongs to its id.
+// ACLs match topic names, but offsets are stored by topic id, so the coordinator verifies that name
+// and id agree.
 func checkOffsets(name string, list []*api.GroupOffset, may func(Need) bool) (Need, bool) {
 	if n := group(api.Acl_READ, name); !may(n) {
 		return n, false

@@ -83,8 +83,8 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 // wide maps a kind of request to a cluster-wide permission that allows the request on its own.
 var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER)}
 
-// instead maps a kind of request to an alternative operation. Permission for this operation on a
-// topic can replace the topic permission listed in the table wanted.
+// instead maps a kind of request to an operation that is accepted in place of the one in wanted:
+// for metadata, ALTER_CONFIGS on a topic is as good as DESCRIBE.
 var instead = map[string]api.Acl_Operation{"metadata": api.Acl_ALTER_CONFIGS}
 
 // Every kind of request is in the table wanted. A request is refused if its sender lacks one of the

@@ -14,7 +14,7 @@ const (
 	UserPrefix = "User:"
 	// Everyone is the wildcard principal: an ACL that names it applies to all principals.
 	Everyone = UserPrefix + "*"
-	// Any is the literal name that fits every topic, or every group.
+	// Any is the wildcard resource name: a LITERAL ACL with this name matches every topic or group.
 	Any = "*"
 	// ClusterName is the name of the only resource of the kind CLUSTER.
 	ClusterName = "cluster"

@@ -159,8 +159,8 @@ func (x *Index) allowsSome(who Principal, n Need) bool {
 	return false
 }
 
-// deniedAll reports whether one denial covers everything that a pattern matches. The pattern is a
-// literal name, a prefix, or all names.
+// deniedAll reports whether a single DENY rule forbids the principal n's operation on every
+// resource that name matches. name is a literal name, a prefix, or the wildcard.
 func (x *Index) deniedAll(who Principal, n Need, name string, pattern api.Acl_Pattern) bool {
 	literal := pattern == api.Acl_LITERAL
 	denied := false

@@ -78,8 +78,9 @@ func heartbeats(beats, answers int) *Message {
 	return &Message{Body: &Message_Peer{Peer: peer}}
 }
 
-// Each heartbeat is a fixed count of numbers in a list. If a list ends in the middle of a
-// heartbeat, the decoder refuses the whole frame.
+// A PeerBatch flattens its heartbeats into one list of integers, HeartbeatNumbers for each, and its
+// heartbeat answers likewise. DecodeFrame must reject a frame if either list ends in a partial
+// item.
 func TestHalfAHeartbeatIsNoFrame(t *testing.T) {
 	for beats := range 2*HeartbeatNumbers + 1 {
 		for answers := range 2*HeartbeatAnswerNumbers + 1 {

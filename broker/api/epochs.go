@@ -1,7 +1,7 @@
 package api
 
-// FencingEpochs is the lowest epoch that can fence former owners of a partition. Members of
-// consumer groups get such epochs from cluster level 1 on.
+// FencingEpochs is the lowest member epoch that can serve as a fencing token. Members of consumer
+// groups get such epochs from cluster level 1 on.
 //
 // From level 1 on, all groups in one partition of GroupsTopic share one counter of epochs. So each
 // new owner of a partition has a higher epoch than all owners before, and an external store can

@@ -69,7 +69,8 @@ func DecodeFrame(b []byte) (*Message, error) {
 		return nil, ErrFrame
 	}
 	m := &Message{}
-	// The protobuf library varies its error text from binary to binary, so the text is dropped.
+	// Drop the protobuf error: its text varies from binary to binary, which would break
+	// determinism.
 	if proto.Unmarshal(b[frameHeader:], m) != nil {
 		return nil, ErrFrame
 	}

@@ -184,8 +184,8 @@ func FuzzBatch(f *testing.F) {
 		info, invalid := Validate(data, codecs, limit)
 		before := allocated()
 		records, err := Records(data, codecs)
-		// The bound is generous: gzip can expand data about a thousandfold (1100), and a record of
-		// 7 bytes becomes a Record of 80 bytes (20). 128 KiB are for fixed costs.
+		// Allow a factor of 1100 for gzip's expansion, times 20 for decoding (a 7-byte record
+		// becomes an 80-byte Record), plus 128 KiB for fixed costs.
 		if spent := allocated() - before; spent > uint64(len(data))*1100*20+1<<17 {
 			t.Fatalf("%d bytes made Records allocate %d", len(data), spent)
 		}

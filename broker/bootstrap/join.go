@@ -25,11 +25,11 @@ const (
 // them to decide whether to found a cluster.
 type search struct {
 	since env.Time
-	// exists: one of these nodes belongs to a cluster. So this node must not found a second
-	// cluster, however long it has to wait until it may join.
+	// exists is set once a node in Config.Join turns out to belong to a cluster. This node then
+	// never founds one, however long it has to wait to join.
 	exists bool
-	// before has those nodes that have no cluster either, and a lower address than this node. The
-	// node with the lowest address founds a cluster, and the others join it.
+	// before holds the nodes that also want to found a cluster, and have a lower address than this
+	// node. The node with the lowest address founds it, and the others join.
 	before map[env.Endpoint]bool
 }
 

@@ -63,7 +63,7 @@ type Host interface {
 type World struct {
 	Files *files.Files
 	Clock env.Clock
-	// Random never fails.
+	// Random supplies the bytes of tokens and cluster ids. Its Read must never fail.
 	Random io.Reader
 	Trace  trace.Sink
 }

@@ -158,7 +158,7 @@ func (c *Client) AlterTopic(ctx context.Context, topic string, change TopicChang
 }
 
 // AddPartitions adds partitions to a topic, until it has the given number. Afterwards a key may map
-// to another partition. If it fails with an error that is not definite, check the number of
+// to another partition. If the call fails with an error that is not definite, check the number of
 // partitions before you try again.
 func (c *Client) AddPartitions(ctx context.Context, topic string, partitions int32) error {
 	_, err := c.do(ctx, request{

@@ -34,7 +34,8 @@ func newBudget(limit int, full func(), changed func(bytes int)) *budget {
 	return &budget{limit: limit, full: full, changed: changed, idle: make(chan struct{})}
 }
 
-// acquire takes room for an operation.
+// acquire reserves room for one produce of the given size. It blocks until there is room, the
+// budget is closed, or ctx ends.
 func (b *budget) acquire(ctx context.Context, bytes int) error {
 	if b.tryAcquire(bytes) {
 		return nil
@@ -83,7 +84,7 @@ func (b *budget) claim(c *claim) {
 	b.grant()
 }
 
-// withdraw cancels a claim, granted or not.
+// withdraw takes a claim out of the queue. If the claim was granted meanwhile, it frees the room.
 func (b *budget) withdraw(c *claim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,8 +155,9 @@ func (b *budget) close() <-chan struct{} {
 	return b.idle
 }
 
-// abandon reports all bytes in flight as released, and turns further reports off. It is called when
-// the client has stopped, because then no answer comes that would release them.
+// abandon calls changed one last time, to bring the metric of buffered bytes back to zero. It is
+// called when the client has stopped, because the produces in flight will never release their
+// bytes.
 func (b *budget) abandon() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

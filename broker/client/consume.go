@@ -17,7 +17,8 @@ type Message = core.Record
 // FetchOptions say how much to fetch and how long to wait.
 type FetchOptions struct {
 	// Topic is the id of the topic that the offset belongs to, from Fetched.Topic. A later topic
-	// with the same name has another id. 0 means the topic whose offsets the client returned last.
+	// with the same name has another id. With 0, the client uses the id that the topic had when the
+	// client last returned an offset of this partition.
 	Topic uint64
 	// MaxBytes bounds the answer (default 8 MiB). The first batch is returned even if it is larger.
 	MaxBytes int32
@@ -97,8 +98,8 @@ type Consumer struct {
 	ready   []Message
 	ahead   *pending
 	process *process
-	// goesOn: the next fetch begins right after the last message that the consumer received. The
-	// history records this.
+	// goesOn is true if the next fetch continues right after the last message received, with no
+	// seek in between. It is recorded in Config.History for the checker.
 	goesOn bool
 }
 
@@ -148,8 +149,8 @@ func (k *Consumer) SeekTo(offset int64) {
 // then, Next returns ErrTopicReplaced.
 func (k *Consumer) SeekToPosition(p Position) {
 	if k.ahead != nil {
-		// The fetch in flight belongs to the consumer's process in the history. A process performs
-		// only one operation at a time, so the consumer continues as a new process.
+		// The abandoned prefetch is still in flight. A History allows one operation at a time per
+		// process (in Jepsen's sense), so later fetches are recorded under a new process.
 		k.process = &process{}
 	}
 	k.next, k.id, k.ready, k.ahead, k.goesOn = p.Offset, api.TopicID(p.Topic), nil, nil, false

@@ -23,7 +23,8 @@ type watch struct {
 	operations table[core.Operation]
 }
 
-// watched is the place of an operation in a watch. The zero value is in no watch.
+// watched says in which watch and slot an operation is registered, so that it can be removed. The
+// zero value means that the operation is not watched.
 type watched struct {
 	watch *watch
 	slot  int
@@ -70,8 +71,8 @@ func (c *contexts) close() {
 	}
 }
 
-// giveUp makes the core end the operations. The core then reports at once whether they may have
-// happened.
+// giveUp cancels the operations of a context that has ended. The core completes each at once, with
+// an error that says whether it may have taken effect.
 func (w *watch) giveUp() {
 	for _, o := range w.operations.members() {
 		o.GiveUp()

@@ -28,10 +28,9 @@ type Move = core.Move
 // drainPause is the time between two checks of the moving replicas.
 const drainPause = 50 * time.Millisecond
 
-// PlanDrain returns where a node's replicas would go. Each replica goes to a node that does not
-// have the partition yet. Of these nodes, PlanDrain takes the one with the fewest replicas. It
-// leaves out a partition while other changes of its replicas are in progress. An error names the
-// partitions that no node can take.
+// PlanDrain returns where a node's replicas would go. Each goes to the node with the fewest
+// replicas among those that lack the partition. Partitions whose replicas are already changing are
+// left out. An error names the partitions that no node can take.
 func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, error) {
 	m, err := c.Metadata(ctx)
 	if err != nil {
@@ -43,8 +42,8 @@ func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, e
 // answerTime is how long a node may take to answer before planDrain leaves it out.
 const answerTime = 2 * time.Second
 
-// planDrain considers only nodes that answer, unless d names the nodes. A dead node often has the
-// fewest replicas and would be chosen first, but a move to it never ends.
+// planDrain picks destinations only among the nodes that answer, unless d.To lists them. A dead
+// node often has the fewest replicas and would be chosen first, but a move to it never ends.
 func (c *Client) planDrain(ctx context.Context, m *api.MetadataResponse, node uint64, d Drain) ([]Move, error) {
 	moves, err := core.PlanDrain(m, node, d.To)
 	if err != nil || len(moves) == 0 || len(d.To) > 0 {

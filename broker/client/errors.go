@@ -61,8 +61,9 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the context's error, ErrClosed or ErrTopicReplaced, if that is the cause.
 func (e *Error) Unwrap() error { return e.cause }
 
-// errorOf makes an *Error of a result. If the operation has used up its context's time, the *Error
-// also wraps the context's error.
+// errorOf converts a failed result to an *Error, which wraps the context's error if there is one. A
+// retriable failure just before the deadline (within the margin verdict) also counts as
+// context.DeadlineExceeded.
 func errorOf(op string, ctx context.Context, r core.Result) error {
 	if r.Err == nil {
 		return nil

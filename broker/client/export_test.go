@@ -2,7 +2,8 @@ package client
 
 import "time"
 
-// AgeSpreads makes the client ask again for the number of each topic's partitions.
+// AgeSpreads expires the cached partition count of every topic, so that the client looks it up
+// again.
 func (c *Client) AgeSpreads() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

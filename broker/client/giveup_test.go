@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// The program gives up operations while no node answers. The errors say that the operations did not
-// happen, and they do not happen later either.
+// Calls are cancelled while no node answers. Each must fail with a definite error, and must not
+// take effect when the nodes answer again: the next record still gets offset 0.
 func TestGivenUpStaysAway(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{})

@@ -131,7 +131,7 @@ func TestOrdersSurviveTheirLeader(t *testing.T) {
 	}
 }
 
-// lines receives each line that is written.
+// lines is an io.Writer that passes each write to the function, as one line.
 type lines func(line string)
 
 func (l lines) Write(line []byte) (int, error) {

@@ -18,8 +18,8 @@ import (
 //   - Do not use the name of a deleted topic again.
 //   - Do not reset the offsets of a consumer group, and do not delete the group.
 //
-// Of consumer groups, History records the messages that members receive, their commits, and
-// FetchOffsets of one partition.
+// For consumer groups, History records the messages that members receive, their commits, and calls
+// of FetchOffsets that name a single partition.
 type History struct {
 	mu       sync.Mutex
 	recorder *histories.Recorder
@@ -44,7 +44,7 @@ func (h *History) Note(note histories.Note) {
 // operation whose outcome stays unknown, the process performs no more operations.
 type process struct {
 	number histories.Process
-	// given: the process has a number, which the next operation may use.
+	// given is true while number is valid. If it is false, the next operation gets a new number.
 	given bool
 }
 
@@ -53,8 +53,8 @@ type event struct {
 	history *History
 	process *process
 	op      histories.Op
-	// lent: invoke was given no process (in Jepsen's sense), so it took an idle or a new one. end
-	// returns the process to the idle ones, unless the operation's outcome is unknown.
+	// lent is set if the process is borrowed for this one operation. The method end then puts it
+	// into History.free, unless the operation's outcome is unknown.
 	lent bool
 }
 

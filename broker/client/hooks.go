@@ -13,8 +13,8 @@ type Hooks struct {
 	Consumed func(ConsumeEvent)
 	// Requested is called when a request was answered, or will get no answer any more.
 	Requested func(RequestEvent)
-	// Buffered is called with the number of bytes that enter the buffer of produced records. When they
-	// leave it, the number is negative. The sum is the buffer's content, which Config.Buffer limits.
+	// Buffered is called with each change in the bytes of buffered records: positive when records
+	// enter the buffer, negative when they leave. Config.Buffer limits the running total.
 	Buffered func(bytes int)
 	// Connected is called when a node answers on a new connection, and Disconnected when that
 	// connection is gone.

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 )
 
-// intake hands produces to the driver's goroutine. Produces that come while the driver is busy
-// share one event of the driver and one reading of the clock.
+// intake hands produces to the driver's goroutine. Produces that arrive while the driver is busy
+// are started together, with one call of Driver.Post and one reading of the clock.
 type intake struct {
 	driver *osenv.Driver
 	// clock is the core's clock. spare is an empty slice that startAll swaps with queue, to reuse

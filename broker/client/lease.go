@@ -67,8 +67,9 @@ func (s *Subscription) endLease() {
 //		handle(s.Context(), r)
 //	}
 //
-// The context cannot stop work that is already under way when a process is frozen and continues
-// later. To refuse such late writes, a store can compare the record's Epoch.
+// The context cannot stop a write that a paused process completes after it resumes. To fence off
+// such late writes, an external store can reject any whose record has a lower Epoch than it has
+// already seen for that partition.
 func (s *Subscription) Context() context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,9 +22,9 @@ type logbook struct {
 	mu sync.Mutex
 	// nodes has the nodes that could not be reached, now or earlier; at most maxOutages.
 	nodes map[env.Endpoint]*outage
-	// cluster is the outage in which no node answers. silent is the time of the first unanswered
-	// request since the last answer, zero if there is none. full limits the warnings about a full
-	// buffer.
+	// cluster tracks an outage of all nodes at once. silent is when the first request went
+	// unanswered since the last answer from any node, or zero. full rate-limits the warning that
+	// the buffer is full.
 	cluster outage
 	silent  time.Time
 	full    reminder

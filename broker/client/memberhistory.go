@@ -20,8 +20,8 @@ func (h *History) member(group string) *memberHistory {
 	return &memberHistory{history: h, group: group, record: histories.NewMember(h.recorder, group)}
 }
 
-// recordAs calls note, which records events of the member with the given id. During the call,
-// recordAs holds the lock of the history.
+// recordAs runs the function note under the history's lock. The events that note records are
+// attributed to the given member id.
 func (m *memberHistory) recordAs(member uint64, note func(*histories.Member, histories.Time)) {
 	if m == nil {
 		return

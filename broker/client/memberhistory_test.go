@@ -89,7 +89,7 @@ func TestPollGivesNothingLost(t *testing.T) {
 	var once, onceLost sync.Once
 	c.ignore(func(q *api.Request) bool {
 		if q.GetFetch().GetOffset() == 1 {
-			once.Do(func() { close(fetchedOn) }) // so the fetch of record 0 has been answered
+			once.Do(func() { close(fetchedOn) }) // offset 1 means that the client has record 0
 		}
 		return false
 	})

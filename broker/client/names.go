@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// Names for what the calls take and return, so that a program needs to import only this package.
+// Aliases for the parameter and result types of the client's methods, so that a program needs to
+// import only this package.
 type (
 	// Offset is the place of a record in its partition.
 	Offset = api.Offset
@@ -24,7 +25,8 @@ type (
 	TopicPartition = core.TopicPartition
 	// AssignedPartition is a partition that a member of a group got.
 	AssignedPartition = core.AssignedPartition
-	// DisplacedPartition is a partition in which a group could not continue at its position.
+	// DisplacedPartition is a partition in which a consumer group could not resume at its offset,
+	// for example because the records there were deleted.
 	DisplacedPartition = core.DisplacedPartition
 	// CommitPosition is an offset to commit.
 	CommitPosition = core.CommitPosition

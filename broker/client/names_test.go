@@ -56,8 +56,8 @@ type walk struct {
 	named  map[*types.TypeName]bool
 	values map[string]bool
 	seen   map[types.Type]bool
-	// scopes has the names that each loaded package defines, by the package's path. An importer's view
-	// of the package is not enough, because it lacks the names that the importer does not use.
+	// scopes has every declaration of each loaded package, by import path. The scope reached
+	// through a type's Pkg() may be incomplete: it has only the names that package client uses.
 	scopes map[string]*types.Scope
 }
 

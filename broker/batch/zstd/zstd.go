@@ -21,9 +21,9 @@ const maxWindow = 8 << 20
 
 type codec struct {
 	encoder *zstd.Encoder
-	// whole decodes a frame of known size into one buffer. stream decodes all other frames. One
-	// decoder for both would not do: after a frame that was not read to its end, it could not
-	// decode the next one.
+	// whole decodes a frame of known size into one buffer. stream decodes all other frames. They
+	// are separate because a decoder that was stopped in the middle of a stream cannot decode a
+	// whole frame next.
 	whole, stream *zstd.Decoder
 }
 

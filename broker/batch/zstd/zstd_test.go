@@ -75,7 +75,8 @@ func TestBomb(t *testing.T) {
 	}
 }
 
-// quietBomb returns a frame without a size, of blocks that each repeat one byte 128 Ki times.
+// quietBomb returns a tiny zstd frame that does not declare its decompressed size. Each of its
+// run-length blocks expands to 128 KiB.
 func quietBomb(blocks int) []byte {
 	// Magic, a descriptor without size or checksum, a window of 128 KiB.
 	b := []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x38}
