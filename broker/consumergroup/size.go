@@ -54,8 +54,8 @@ func (g *group) forgetOffset(p Partition) {
 	}
 }
 
-// updateSize updates the estimated size of the state after a group has changed. others is false if
-// only committed offsets have changed.
+// updateSize updates the estimated size of the state after a consumer group has changed. Pass
+// others = false if only committed offsets have changed, to skip recounting members and topics.
 func (s *State) updateSize(name string, others bool) {
 	g := s.groups[name]
 	if g == nil {

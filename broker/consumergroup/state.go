@@ -83,8 +83,9 @@ type group struct {
 	// subscription.
 	due     bool
 	members map[MemberID]*member
-	// catalogue is the meta log index at which the field topics was current. began is the id of the
-	// newest raft group that existed when the consumer group began, 0 if unknown.
+	// catalogue is the index in the meta log at which topics (below) was copied from the metadata.
+	// began is the highest raft group id when this consumer group was created, 0 if unknown.
+	// Partitions with a higher raft group id were added later.
 	catalogue api.Index
 	began     api.GroupID
 	// topics has the existing topics that members want, ascending by id.
@@ -115,9 +116,9 @@ func newGroup(e *epochs) *group {
 type owner struct {
 	member MemberID
 	since  Epoch // the member's epoch when it became the owner
-	// kept is the member's epoch when it was last told to keep the partition. A Sync with an
-	// earlier epoch does not free the partition, because the member sent that Sync when it still
-	// had to give up the partition.
+	// kept is the member's epoch when it was last told to keep the partition. A Sync (the command
+	// in which a member gives up partitions) with an older epoch does not free the partition: it
+	// responds to a revocation that has since been cancelled.
 	kept Epoch
 }
 
@@ -130,11 +131,12 @@ type member struct {
 	bytes              int      // estimated size, as of the last join
 	epoch              Epoch
 	owned              map[Partition]bool // the partitions that group.owners lists for it
-	// beats counts the joins and syncs of the member. The leader may propose to remove a silent
-	// member. If beats has grown when the command is applied, the member is alive and stays. Commits
-	// do not count.
+	// beats counts the member's join and sync commands, but not its offset commits. A command that
+	// expires a silent member carries the count that the leader saw. If beats has grown by the time
+	// the command is applied, the member is alive and stays.
 	beats uint64
-	// sequence is the number of the last numbered commit that was accepted, 0 if there was none.
+	// sequence is the sequence number of the member's last accepted offset commit, 0 if no commit
+	// had one.
 	sequence uint64
 }
 
@@ -170,7 +172,7 @@ type MemberView struct {
 	// Gives are the partitions that the member has to give up. It confirms that with a Sync.
 	// Ascending.
 	Gives []Partition
-	// Added are the partitions of Keeps that were added after the group began. Ascending.
+	// Added are the partitions in Keeps that were created after the consumer group. Ascending.
 	Added []Partition
 }
 
@@ -278,7 +280,7 @@ func (g *group) view(m *member) MemberView {
 	return v
 }
 
-// isAdded reports whether a partition was added after the group began.
+// isAdded reports whether the partition was created later than the consumer group.
 func (g *group) isAdded(p Partition) bool {
 	at, known := slices.BinarySearchFunc(g.topics, p.Topic, func(t Topic, id api.TopicID) int { return cmp.Compare(t.ID, id) })
 	return known && int32(p.Number) >= g.topics[at].Partitions-g.topics[at].Added

@@ -73,8 +73,9 @@ func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset,
 	})
 }
 
-// missingPartition returns an error for the first partition that does not exist. It also checks
-// that the topic's name belongs to the id, because ACLs go by names.
+// missingPartition returns an error for the first partition that does not exist, unless its offset
+// is being deleted (Forget). It also rejects a topic name that does not match the topic id, because
+// the request was authorized by name.
 func missingPartition(state *meta.State, offsets []consumergroup.Offset, list []*api.GroupOffset) *api.Error {
 	for i, o := range offsets {
 		name := list[i].GetPartition().GetTopic()

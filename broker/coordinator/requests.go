@@ -125,8 +125,8 @@ func (s *Shard) join(c client, q *api.JoinGroupRequest) {
 	s.propose(asker{c, q.GetGroup(), j.Member, j.Instance}, func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeJoin(tag, now, q.GetGroup(), j)
 	}, func(r *api.Response) {
-		// A retried join resolves by its token to an existing member. Refuse the join if that
-		// member's rebalance timeout has passed in the meantime.
+		// A retried join has the same token as the first attempt, and so gets the existing member.
+		// Refuse it if that member's rebalance timeout has passed in the meantime.
 		id := consumergroup.MemberID(r.GetMembership().GetMember())
 		if s.overdue(q.GetGroup(), id) {
 			r.Body, r.Error = nil, overdueError(q.GetGroup(), id)

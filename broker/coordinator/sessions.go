@@ -28,8 +28,9 @@ type memberSession struct {
 	expireProposed bool
 }
 
-// checkSessions removes members that sent no heartbeat for a whole session, or did not give up
-// their partitions in time.
+// checkSessions proposes to remove each member that has not been heard from within its session
+// timeout. A member that misses its rebalance timeout is removed the same way: touchSession ignores
+// its heartbeats, so its session runs out.
 func (s *Shard) checkSessions() {
 	before, now := s.sessions, s.cluster.Uptime()
 	s.sessions = make(map[memberKey]*memberSession)
@@ -67,8 +68,8 @@ func (s *Shard) expire(key memberKey, beats uint64, done func()) {
 	}, func(*api.Response) { done() })
 }
 
-// touchSession notes that a member has sent a request. It returns the member's session, nil if
-// there is none.
+// touchSession restarts a member's session timeout when a request arrives, unless the member has
+// missed its rebalance timeout. It returns the session, or nil if the member does not exist.
 func (s *Shard) touchSession(name string, id consumergroup.MemberID, from env.Endpoint) *memberSession {
 	if !s.state.Has(name, id) {
 		return nil
@@ -85,8 +86,9 @@ func (s *Shard) touchSession(name string, id consumergroup.MemberID, from env.En
 	return m
 }
 
-// inheritRevocation keeps the deadline for giving up partitions when a static member gets a new
-// client. Otherwise a client could delay others by joining again and again.
+// inheritRevocation carries a running rebalance timeout over from a static member's old id (former)
+// to its new id (heir). Otherwise a client could reset the timeout by rejoining, and keep other
+// members waiting for its partitions for ever.
 func (s *Shard) inheritRevocation(name string, former, heir consumergroup.MemberID, epoch consumergroup.Epoch) {
 	old := s.sessions[memberKey{name, former}]
 	if former != heir && old != nil && old.revoking {

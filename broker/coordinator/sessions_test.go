@@ -11,8 +11,8 @@ import (
 // rebalance is the rebalance timeout of the members in these tests, in ms.
 const rebalance = 1000
 
-// newRebalancingShard returns a coordinator with two members. Since time 0, one of them has had to
-// give up a partition to the other.
+// newRebalancingShard returns a coordinator whose consumer group has two members. The returned
+// member must give up a partition to the other one; its rebalance timeout starts at time 0.
 func newRebalancingShard(t *testing.T) (s *Shard, member consumergroup.MemberID, apply func([]byte)) {
 	s = &Shard{state: consumergroup.New(0, 1<<20), sessions: map[memberKey]*memberSession{}}
 	apply = func(data []byte) {
@@ -80,9 +80,9 @@ func TestGivenUpInTimeIsNotOverdue(t *testing.T) {
 	}
 }
 
-// A static member has exceeded its rebalance timeout. Its client gets UNKNOWN_MEMBER, and so may
-// rejoin, whether it sends the member's id or 0. Only a client with the same instance name and
-// another id (member+7) gets FENCED_INSTANCE.
+// A static member that missed its rebalance timeout gets UNKNOWN_MEMBER, and so may rejoin.
+// orFenced must keep that error if the request has the member's id or id 0. It must return
+// FENCED_INSTANCE only for the same instance name with a different id (7 is arbitrary).
 func TestRepeatedJoinIsNotFenced(t *testing.T) {
 	s := &Shard{state: consumergroup.New(0, 1<<20)}
 	out := s.state.Apply(consumergroup.EncodeJoin(command.Tag{}, 0, "g", consumergroup.Join{

@@ -72,8 +72,8 @@ func (s *Shard) proposeTopics(name string) {
 	}
 	known, says, due := s.state.Known(name), s.catalogue(name), s.state.Due(name)
 	if says.Version < known.Version {
-		// A previous leader stored newer metadata than this node has. Keep the stored topics, and
-		// check again later.
+		// The consumer group's topic list came from a previous leader whose metadata was newer than
+		// this node's. Keep that list, and check again later.
 		t.stale[name] = true
 		says = known
 	}
@@ -112,7 +112,7 @@ func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 	state := s.cluster.Meta()
 	says := consumergroup.Catalogue{Version: s.cluster.MetaIndex(), Began: s.state.Known(name).Began}
 	if says.Began == 0 && s.state.Level() > 0 {
-		says.Began = state.LastGroup() // new consumer group: note the newest raft group id
+		says.Began = state.LastGroup() // later partitions get higher raft group ids
 	}
 	for _, wanted := range s.state.Wanted(name) {
 		if t := state.TopicByName(wanted); t != nil && wanted != api.GroupsTopic {
@@ -130,9 +130,9 @@ func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 	return says
 }
 
-// addedSince counts the partitions of a topic that were added after a consumer group was created.
-// The parameter began is the newest raft group of that time. If began is 0 (unknown), the result is
-// 0.
+// addedSince counts the partitions of t that are newer than a consumer group. began is the highest
+// raft group id when the consumer group was created, so newer partitions have higher ids. If began
+// is 0 (unknown), the result is 0.
 func addedSince(began api.GroupID, t *meta.Topic) (n int32) {
 	for _, p := range t.Partitions {
 		if began != 0 && p.Group > began {

@@ -17,8 +17,8 @@ func (a around) Meta() *meta.State                 { return a.state }
 func (a around) MetaIndex() api.Index              { return 1 }
 func (a around) ConfirmMeta(done func(*api.Error)) { done(nil) }
 
-// A topic counts as deleted only if the node has seen its deletion. A topic that the node does not
-// know may be new.
+// A consumer group has offsets in a live topic, a deleted topic, and a topic whose id this node has
+// not seen yet. Only the deleted one may be reported as gone, because the unknown one may be new.
 func TestWhatIsNotKnownIsNotGone(t *testing.T) {
 	state, e := meta.Found(0, "c", "n1:1", []byte("0123456789abcdef"), 1<<20)
 	if e != nil {

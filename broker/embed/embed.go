@@ -70,7 +70,7 @@ const (
 // ErrNodes: the number of nodes is out of range. The error that wraps it names the number.
 var ErrNodes = fmt.Errorf("one process has 1 to %d nodes", maxNodes)
 
-// Settings for tests: quick elections, and files so small that they are created quickly.
+// Node settings that suit tests: a short tick for fast elections, and small files for a fast start.
 const (
 	tick             = 20 * env.Millisecond
 	journalFileBytes = 4 << 20

@@ -32,8 +32,8 @@ type Log interface {
 	Serves() bool
 	State() *partition.State
 	Store() *segment.Store
-	// Lost returns nil if the store is still the partition's log on this node. Otherwise it returns
-	// NOT_LEADER with the address of the leader.
+	// Lost returns nil if this node still uses the given store for the partition. Otherwise it
+	// returns NOT_LEADER with the address of the leader.
 	Lost(*segment.Store) *api.Error
 }
 
@@ -95,8 +95,8 @@ type fetch struct {
 
 	offset             api.Offset
 	minBytes, maxBytes int
-	// enough is the value that Partition.appended must reach before the waiting fetch reads again.
-	// Below it, minBytes cannot have arrived.
+	// enough is the value of Partition.appended, a running byte count, at which minBytes may be
+	// available. Until then the waiting fetch does not read the log again.
 	enough int64
 	// waits: the fetch is in the partition's list of waiting fetches.
 	waits bool
@@ -187,10 +187,10 @@ func (f *fetch) answerIfReady() {
 	}
 }
 
-// read collects whole batches from the offset on. It stops at the end of the segment, or before a
-// batch that does not fit. So the answer may be smaller than minBytes although the log has more
-// records. Waiting would not change that. When the disk read has ended, read calls the function
-// over, which releases the reserved memory.
+// read reads whole batches from f.offset on, up to maxBytes or the end of the segment. If it
+// reaches the end of the log with fewer than minBytes, the fetch keeps waiting until its timeout.
+// Otherwise read answers, even with fewer bytes, because waiting would not enlarge the answer. The
+// callback over releases the memory that was reserved for the disk read.
 func (f *fetch) read(over func()) {
 	p := f.partition
 	store, end, appended := p.Store(), p.State().End(), p.appended

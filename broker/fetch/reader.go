@@ -38,7 +38,7 @@ const (
 	maxQueue        = 16384
 )
 
-// Load returns the number of reserved bytes, and of fetches that wait.
+// Load returns the bytes reserved for disk reads, and the number of fetches queued for memory.
 func (r *Reader) Load() (bytes, waiting int) { return r.taken, len(r.queue) }
 
 // Partition returns a new Partition, which answers the fetches from the given log.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// largeBytes is the size from which a field points into the input instead of being copied. That
-	// takes reflection, which costs more than copying a smaller field.
+	// largeBytes is the minimum size of a field that points into the input. Smaller fields are
+	// copied, because a copy costs less than the reflection needed to avoid it.
 	largeBytes = 4 << 10
 	// maxDepth limits the recursion. The library decodes the messages that lie deeper.
 	maxDepth = 8
@@ -25,8 +25,8 @@ func Unmarshal(b []byte, m proto.Message) error {
 	return decoder{large: largeBytes}.merge(b, m)
 }
 
-// decoder decodes one message. Byte strings whose size is at least the field large point into the
-// input instead of being copied. depth counts the enclosing messages.
+// decoder decodes one message. large is the size threshold: byte strings of at least this size
+// point into the input instead of being copied. depth is the message's nesting depth.
 type decoder struct{ large, depth int }
 
 var library = proto.UnmarshalOptions{Merge: true}
@@ -55,8 +55,9 @@ type field struct {
 	content []byte
 }
 
-// cut slices b around its first large field. The field is zero if there is none, or if b is
-// malformed before it.
+// cut finds the first bytes or message field of at least d.large bytes in b, an encoded message of
+// type m. It returns that field and the bytes before and after it. If it reaches the end of b or
+// malformed data first, it returns all of b and a zero f.
 func (d decoder) cut(b []byte, m protoreflect.MessageDescriptor) (before []byte, f field, after []byte) {
 	for at := 0; at < len(b); {
 		number, kind, size := protowire.ConsumeField(b[at:])

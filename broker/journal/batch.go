@@ -12,8 +12,8 @@ import (
 // Batch has the updates that were written to the journal in one write.
 type Batch struct {
 	Header
-	// Updates has the updates in the order of Append. After them come copies of images (states of
-	// groups) that the journal moves out of its oldest files. These copies change nothing.
+	// Updates has the updates in the order of Append. They may be followed by full copies of some
+	// raft groups' states, which the journal writes again so that it can reuse its oldest files.
 	Updates []Update
 }
 
@@ -29,9 +29,10 @@ type Header struct {
 	Start uint64
 	// Synced is the number of the last batch that was known to be synced when this one was written.
 	Synced uint64
-	// Oldest is the number of the first batch that is still needed once this one is synced.
+	// Oldest is the number of the oldest batch that recovery needs once this batch is synced.
 	Oldest uint64
-	// Size is a minimum: once this batch is synced, its file has at least this many bytes.
+	// Size is the minimum size of the journal file once this batch is synced. Recovery uses it to
+	// detect a truncated file.
 	Size uint64
 }
 

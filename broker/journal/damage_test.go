@@ -76,7 +76,7 @@ func (fx *fixture) chain() (batches [][]place) {
 		for k := range n {
 			at := l.at + int64(k/chunk*sector)
 			if k%chunk == 0 {
-				places = append(places, place{names[l.slot], at}) // the tag
+				places = append(places, place{names[l.slot], at}) // the sector's tag byte
 			}
 			places = append(places, place{names[l.slot], at + 1 + int64(k%chunk)})
 		}
@@ -191,8 +191,9 @@ func TestMarkProvesTheLastBatch(t *testing.T) {
 	fx.openWithFlip(batches[1][20], nil, ErrDamaged)
 }
 
-// A client's record contains a forged batch, with the greatest salt, in every sector. When the real
-// batch around it is torn, the forged one is not taken for a batch.
+// A client's record contains bytes that look like a journal batch, and a torn write loses the
+// header of the real batch around them. readHeader must not accept the forged batch, however it is
+// aligned to the sectors.
 func TestForgedBatchInsideARecord(t *testing.T) {
 	fx := newFixture(t, 1<<16, 3)
 	fx.mustOpen()
@@ -218,15 +219,15 @@ func TestForgedBatchInsideARecord(t *testing.T) {
 	}
 }
 
-// TestJudge checks validBatches with examples. In the table, a batch is (number, salt, start,
-// synced, oldest).
+// TestJudge gives validBatches the batch headers found on a disk, and checks which batches it keeps
+// or whether it reports damage. The five numbers of each batch are fields of Header.
 func TestJudge(t *testing.T) {
 	type b struct{ number, salt, start, synced, oldest uint64 }
 	cases := []struct {
 		name  string
 		found []b
 		want  string // "number/salt" of each valid batch, or "damaged"
-		seen  []b    // the batches that sync marks name
+		seen  []b    // batches that sync marks on the disk prove to have been synced
 	}{
 		{"nothing", nil, "", nil},
 		{"one run", []b{{1, 5, 1, 0, 1}, {2, 5, 1, 1, 1}}, "1/5 2/5", nil},

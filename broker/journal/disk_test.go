@@ -26,7 +26,7 @@ type memDisk struct {
 	badRead int  // a read fails when reads reaches this number; 0 for never
 	hidden  bool // List returns no files
 	short   bool // a failing read returns all but the last byte, not an error
-	thrifty bool // keeps no data, for a benchmark of the journal alone
+	thrifty bool // discard writes, so that a benchmark measures only the journal
 }
 
 type memFile struct {
@@ -37,7 +37,7 @@ type memFile struct {
 type memWrite struct {
 	position int64
 	data     []byte
-	size     int64 // of a truncation, where data is nil
+	size     int64 // new file size, if this is a truncation (data is nil)
 }
 
 func newMemDisk() *memDisk {

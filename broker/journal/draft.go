@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// From largeBytes on, a draft points to an entry's data instead of copying it.
+// largeBytes is the minimum size of entry data that a draft references instead of copying.
 const largeBytes = 1 << 10
 
 // draft is a batch that is still being gathered. The data of large entries is copied only once,
@@ -17,12 +17,12 @@ const largeBytes = 1 << 10
 type draft struct {
 	// plain has room for the header, and then the records without the data of large entries.
 	plain []byte
-	// inserts has that data, in order. insertedBytes is the sum of its lengths.
+	// inserts has the data of the large entries, in order. insertedBytes is their total length.
 	inserts       []insert
 	insertedBytes int
 }
 
-// insert is data that belongs before byte number at of draft.plain.
+// insert is a large entry's data, to be spliced into draft.plain at a byte offset (the field at).
 type insert struct {
 	at   int
 	data []byte
@@ -37,7 +37,8 @@ func (d *draft) reset() {
 // size is the length of the header and the records.
 func (d *draft) size() int { return len(d.plain) + d.insertedBytes }
 
-// appendData is codec.AppendBytes for the bytes b that will become d.plain.
+// appendData appends the length of data and then data to b, the buffer for d.plain. Large data is
+// not copied: only its length is appended, and d.inserts records where the bytes belong.
 func (d *draft) appendData(b, data []byte) []byte {
 	if len(data) < largeBytes {
 		return codec.AppendBytes(b, data)

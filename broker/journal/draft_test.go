@@ -21,7 +21,9 @@ func (u *Update) append(b []byte) []byte {
 	return slices.Concat(slices.Collect(d.pieces(0))...)
 }
 
-// Small and large entries come back as they were. A reused draft and a dirty buffer leave no trace.
+// A draft references the data of large entries instead of copying it. It must still encode to the
+// same sectors as a batch with all data copied in, and decode to the original entries. The draft is
+// reused and the output buffer is full of garbage, to catch stale bytes.
 func TestDraftIsSealedLikeItsCopy(t *testing.T) {
 	var d draft
 	rapid.Check(t, func(t *rapid.T) {

@@ -31,12 +31,12 @@ type Image struct {
 	// firstFile is the oldest journal file that is needed to rebuild the image. It is nil until the
 	// image's first update is written.
 	firstFile *file
-	// checkpointRoll is how many files the journal had opened (its field rolls) at the group's last
-	// checkpoint.
+	// checkpointRoll is the journal's count of opened files (rolls) at the group's last checkpoint.
+	// NeedCheckpoint uses it to ask the group for at most one checkpoint per new file.
 	checkpointRoll uint64
 }
 
-// Base is the entry after which the log began when the replica was installed.
+// Base is the index and term of the snapshot or initial state from which the replica's log starts.
 type Base struct {
 	Index api.Index
 	Term  api.Term

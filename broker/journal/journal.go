@@ -32,7 +32,7 @@ type Options struct {
 	// Fail is called when a write or a sync has failed. The node must then stop: it can no longer
 	// make its votes and acknowledgements durable.
 	Fail func(error)
-	// Trace receives the events of rare paths.
+	// Trace receives rare events, such as the reuse of a file or the discovery of a torn write.
 	Trace trace.Sink
 }
 
@@ -53,8 +53,8 @@ type Journal struct {
 	newImages []*Image
 	// idleFlushes counts the calls of Flush that put off a write, because no caller waits for it.
 	idleFlushes int
-	// syncUnrecorded: no header on disk records yet that the last batch with updates is synced. So
-	// another batch is due, even an empty one.
+	// syncUnrecorded is set if the last batch had updates. Another batch must then follow, even an
+	// empty one, because only a later header proves to recovery that those updates were synced.
 	syncUnrecorded bool
 
 	// The batch that is being written, or else the last one.
@@ -193,7 +193,7 @@ func (j *Journal) batchSynced(err error) {
 	j.writeSyncMark()
 	j.releaseFiles(j.header.Oldest)
 	if cap(j.sealed) > maxKeptBuffer && len(j.sealed) == sector {
-		j.sealed = nil // the load that needed so much is over
+		j.sealed = nil // batches are small again, so free the large buffer
 	}
 	// The callbacks may call Append and Flush, so the journal must be ready for the next batch
 	// first.

@@ -340,8 +340,8 @@ func TestEntriesHandedOutStay(t *testing.T) {
 	}
 }
 
-// A group is forgotten while an earlier batch is in flight. The journal must not reuse the file
-// with the group's image until the update that forgets the group is synced.
+// Group 1 is deleted (Update.Forget) while an earlier batch is being synced. The journal must not
+// free the file that holds the group's state until the deletion is synced, too.
 func TestForgottenInFlight(t *testing.T) {
 	fx := newFixture(t, 2048, 3)
 	fx.mustOpen()

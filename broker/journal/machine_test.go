@@ -114,7 +114,8 @@ func (m *machine) compare(t *rapid.T) {
 	m.promised, m.relied = m.settled, m.settled
 }
 
-// catchUp applies the promised updates to m.base, and removes them from m.later.
+// catchUp moves the updates that the journal has reported durable from the list m.later into the
+// model m.base, because a crash can no longer undo them.
 func (m *machine) catchUp() {
 	for m.settled < m.promised {
 		m.base.apply(m.later[0])

@@ -59,7 +59,7 @@ type recovery struct {
 	chain []location
 }
 
-// location is where a whole batch stands.
+// location is the header of an intact batch, with its file (slot), position and size.
 type location struct {
 	Header
 	slot     int
@@ -136,7 +136,7 @@ func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64
 	return at, 0
 }
 
-// load reads a range of a slot. If any of it cannot be read the recovery fails.
+// load reads a byte range of a journal file. An error or a short read fails the recovery.
 func (r *recovery) load(s *slot, at, length int64, done func([]byte)) {
 	r.disk.Load(s.name, at, int(length), func(data []byte, err error) {
 		if err == nil && int64(len(data)) != length {
@@ -215,8 +215,9 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 		return cmp.Or(cmp.Compare(b.Salt, a.Salt), cmp.Compare(a.Number, b.Number),
 			cmp.Compare(a.slot, b.slot), cmp.Compare(a.at, b.at))
 	})
-	// Each run (one opening of the journal, identified by its salt) voids the batches of older runs
-	// from its own first number on. floor is the lowest first number among the newer runs.
+	// The batches are sorted by run, newest first; a run is one opening of the journal, identified
+	// by its salt. A run numbers its batches from Start on, which invalidates older runs' batches
+	// with such numbers. floor is the lowest Start among the newer runs.
 	valid := make(map[uint64]location)
 	floor, synced := uint64(math.MaxUint64), uint64(0)
 	for k, l := range found {
@@ -367,7 +368,8 @@ func (r *recovery) findFreeSlots() {
 	})
 }
 
-// ensureSlots creates slots until there are minFiles of them and one is free.
+// ensureSlots creates journal files until there are at least minFiles and one is free. Then it
+// completes the recovery.
 func (r *recovery) ensureSlots() {
 	j := r.journal
 	switch {

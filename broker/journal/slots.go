@@ -17,7 +17,8 @@ type slot struct {
 	used bool // it held batches before
 }
 
-// file is one use of a slot, from its first batch to its release.
+// file is the contents of a slot (a reusable file on the disk), from the first batch written there
+// until the slot is freed for reuse.
 type file struct {
 	slot        *slot
 	first, last uint64 // numbers of its first and last batch
@@ -176,8 +177,8 @@ func (j *Journal) releaseFiles(oldest uint64) {
 	}
 }
 
-// addSlot makes another slot before it is needed. If that fails, the journal makes do with its
-// present slots.
+// addSlot creates a spare journal file in the background. If that fails, the journal stops growing
+// and makes do with the files that it has.
 func (j *Journal) addSlot() {
 	j.createSlot(func(err error) {
 		if err == nil {
@@ -190,7 +191,8 @@ func (j *Journal) addSlot() {
 	})
 }
 
-// createSlot makes a slot filled with zeros. The slot is free once done is called without an error.
+// createSlot creates and syncs a zero-filled journal file, adds it to j.free on success, and then
+// calls done.
 func (j *Journal) createSlot(done func(error)) {
 	j.creating = true
 	s := &slot{name: slotName(j.opts.Folder, j.nextName), size: j.opts.FileBytes}

@@ -19,8 +19,8 @@ type accessMachine struct {
 	live, saved *State
 	users       map[string]access.Credential
 	rules       map[access.Rule]bool
-	// kept is an earlier result of Access, and said is how it printed at that time. Check compares
-	// the two to detect that the view was modified.
+	// kept is an earlier result of State.Access, and said is fmt.Sprint(kept) from that time. Check
+	// prints kept again, to detect that a later command has modified it.
 	kept access.View
 	said string
 }

@@ -8,9 +8,8 @@ import (
 // raise is the command that gives the cluster a higher level.
 type raise struct {
 	level api.Level
-	// last is the highest node id at the time when the leader found that all nodes support the
-	// level. If a node has joined since, the command is refused, because that node may not support
-	// it.
+	// last is the highest node id when the leader checked that all nodes support the new level. If
+	// a node has joined since, the command is refused, because that node was not checked.
 	last api.NodeID
 }
 

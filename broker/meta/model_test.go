@@ -81,8 +81,8 @@ func (m *clusterMachine) Join(t *rapid.T) {
 	m.checkNewID(t, "node %d", r.GetJoin().GetNodeId())
 }
 
-// Raise raises the level, but seldom, so that much of the test runs at level 0. If a node has
-// joined since the command was made, the command has no effect.
+// Raise tries to raise the cluster level on about one call in ten, so that much of the test runs at
+// level 0. The command must be refused if a node joins between its encoding and its application.
 func (m *clusterMachine) Raise(t *rapid.T) {
 	if rapid.IntRange(0, 9).Draw(t, "luck") > 0 {
 		return
@@ -258,7 +258,7 @@ func (m *clusterMachine) Report(t *rapid.T) {
 		t.Skip("no report")
 	}
 	i := len(g.reports) - 1
-	if id != api.MetaGroup { // reports about the meta group are in its own log, so none is late
+	if id != api.MetaGroup { // only partitions' reports can arrive out of order
 		i = rapid.IntRange(0, i).Draw(t, "report")
 	}
 	m.apply(t, g.reports[i])
@@ -266,8 +266,8 @@ func (m *clusterMachine) Report(t *rapid.T) {
 
 func (m *clusterMachine) Restart(t *rapid.T) { m.saved = restarted(t, m.saved) }
 
-// Check checks that the meta group knows every replica in a group's configuration. Nodes destroy a
-// replica that the meta group does not know.
+// Check verifies after each action that both copies of the metadata are equal, and that they list
+// every replica in each raft group's configuration. A node would destroy an unlisted replica.
 func (m *clusterMachine) Check(t *rapid.T) {
 	if live, saved := m.live.Save(), m.saved.Save(); !bytes.Equal(live, saved) {
 		t.Fatalf("after a restart the state is\n%x, not\n%x", saved, live)

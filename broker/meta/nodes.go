@@ -85,12 +85,12 @@ func (s *State) removeNode(r *api.RemoveNodeRequest) *api.Response {
 	return api.NewResponse(&api.RemoveNodeResponse{})
 }
 
-// metaChanged updates the node list from a committed raft configuration of the meta group. It also
-// acts on a repeated report of the latest configuration. A node that is removed before raft ever
-// added it causes no configuration change, so only a repeated report can drop it from the list.
+// metaChanged handles a report of the meta group's committed raft configuration. It updates the
+// nodes' Voter flags, and drops the nodes marked Removing that are not in the configuration.
 //
-// Repeats are safe here, unlike for partitions (see dropRemoved), because the meta group's reports
-// and configuration changes are ordered in one log.
+// Unlike Partition.dropRemoved, it also accepts a repeat of the last report. This is needed to drop
+// a node that raft never added, because removing it changes no configuration. It is safe because
+// the meta group's reports and configuration changes are ordered in one log.
 func (s *State) metaChanged(r *api.ReplicaChangedRequest) {
 	if api.Index(r.Index) < s.changed {
 		return

@@ -12,8 +12,8 @@ import (
 // forgotten. Producers still at epoch 0 are not stored, so they do not count.
 const MaxProducers = 100_000
 
-// producers holds the epoch of each producer whose epoch is above 0. A producer counts as used when
-// it gets an epoch.
+// producers holds the epoch of each producer whose epoch is above 0. Idle entries expire; the idle
+// time counts from when the producer last got a new epoch.
 type producers struct {
 	logclock.Table[api.ProducerID, api.Epoch]
 	// forgotten is the highest epoch of all forgotten producers. If a producer is not in the table,

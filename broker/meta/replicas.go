@@ -220,8 +220,9 @@ func (s *State) electLeader(r *api.ElectLeaderRequest) *api.Response {
 	return done
 }
 
-// elect makes the replica on a node the preferred leader, by moving it to the front. For node 0 the
-// order stays. elected: a user chose this leader, so it must stay at the front.
+// elect makes the replica on a node the preferred leader, by moving it to the front of p.Replicas.
+// elected means that a user chose it, so automatic balancing must leave it there. With node 0,
+// elect only clears the Elected flag.
 func (p *Partition) elect(node api.NodeID, elected bool) {
 	p.Replicas[0].Elected = false
 	if node != 0 {

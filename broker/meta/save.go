@@ -17,7 +17,7 @@ var ErrState = errors.New("malformed meta state")
 const (
 	versionWithoutLevel = 3
 	stateVersion        = 4
-	// maxNumber bounds the numbers that are given out, so that none can overflow.
+	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
 
@@ -124,8 +124,8 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-// loader reads a saved state. After an invalid value it sets bad and reads on. This always ends
-// soon, because a list cannot have more elements than there are bytes left.
+// loader decodes a saved state. On an invalid value it sets bad and keeps reading. A corrupt list
+// length cannot cause a long loop, because Reader.Count limits it by the bytes that are left.
 type loader struct {
 	*codec.Reader
 	state *State
@@ -188,8 +188,8 @@ func (r *loader) readLevel() {
 	}
 }
 
-// fromLevel reads a number that saved states contain only from this level on. For a lower level it
-// returns 0.
+// fromLevel reads a number that was added to the format at the given cluster level. If the state
+// was saved at a lower level, it reads nothing and returns 0.
 func (r *loader) fromLevel(level api.Level) uint64 {
 	if r.state.level < level {
 		return 0

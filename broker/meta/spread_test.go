@@ -22,9 +22,10 @@ func countPreferredLeaders(s *State) map[api.NodeID]int {
 	return n
 }
 
-// Applying the changes that Uneven suggests ends within as many steps as there are partitions. Then
-// a partition's preferred leader leads at most one partition more than its other replicas' nodes.
-// Exceptions: leaders that a user chose stay, and a node ruled unsuitable gains none.
+// Leader balancing must converge: repeatedly applying the change that Uneven suggests takes no more
+// steps than there are partitions. Afterwards no partition has a follower node that leads at least
+// two partitions fewer than its leader's node. Two exceptions: a leader that a user chose stays,
+// and the node that the test excludes (ill) gains no leadership.
 func TestUnevenComesToAnEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := founded(t)

@@ -17,8 +17,8 @@ type Topic struct {
 	// SegmentBytes is the segment size with which its partitions begin. It never changes: all first
 	// replicas of a partition must begin with the same state, even if one is created late.
 	SegmentBytes uint64
-	// ConfigVersion counts the changes of the configs, from 0. By this number, the leader of a
-	// partition recognises an old change that arrives late.
+	// ConfigVersion grows with each change of the topic's configs. A partition's leader compares
+	// versions, so that it never replaces newer configs with older ones.
 	ConfigVersion uint64
 	configs       configs
 	// Partitions has the partitions by number.

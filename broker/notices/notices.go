@@ -80,8 +80,8 @@ type Replica struct {
 type notice struct {
 	told  bool
 	since uint64 // the tick at which the condition began
-	// spent counts the messages charged to the rate limit. It falls by one every noticePause ticks,
-	// counted from the tick in the field at.
+	// spent and at form a leaky bucket that limits the rate of messages. Each message adds one to
+	// spent, and one drains every noticePause ticks. The current interval began at the tick in at.
 	spent int
 	at    uint64
 }
@@ -117,7 +117,8 @@ type peer struct {
 	// not have been told, because the number of notices is limited.
 	lost   bool
 	lostAt uint64
-	// expected is the tick since which messages were expected, 0 if none are.
+	// expected is the tick since which this peer should have been sending messages, or 0 if it has
+	// no reason to send any now.
 	expected uint64
 }
 

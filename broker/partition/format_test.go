@@ -124,7 +124,8 @@ func TestRestoreRefuses(t *testing.T) {
 		return b
 	}
 	spans := func(list ...byte) []byte { return append(append(state(0, 10), list...), 0) }
-	// Valid states of the same make show that each case below fails for the reason that it names.
+	// First check that the helpers can build valid states. Otherwise the cases below could be
+	// refused for the wrong reason.
 	for _, data := range [][]byte{spans(1, 10, 0, 0, 1, 0), producers(1, 1, 0, 0, 0, 1, 1, 0)} {
 		if err := New(0, 0).Restore(data); err != nil {
 			t.Fatalf("%x is refused: %v", data, err)

@@ -109,7 +109,7 @@ type machine struct {
 }
 
 const (
-	modelProducers = 3 // few enough for one command to expire them all, as the model does
+	modelProducers = 3 // so few that one Table.Expire call can remove them all
 	wrap           = 1 << 31
 )
 
@@ -209,8 +209,8 @@ func (m *machine) Restart(t *rapid.T) {
 	m.saved = restarted
 }
 
-// Age applies a command that records the log's age. Sometimes the age is 700 ms behind; the state's
-// age must never decrease.
+// Age applies a command that records the log's age, which is the clock for retention. Some commands
+// carry a stale age (700 ms too low), to check that the recorded age never decreases.
 func (m *machine) Age(t *rapid.T) {
 	age := max(0, m.age-rapid.SampledFrom([]int64{0, 0, 0, 700}).Draw(t, "behind"))
 	out := m.apply(t, EncodeAge(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(age)))
@@ -286,7 +286,7 @@ func (m *machine) produce(t *rapid.T, id, epoch int64, b modelBatch) {
 	}
 	m.model.kept.time = rapid.Int64Range(-20, 20).Draw(t, "time")
 	wrapped := stamped(headerOnlyBatch(id, epoch, b.sequence%wrap, b.count), m.model.kept.time)
-	info, _ := batch.Parse(wrapped) // on an error info is zero, for which Past returns false
+	info, _ := batch.Parse(wrapped) // Past handles the zero info of an invalid batch
 	early, certain := m.live.Past(info)
 	out := m.apply(t, EncodeProduce(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(m.age), wrapped))
 	m.model.advance(m.wall)

@@ -87,9 +87,10 @@ func (s *State) Settings() Settings { return s.settings }
 // Age returns the time since the log began, by the monotonic clocks of its leaders.
 func (s *State) Age() api.Milliseconds { return s.age }
 
-// Due reports whether the leader should propose a command with the log's current age (EncodeAge).
-// That is so if the oldest records have passed the retention time, because applying the command
-// drops them. It is also so periodically, because a restart of all replicas loses unrecorded age.
+// Due reports whether the leader should now write the log's age (the clock for retention) to the
+// log with EncodeAge. It returns true if the oldest records have expired, because applying that
+// command drops them. It also returns true at intervals, because after a restart the clock resumes
+// from the last age written.
 func (s *State) Due(age api.Milliseconds) bool {
 	keep := s.settings.RetentionTime
 	if keep == NoLimit || len(s.spans.list) == 0 {
@@ -101,8 +102,9 @@ func (s *State) Due(age api.Milliseconds) bool {
 // minWritten is the shortest interval between two periodic commands that record the log's age.
 const minWritten api.Milliseconds = 1000
 
-// Seek helps to find the first record, from an offset on, that has the given time stamp or a later
-// one. It returns the offset at which to begin the search, or false if there is no such record.
+// Seek narrows down a search by time stamp. Starting at the offset from, it skips the spans (pieces
+// of the log) whose records are all older than time. It returns the offset at which to start
+// reading, or false if it has skipped every span.
 func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) {
 	list := s.spans.list
 	at := max(from, s.start)

@@ -19,7 +19,7 @@ type modelLog struct {
 	age      int64
 	time     int64 // time stamp of the next batch
 	settings Settings
-	// since is how many batches there were when the settings changed.
+	// since is len(batches) at the last change of the retention settings.
 	since int
 }
 

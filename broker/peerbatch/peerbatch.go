@@ -27,7 +27,8 @@ type Packer struct {
 	buffer []byte
 }
 
-// Reset lets the Packer overwrite all messages that it has added to batches.
+// Reset frees the buffer for reuse. Batches filled by earlier calls of Add point into the buffer,
+// and must not be used afterwards.
 func (p *Packer) Reset() {
 	p.buffer = p.buffer[:0]
 	if cap(p.buffer) > maxKeptBytes {

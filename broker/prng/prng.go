@@ -86,8 +86,8 @@ func (st *Stream) Read(p []byte) (int, error) {
 func Hash(seed uint64, parts ...uint64) uint64 {
 	h := mix(seed + golden)
 	for _, p := range parts {
-		// Adding golden to h breaks the symmetry of the XOR. Otherwise Hash(a, b) would equal
-		// Hash(b, a), and Hash(a, a) would be the same for every a.
+		// Add a constant to h, so that the two sides of the XOR are computed differently. Otherwise
+		// Hash(a, b) would equal Hash(b, a), and Hash(a, a) would be the same for every a.
 		h = mix((h + golden) ^ mix(p+golden))
 	}
 	return h

@@ -20,7 +20,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/eventqueue"
 )
 
-// These are the times of the simulation, and the names of its raft group and folders.
+// Timing of the simulated cluster, the id of its only raft group, and each node's folders.
 const (
 	latency  = env.Millisecond
 	patience = 100 * env.Millisecond // timeout of a request for a segment
@@ -93,10 +93,10 @@ type life struct {
 	leads   bool
 	// waiting are the records whose clients wait for an answer.
 	waiting []string
-	// confirmed is the last entry that the replica has confirmed to a leader, and the term of that
-	// leader.
+	// confirmed is the index of the last entry that the replica has acknowledged to a leader, with
+	// that leader's term.
 	confirmed position
-	conf      api.Index // index of the last configuration that tellMembers has seen
+	conf      api.Index // log index of the last raft configuration that the test has noted
 }
 
 type position struct {
@@ -179,9 +179,9 @@ func (n *node) losePower() {
 	n.life, n.dying, n.stalled, n.held = nil, false, false, nil
 }
 
-// event runs do, which handles one event, such as a message or the result of a disk call. Then it
-// does what a node does after each event: Pump, and Flush of the journal. It does nothing if the
-// process has ended.
+// event runs the handler do, for example for a message or a disk result. Then, like a real node, it
+// processes raft's pending work (Pump) and flushes the journal. l is the process that the event is
+// meant for; if that process has crashed or is about to, the event is dropped.
 func (n *node) event(l *life, do func()) {
 	if n.life != l || l == nil || n.dying {
 		return

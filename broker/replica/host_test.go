@@ -139,8 +139,8 @@ func (m *machine) Restore(state []byte) error {
 	return err
 }
 
-// SegmentBytes implements replica.Machine. With a limit of 1 byte, segments are as small as they
-// can be: a segment is full when its entries take four times the bytes of its state frame.
+// SegmentBytes implements replica.Machine. It returns 1 so that segments roll as often as possible.
+// Package segment still enforces a minimum: four times the size of a segment's state frame.
 func (m *machine) SegmentBytes() uint64 { return 1 }
 
 // LogStart implements replica.Machine.

@@ -57,8 +57,8 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 // promoted, removed or made the leader.
 type followers struct {
 	*state
-	// latest and earlier are the last two commit indexes that sampleCommit noted. latest is
-	// sampleAge ticks old.
+	// latest and earlier are the last two periodic samples of the commit index; latest is sampleAge
+	// ticks old. A follower has caught up once its log reaches the older sample (see CaughtUp).
 	earlier, latest api.Index
 	sampleAge       int
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// The log of every raft group begins with a state frame: the saved state of the group's machine.
-// The founding replicas give this frame the index and term below, which no raft entry has. Any
-// other replica needs a snapshot to enter the group.
+// firstIndex and firstTerm label the initial state with which the founding replicas begin a raft
+// group's log. No raft entry has this index, so a replica that is added later cannot catch up from
+// entries alone, and always gets a snapshot.
 const (
 	firstIndex api.Index = 1
 	firstTerm  api.Term  = 1
@@ -73,9 +73,9 @@ func Recover(cfg Config, onRepair func(), done func(*Replica, error)) {
 	o.open()
 }
 
-// If a log does not open although no file is damaged, it is read again, but at most openAttempts
-// times in all. Another attempt may succeed, because a disk may return old data on one read and the
-// right data on the next. After the last attempt, the whole log is given up.
+// openAttempts limits the attempts to open a log that fails to open although a scan finds no
+// damaged file. A retry may succeed, because a disk can return stale data on one read and correct
+// data on the next. After the last attempt, the log counts as lost.
 const openAttempts = 4
 
 // logOpener opens a replica's log, which may have to be repaired first.

@@ -102,8 +102,8 @@ func (r *reads) releaseReads() {
 // expireReads fails the rounds that have waited too long.
 func (r *reads) expireReads() {
 	if len(r.unsent) > 0 && r.raft.BasicStatus().Lead == raft.None {
-		// There is no leader to ask. But the reads must not wait for ever, so they form a round,
-		// which can expire.
+		// ReadIndex cannot be called without a leader. Move the reads to r.unconfirmed anyway, so
+		// that they time out there instead of waiting for ever.
 		r.lastRound++
 		r.unconfirmed = append(r.unconfirmed, readRound{number: r.lastRound, waiting: r.unsent})
 		r.unsent = nil

@@ -28,8 +28,8 @@ type segmentRepair struct {
 	// no longer in the log.
 	cancelled func() bool
 	dropped   func(api.Index) bool
-	// newest is a file that every replica should have by now, 0 if none is known. If a replica has
-	// it but lacks an older file, retention has dropped the older file.
+	// newest is a recent segment that every replica should have, 0 if none is known. A peer that
+	// has this segment but lacks an older one has deleted the older one by retention.
 	newest api.Index
 	// repaired is called for each repaired or dropped file. before is the index of the previous
 	// file, 0 if there is none.
@@ -139,9 +139,9 @@ func (s *segmentRepair) copyFailed(index api.Index, err error) {
 	}
 }
 
-// checkRetention finds out whether retention has dropped a file. err is another replica's answer to
-// a request for the file's first byte. If that replica lacks the file, checkRetention asks it for
-// the newest file. If the replica has the newest file, retention has dropped the older one.
+// checkRetention finds out whether retention has deleted a damaged segment, which then needs no
+// repair. err is a peer's answer to a request for the segment's first byte. If the peer lacks this
+// segment but has a newer one (s.newest), retention has deleted it, so it is removed here, too.
 func (s *segmentRepair) checkRetention(index api.Index, err error) {
 	if !isGone(err) {
 		s.retryLater() // the peer has the file, but not all of it
@@ -159,9 +159,9 @@ func (s *segmentRepair) checkRetention(index api.Index, err error) {
 	})
 }
 
-// countRefusal notes that another replica has none of the log's files, and reports the log as lost
-// after maxRefusals such answers in a row. It also shortens the backoff, because the replica was
-// reachable.
+// countRefusal handles a peer's answer that it has none of the segments needed to repair this log.
+// After maxRefusals such answers in a row, the log is reported lost. Because the peer was
+// reachable, countRefusal also caps s.failures, which sets the backoff before the next attempt.
 func (s *segmentRepair) countRefusal() {
 	if s.refusals++; s.refusals >= maxRefusals {
 		s.cfg.Copier.LogLost(s.cfg.Group)

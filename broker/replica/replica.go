@@ -90,7 +90,8 @@ type Config struct {
 	CheckpointBytes int
 	// CopyBytes is how many bytes of a segment are requested from another replica in one request.
 	CopyBytes int
-	// HoldCommits lets a leader tell followers of a commit with its next append or tick.
+	// HoldCommits saves messages: the leader announces a new commit index with its next append or
+	// at its next tick, instead of at once.
 	HoldCommits bool
 }
 

@@ -60,7 +60,7 @@ func testWake(t *testing.T, w World) {
 	b := newBench(t, w)
 	at := b.wakeIn(5*env.Millisecond) + 5*env.Millisecond
 	b.wantWake(at)
-	// If the first request causes a second wake-up, the next wantWake fails.
+	// Check that the wake-up fires only once: a repeat would make the next wantWake fail.
 	at = b.wakeIn(20*env.Millisecond) + 20*env.Millisecond
 	b.wantWake(at)
 }
@@ -71,7 +71,7 @@ func testWakeReplaced(t *testing.T, w World) {
 	b.wantWake(at)
 	at = b.wakeIn(100*env.Second, 2*env.Millisecond) + 2*env.Millisecond
 	b.wantWake(at)
-	// WakeAt also replaces a wake-up that was requested before the last Flush.
+	// The second WakeAt must also replace the first when the two are made in separate events.
 	b.wakeIn(30 * env.Millisecond)
 	at = b.wakeIn(60*env.Millisecond) + 60*env.Millisecond
 	b.wantWake(at)

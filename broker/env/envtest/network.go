@@ -100,8 +100,8 @@ func testLinkOrder(t *testing.T, w World) {
 	}
 }
 
-// numbered returns a request with the given id. The requests are of several kinds, because a link
-// must keep the order between kinds, too.
+// numbered returns a produce, fetch or metadata request, depending on the id. The mix checks that a
+// link keeps requests in order even if their types differ.
 func numbered(id uint64) *api.Message {
 	m := request(id, "topic")
 	q := m.GetRequest()
