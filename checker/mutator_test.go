@@ -15,7 +15,7 @@ func (m *mutator) start() api.Offset {
 	return m.call(e).Offset
 }
 
-// find returns the first event that has the wanted property, or nil; pick returns a random one.
+// find returns the first event for which fits is true, or nil.
 func (m *mutator) find(fits func(*histories.Event) bool) *histories.Event {
 	for i := range m.h.Events {
 		if fits(&m.h.Events[i]) {
@@ -80,7 +80,7 @@ func (m *mutator) acknowledged(v histories.Value) bool {
 	}) != nil
 }
 
-// drop removes the records that the function gone selects from the answers to all fetches.
+// drop removes from every fetch's answer the records for which gone is true.
 func (m *mutator) drop(gone func(histories.Record) bool) {
 	for i := range m.h.Events {
 		if e := &m.h.Events[i]; m.records(e) != nil {
@@ -89,7 +89,8 @@ func (m *mutator) drop(gone func(histories.Record) bool) {
 	}
 }
 
-// appendOperation appends an acknowledged operation to the history, in a new process.
+// appendOperation appends an acknowledged operation to the history. Its process number is above
+// 1,000,000, so that no existing process has it. The result is always true.
 func (m *mutator) appendOperation(call histories.Call, answer histories.Answer) bool {
 	last := m.h.Events[len(m.h.Events)-1]
 	call.Topic = topicName

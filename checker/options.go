@@ -75,11 +75,11 @@ type Options struct {
 	Thresholds Thresholds
 	// Run has a simulation's counts. If it is nil, the thresholds on these counts do not apply.
 	Run *Run
-	// Retention: the broker deletes old records of every topic by itself. For a single topic, a
-	// note in the history can say this.
+	// Retention says that the broker may delete old records of any topic without a DeleteRecords.
+	// To allow that for only one topic, put a histories.Retention note into the history.
 	Retention bool
-	// Each runs the judging of the partitions; nil means histories.InOrder. The report does not
-	// depend on it.
+	// Each runs the per-partition checks, for example in parallel. If it is nil, they run one after
+	// the other. The report is the same either way.
 	Each histories.Each
 }
 

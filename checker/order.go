@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// judgeOrder checks linearizability in two ways: with the sweep (sweep.go) and with porcupine. If
-// some offsets and values contradict each other, only the sweep runs, without the operations
-// concerned. The sweep can leave out operations because it compares them in pairs. Porcupine needs
-// the whole log.
+// judgeOrder checks linearizability in two ways: with the sweep (sweep.go), which compares
+// operations in pairs, and with the porcupine library, which searches for a legal order. If clients
+// disagree on which value is at which offset (p.broken), porcupine cannot run, because it needs the
+// whole log. The sweep still checks the undisputed operations.
 func (p *partition) judgeOrder() {
 	bounds := p.readBounds()
 	p.measure(bounds)
@@ -54,7 +54,7 @@ func (p *partition) checkJudges(bounds []bound) {
 	})
 }
 
-// measure finds the highest end of the log that any operation shows.
+// measure sets report.End to the highest log end offset that a read or a produce has shown.
 func (p *partition) measure(bounds []bound) {
 	for i := range bounds {
 		p.report.End = max(p.report.End, bounds[i].least)
@@ -85,8 +85,8 @@ func (p *partition) sweepEnds(bounds []bound) Judgement {
 // addViolation reports two operations whose results no order explains.
 func (p *partition) addViolation(v violation) {
 	x, y := v.x, v.y
-	// If x is a read, the anomaly is at the highest end of the log that x allows. If x is an
-	// append, it is at the offset where x appended. x.upper is a rank: halving it gives the offset.
+	// The anomaly's offset is the highest log end that x may have read, or the offset at which x
+	// appended. x.upper is twice that offset, plus 1 for an append (see rank).
 	a := Anomaly{Offset: api.Offset(x.upper / 2), Witness: witness(x.Operation, y.Operation)}
 	a.Value = p.valueAt(a.Offset)
 	switch x.class {
@@ -131,8 +131,8 @@ func (p *partition) readEarly(produce *histories.Operation) bool {
 	return false
 }
 
-// valueAt returns the value that a client saw at an offset, or that fillHoles put there. It returns
-// -1 if there is none.
+// valueAt returns the value that a client saw at an offset. If no client saw one, it returns the
+// value of the produce that the checker has assigned to the offset, or else -1.
 func (p *partition) valueAt(offset api.Offset) histories.Value {
 	slot := p.at(offset)
 	switch {
@@ -145,8 +145,8 @@ func (p *partition) valueAt(offset api.Offset) histories.Value {
 	return -1
 }
 
-// upperClaim describes, for a message, the upper bound that x puts on the end of the log. x.upper
-// is a rank: halving it gives the offset.
+// upperClaim describes, for an anomaly's message, the upper bound that operation x puts on the end
+// of the log. x.upper is halved because it counts two steps per offset (see rank).
 func (p *partition) upperClaim(x *item) string {
 	if x.class == byAppend {
 		return fmt.Sprintf("appended at offset %d", x.upper/2)
@@ -154,9 +154,9 @@ func (p *partition) upperClaim(x *item) string {
 	return fmt.Sprintf("was told an end of at most %d", x.upper/2)
 }
 
-// lowerClaim describes, for a message, the lower bound that y puts on the end of the log. y.lower
-// is a rank: 2e for a read of the end e, and 2e-1 for an append up to e. Halving it, rounded up,
-// gives e.
+// lowerClaim describes, for an anomaly's message, the lower bound e that operation y puts on the
+// end of the log. y.lower is 2e for a read and 2e-1 for an append (see rank), so (y.lower+1)/2 is e
+// in both cases.
 func (p *partition) lowerClaim(y *item) string {
 	return fmt.Sprintf("had shown an end of at least %d", (y.lower+1)/2)
 }

@@ -114,8 +114,8 @@ func (p pollCheck) checkSends() {
 // checkSequences checks the sequence numbers in each epoch of a producer. They begin at 0, do not
 // repeat, and have no gap except where a batch of unknown outcome may stand.
 func (p pollCheck) checkSequences(sends []*send) {
-	var before, placed *send // the last batch, and the last one with a known offset
-	var reach int64          // one past the highest possible sequence of the epoch's batches so far
+	var before, placed *send // the previous batch; the latest batch whose offset is known
+	var reach int64          // the highest sequence at which the next batch can begin without a gap
 	for _, s := range sends {
 		if before == nil || before.Call.Producer != s.Call.Producer || before.Call.Epoch != s.Call.Epoch {
 			before, placed, reach = nil, nil, 0

@@ -197,8 +197,8 @@ type PartitionReport struct {
 	Pairs int64 `json:"pairs"`
 	// End is the highest end of the log that an operation shows.
 	End api.Offset `json:"end"`
-	// Filled is the number of offsets that no client saw, and that the checker therefore assigned
-	// to produces of unknown outcome.
+	// Filled is the number of offsets whose records no client saw. The checker assumes that
+	// produces of unknown outcome wrote these records.
 	Filled int `json:"filled"`
 	// StartReads is the number of operations whose results say something about the log start.
 	StartReads int `json:"start_reads"`
@@ -217,11 +217,12 @@ type PartitionReport struct {
 	FinalRead bool      `json:"final_read"`
 	Sweep     Judgement `json:"sweep"`
 	Porcupine Judgement `json:"porcupine"`
-	// Raw: the partition was small enough for porcupine to search it with the recorded invocation
-	// and completion times. In a larger one, the checker narrows these intervals first.
+	// Raw is true if porcupine searched the partition with the operations' recorded start and end
+	// times. That is too slow for a large partition, so the checker shortens the operations' time
+	// intervals first (see tighten).
 	Raw bool `json:"raw"`
-	// Windows is the number of short ranges of offsets that porcupine also searched with the
-	// recorded times. It is 0 if Raw is set.
+	// Windows is the number of short offset ranges of a large partition that porcupine searched
+	// with the recorded times, as a spot check. It is 0 if Raw is set.
 	Windows int `json:"windows"`
 	// Steps is the number of steps in porcupine's searches.
 	Steps int `json:"steps"`
@@ -261,8 +262,8 @@ const mostOfAName = 3
 // findings collects anomalies.
 type findings struct {
 	list []Anomaly
-	// A key is the name of an anomaly and its partition. count[k] is the number of anomalies with
-	// the key k. Of these, list[last[k]] is the last one in the list.
+	// For each anomaly name and partition, last is the index in list of the latest such anomaly,
+	// and count is how many were found, including those left out of list.
 	last  map[findingKey]int
 	count map[findingKey]int
 }

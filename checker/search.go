@@ -24,10 +24,9 @@ const (
 	// A search of n operations may take stepsAtLeast + n*stepsPerOperation steps.
 	stepsPerOperation = 20
 	stepsAtLeast      = 500_000
-	// A large partition is searched in pieces of pieceSize operations. Operations with the same
-	// call time stay together, which can make a piece longer. A piece that is longer than mostPiece
-	// is not searched: porcupine keeps a set of all the piece's operations for each step, so the
-	// memory grows with the square of the piece's length, and is 200 MB for mostPiece.
+	// Porcupine searches a large partition in pieces of pieceSize operations. A piece can be
+	// longer, because operations with the same call time stay together. Porcupine's memory grows
+	// with the square of a piece's length, so a piece above mostPiece (200 MB) is not searched.
 	pieceSize = 100
 	mostPiece = 40_000
 )
@@ -107,9 +106,9 @@ func operation(m *move, deadline histories.Index) porcupine.Operation {
 	return porcupine.Operation{ClientId: int(m.Process), Input: m, Call: int64(m.Invoked), Return: int64(deadline)}
 }
 
-// rawSearch runs porcupine on the operations of a small partition as they were recorded. It relies
-// on neither fillHoles nor widen, which prepare the input of the other checks, so it cross-checks
-// these two functions. It returns NotJudged if the partition is too large.
+// rawSearch runs porcupine on a small partition's operations exactly as they were recorded. The
+// other linearizability checks get input that fillHoles and widen have preprocessed, so a bug in
+// these two shows as a disagreement with rawSearch. It returns NotJudged for a large partition.
 func (p *partition) rawSearch(bounds []bound) Judgement {
 	wild := 0
 	for i := range p.sends {
@@ -201,9 +200,9 @@ func pieceLength(list []porcupine.Operation) int {
 	return n
 }
 
-// secondOpinion returns porcupine's judgement. If rawSearch had no result, porcupine searches
-// again. The second search is easier: fillHoles has placed the produces without an offset, and
-// tighten narrows the time intervals.
+// secondOpinion returns porcupine's judgement of the partition. That is raw, the result of
+// rawSearch, if raw is conclusive. Otherwise porcupine searches a simplified history, in which
+// every produce has an offset (see fillHoles) and operations overlap less (see tighten).
 func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {
 	if raw == Linearizable || raw == Illegal {
 		p.report.Raw = true

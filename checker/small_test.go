@@ -14,14 +14,14 @@ func call(op histories.Op, offset api.Offset) histories.Call {
 	return histories.Call{Op: op, Topic: topicOfGroup, Offset: offset}
 }
 
-// fails: an operation fails with an error code.
+// fails records an operation that fails with the given error code.
 func (r *reading) fails(c histories.Call, code api.Code) {
 	p := r.recorder.NewProcess()
 	r.recorder.Invoke(0, p, c)
 	r.recorder.Fail(0, p, code)
 }
 
-// reads: a fetch returns some records, a high watermark and a log start.
+// reads records a fetch that returns the offsets [from, to). Each value is its offset plus 100.
 func (r *reading) reads(from, to, highWatermark, start api.Offset) {
 	answer := histories.Answer{HighWatermark: highWatermark, LogStart: start}
 	for o := from; o < to; o++ {
@@ -30,20 +30,20 @@ func (r *reading) reads(from, to, highWatermark, start api.Offset) {
 	r.do(r.producer, call(histories.Fetch, from), answer)
 }
 
-// earliest: ListOffsets returns a log start.
+// earliest records a ListOffsets that returns found as the log start.
 func (r *reading) earliest(found api.Offset) {
 	c := call(histories.ListOffsets, 0)
 	c.Spec = api.OffsetSpec_EARLIEST
 	r.do(r.producer, c, histories.Answer{Offset: found})
 }
 
-// latest: ListOffsets returns an end of the log.
+// latest records a ListOffsets that returns found as the end of the log.
 func (r *reading) latest(found api.Offset) {
 	r.do(r.producer, call(histories.ListOffsets, 0), histories.Answer{Offset: found})
 }
 
-// glimpses: the outcome of a produce is unknown, but a fetch returns its record and then breaks
-// off.
+// glimpses records a produce of value 7 that times out. It then records a fetch that receives this
+// value at offset 6, but times out too.
 func (r *reading) glimpses() {
 	p := r.recorder.NewProcess()
 	r.recorder.Invoke(0, p, histories.Call{Op: histories.Produce, Topic: topicOfGroup, Values: []histories.Value{7}})
@@ -54,7 +54,7 @@ func (r *reading) glimpses() {
 	r.h.Events[len(r.h.Events)-1].Answer = &histories.Answer{Records: []histories.Record{{Offset: 6, Value: 7}}, HighWatermark: 7}
 }
 
-// finds: a search for a time stamp returns an offset and a log start.
+// finds records a ListOffsets by time stamp, whose answer has the given offset and log start.
 func (r *reading) finds(found, start api.Offset) {
 	c := call(histories.ListOffsets, 0)
 	c.Spec, c.Time = api.OffsetSpec_AT_TIME, 5

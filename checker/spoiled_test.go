@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// fetched: a fetch returns certain values, from an offset on.
+// fetched records a fetch that returns the values at consecutive offsets, starting at from.
 func (r *reading) fetched(from api.Offset, values ...histories.Value) {
 	answer := histories.Answer{HighWatermark: from + api.Offset(len(values))}
 	for i, v := range values {
@@ -19,7 +19,7 @@ func (r *reading) fetched(from api.Offset, values ...histories.Value) {
 	r.do(r.recorder.NewProcess(), call(histories.Fetch, from), answer)
 }
 
-// sends: a produce is acknowledged at an offset.
+// sends records a produce of the values that is acknowledged at the given offset.
 func (r *reading) sends(offset api.Offset, values ...histories.Value) {
 	r.do(r.recorder.NewProcess(), histories.Call{Op: histories.Produce, Topic: topicOfGroup, Values: values}, histories.Answer{Offset: offset})
 }

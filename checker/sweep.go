@@ -58,7 +58,8 @@ func sweep(items []item) (violations []violation, pairs int64) {
 	byLower := slices.Clone(byUpper)
 	slices.SortFunc(byUpper, func(a, b *item) int { return cmp.Or(cmp.Compare(a.upper, b.upper), cmp.Compare(a.invoke, b.invoke)) })
 	slices.SortFunc(byLower, func(a, b *item) int { return cmp.Or(cmp.Compare(a.lower, b.lower), cmp.Compare(a.invoke, b.invoke)) })
-	// Of the items with lower ranks than y, latest[c] is the one of class c that was invoked last.
+	// The loop visits each operation y in log order. Among the operations that precede y in the
+	// log, latest[c] is the one of class c that was invoked last.
 	var latest [classes]*item
 	var found [classes]bool
 	below := 0

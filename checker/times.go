@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// timeCheck has the checks of searches for time stamps.
+// timeCheck checks the answers to ListOffsets requests that look up a time stamp.
 type timeCheck struct{ *partition }
 
 // checkTimes checks the answers to searches for time stamps. The record at the returned offset must

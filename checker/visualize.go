@@ -81,8 +81,8 @@ func newView(p *partition, r *Report) *view {
 	return v
 }
 
-// center returns the offset around which the picture shows the log: that of the anomaly, or an end
-// of the log seen by one of the operations that prove the anomaly.
+// center returns the offset in the middle of the picture, normally the anomaly's offset. If the
+// anomaly has none, it is the log end that a read involved in the anomaly saw.
 func (v *view) center(a *Anomaly) api.Offset {
 	if a.Offset >= 0 {
 		return a.Offset

@@ -13,7 +13,7 @@ import (
 const (
 	// windowOffsets is the length of a window in offsets.
 	windowOffsets = 16
-	// windows is the number of windows if they are spread evenly over the log.
+	// windows is how many evenly spaced windows are checked in a log with no known violation.
 	windows = 3
 )
 
@@ -25,9 +25,9 @@ type window struct {
 	p         *partition
 	low, high api.Offset
 	list      []porcupine.Operation
-	// before: of the operations that show an end of at most low, the one that began last. after: of
-	// the operations that show an end of at least high, the one that ended first. The window leaves
-	// the others out, because these two constrain the order the most.
+	// before and after stand in for all operations outside the window, because they constrain the
+	// order the most. before is the last to begin of those that saw a log end <= low. after is the
+	// first to complete of those that saw a log end >= high.
 	before, after *porcupine.Operation
 }
 
@@ -88,8 +88,9 @@ func (p *partition) window(low api.Offset, bounds []bound) *window {
 	return w
 }
 
-// take adds to the window what an operation shows about the end of the log. The operation is a
-// read, or an append outside the window.
+// take adds operation o to the window as a read that saw a log end between least and most. o is a
+// real read, or an append outside the window. Of the operations on either side of the window, only
+// one is kept, in w.before or w.after.
 func (w *window) take(o *histories.Operation, deadline histories.Index, least, most api.Offset) {
 	below, above := most <= w.low, least >= w.high
 	switch {

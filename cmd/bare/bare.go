@@ -1,6 +1,7 @@
-// Package bare measures the machine's speed without a broker, for comparison. It sends batches over
-// loopback to three receivers ("copies"), each of which writes them to a file and syncs it. A batch
-// counts when two copies have synced it. There is no raft, no offset and no recovery.
+// Package bare is the baseline for benchmarks: it measures how fast this machine can replicate data
+// with no broker involved. A sender streams batches over loopback TCP to three receivers, called
+// copies. Each receiver writes the batches to its own file and syncs the file. A batch is done once
+// two of the three have synced it.
 package bare
 
 import (
@@ -43,11 +44,12 @@ func SyncRate(folder *osenv.Folder, d time.Duration) (float64, error) {
 type Stream struct {
 	batch   []byte
 	links   []net.Conn
-	acks    chan ack // has room for all batches in flight and each copy's error, so no copy blocks
+	acks    chan ack // buffered, so that a receiver never blocks on sending an ack or an error
 	running sync.WaitGroup
 }
 
-// ack is a copy's answer to a batch. err is nil if the copy has written and synced the batch.
+// ack is a receiver's reply to one batch. copy is the receiver's index, and err is nil if the batch
+// was written and synced.
 type ack struct {
 	copy int
 	err  error
@@ -127,8 +129,8 @@ func (s *Stream) startCopy(folder *osenv.Folder, i int) error {
 	return nil
 }
 
-// groupCommit writes and syncs together all that has arrived for copy i, and acknowledges each
-// complete batch. It returns when the connection ends or the disk fails.
+// groupCommit is the loop of receiver i. It writes the bytes that have arrived with a single sync,
+// and acknowledges each complete batch. It returns when the connection ends or the disk fails.
 func (s *Stream) groupCommit(i int, in net.Conn, file osenv.File) error {
 	buffer := make([]byte, groupBytes)
 	for at, unacked := 0, 0; ; {

@@ -15,7 +15,7 @@ type clusters struct {
 	running map[string]*cluster.Cluster // by column.clusterName
 }
 
-// of returns the column's cluster, or nil if it does not run.
+// of returns the cluster on which column c is measured, or nil if that cluster is not running.
 func (cs *clusters) of(c column) *cluster.Cluster { return cs.running[c.clusterName()] }
 
 func (cs *clusters) start(ctx context.Context, c column) error {
@@ -38,7 +38,7 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 	return err
 }
 
-// startAlone replaces all clusters by a new one for the column.
+// startAlone kills and deletes all running clusters, and starts a fresh one for column c.
 func (cs *clusters) startAlone(ctx context.Context, c column) error {
 	if err := cs.removeAll(); err != nil {
 		return err

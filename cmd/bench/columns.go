@@ -29,7 +29,8 @@ type column struct {
 	binary string // path of the server program; only for Reprise and NATS
 }
 
-// chooseColumns returns the columns of --systems, and then those of --reprise.
+// chooseColumns returns the columns of the result table: one for each system in --systems, and then
+// one for each extra binary given with --reprise.
 func (f *flags) chooseColumns() ([]column, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -84,7 +85,7 @@ func (c column) clusterName() string {
 	return c.name
 }
 
-// obstacle says why this machine cannot run the column. It is empty if the machine can.
+// obstacle returns why the column's system cannot run on this machine, or "" if it can.
 func (c column) obstacle() string {
 	switch {
 	case c.isKafka() && !onPath("java"):

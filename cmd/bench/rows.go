@@ -49,8 +49,8 @@ var allRows = []row{
 	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
 }
 
-// chooseRows returns the rows that --rows selects. It adds fullLoadRow if latencyRow needs that
-// row's result to choose its rate.
+// chooseRows returns the benchmarks (table rows) that --rows selects. Without --latency-rate, the
+// latency benchmark derives its rate from the throughput of fullLoadRow, so it selects that too.
 func (f *flags) chooseRows() ([]row, error) {
 	chosen := make(map[string]bool)
 	for _, pattern := range f.rows {

@@ -104,7 +104,7 @@ func (s *session) runTurn(ctx context.Context, r row, c column) {
 		s.table.Note(r.name, c.name, obstacle)
 		return
 	}
-	runtime.GC() // so that no client pays for the garbage of another
+	runtime.GC() // so that the previous measurement's garbage is not collected during this one
 	figures, err := s.measure(ctx, r, c)
 	if err == nil {
 		s.table.Add(r.name, c.name, figures...)
@@ -130,9 +130,9 @@ func (s *session) measure(ctx context.Context, r row, c column) ([]table.Figure,
 	})
 }
 
-// latencyRate returns the produce rate for the latency row: --latency-rate if given, or else half
-// of the column's throughput in fullLoadRow, so that the system is busy but not saturated. It
-// returns 0 if that throughput has not been measured.
+// latencyRate returns how many records per second to produce while the latency of system c is
+// measured. Unless --latency-rate sets it, the rate is half of the system's measured throughput, so
+// that the system is busy but not saturated. Without such a measurement the rate is 0.
 func (s *session) latencyRate(c column) float64 {
 	if s.flags.latencyRate > 0 {
 		return float64(s.flags.latencyRate)

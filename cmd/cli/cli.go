@@ -22,9 +22,8 @@ const (
 	Failed = 1
 	// Usage: the command line is invalid.
 	Usage = 2
-	// killed: a second SIGINT or SIGTERM ended the program. Normally the program then dies of the
-	// signal; it uses this code if it was started with the signal ignored. Shells use 130 for
-	// SIGINT.
+	// killed is the exit code after a second SIGINT or SIGTERM, if re-raising the signal fails to
+	// kill the program (see end). 130 is the code that shells report for SIGINT.
 	killed = 130
 	// unread: the program that read the output has ended. The value is the one that shells use for
 	// SIGPIPE.
@@ -80,9 +79,9 @@ func end(s os.Signal) {
 	os.Exit(killed)
 }
 
-// OutliveReaders lets the program continue when nobody reads its output any more. Commands such as
-// serve call it, because they do more than print. Other commands end when their reader ends, for
-// example in a pipe to head.
+// OutliveReaders ignores SIGPIPE, so that the program keeps running when its output pipe is closed.
+// Commands that do more than print, such as serve, call it. The others exit on a closed pipe, as
+// when their output goes to head.
 func OutliveReaders() { signal.Ignore(syscall.SIGPIPE) }
 
 // readerEnded reports whether a command failed because the reader of its output has ended.

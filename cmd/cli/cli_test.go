@@ -60,8 +60,8 @@ func TestSecondSignal(t *testing.T) {
 // SIGHUP asks a program to stop. Repeated SIGHUPs do not kill the program, unlike a second SIGINT.
 // Under nohup, a program ignores SIGHUP.
 func TestHangUp(t *testing.T) {
-	// If this test runs under nohup, it ignores SIGHUP, and its child would inherit that. So handle
-	// SIGHUP here: a child does not inherit handlers.
+	// Under nohup, the child would inherit an ignored SIGHUP from this process. Installing a
+	// handler here prevents that, because exec resets a handled signal to its default action.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	program := exec.Command(os.Args[0])
 	in, said := startStubborn(t, program)

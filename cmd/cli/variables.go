@@ -25,8 +25,9 @@ func VariableName(prefix, flag string) string {
 	return prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// TakeVariables sets each flag that is not given to the value of its environment variable. It
-// leaves the field Changed of these flags false.
+// TakeVariables sets each flag that is missing from the command line to the value of its
+// environment variable. Flag.Changed stays false, so that it still means "given on the command
+// line".
 func TakeVariables(flags *pflag.FlagSet) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// TestTimes checks that the timeouts of all packages fit together. Each line of the list has two
-// times. The first must be below the second, for the reason that follows.
+// TestTimes checks that the timeouts of different packages are consistent with each other. Each row
+// of the table below has two durations, and the reason why the first must be the shorter.
 func TestTimes(t *testing.T) {
 	of := loadTimes(t)
 	var (
@@ -21,13 +21,14 @@ func TestTimes(t *testing.T) {
 		missed   = 2 * tick * of("replica.electionTicks")
 		silent   = tick * of("broker.silentTicks")
 		handover = tick * of("broker.shutdownTicks")
-		// forgotten is the time that a node needs to notice a silently dropped connection. It
-		// probes after quietTime, and waits headStart before and after trying a new connection.
+		// forgotten is how long it takes to notice a silently dropped connection: quietTime until a
+		// probe is sent, one headStart until a new connection is tried, and a second headStart
+		// until the old one is given up.
 		forgotten = of("rpc.quietTime") + 2*of("rpc.headStart")
 		dial      = of("rpc.dialTimeout")
 		keepalive = of("rpc.aliveTime") + of("rpc.aliveTimeout")
 		attempt   = of("core.AttemptTimeout")
-		again     = dial + of("core.BackoffMax") // until the next attempt is sent
+		again     = dial + of("core.BackoffMax") // longest time to reconnect and retry
 		session   = of("core.Session")
 		beats     = session / of("core.heartbeatsPerLease")
 		call      = of("broker.callPatience")
@@ -68,8 +69,8 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// loadTimes returns a function that finds a time in the source by the name of its constant or
-// field, such as broker.Tick. For a field, it finds the first value that the code assigns.
+// loadTimes parses the source code, and returns a function that looks up a duration by name, such
+// as "broker.Tick". If the name is a struct field, the result is the first constant assigned to it.
 func loadTimes(t *testing.T) func(name string) time.Duration {
 	t.Helper()
 	watch(t)

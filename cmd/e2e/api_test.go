@@ -50,7 +50,7 @@ func TestProgramsCompile(t *testing.T) {
 // path. A move breaks no program, because the old package keeps aliases.
 var moved = strings.NewReplacer(module+"/sim/prng.", module+"/broker/prng.")
 
-// isMove reports whether a message is only about a type that has moved to another package.
+// isMove reports whether an apidiff message says only that a type has moved to another package.
 func isMove(message string) bool {
 	_, change, _ := strings.Cut(message, ": changed from ")
 	before, now, changed := strings.Cut(change, " to ")

@@ -39,8 +39,9 @@ var intended = map[string]string{
 }
 
 var (
-	// flagLine matches the line about a flag in the help text. A release may rename the placeholder
-	// for the flag's value, such as NAME, but not add or remove it.
+	// flagLine matches a flag's line in the help text. It captures the short name, the long name, a
+	// boolean's "[=true|false]", the value's placeholder (such as NAME) and the description. The
+	// test compares only whether there is a placeholder, so a release may rename it.
 	flagLine = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([a-z0-9-]+)(\[=true\|false\])?( [^ ]+)?  +(.*)$`)
 	fallback = regexp.MustCompile(`\(default ([^)]*)\)$`)
 	variable = regexp.MustCompile(`\bREPRISE_[A-Z_]+\b`)

@@ -26,8 +26,8 @@ type release struct {
 	name string
 	// source is the folder with the release's source code.
 	source string
-	// reprise is the path of the release's command. worker is the path of a test program, which is
-	// built from the folder worker with the release's client.
+	// reprise and worker are paths of binaries: the release's reprise command, and the test program
+	// in ./worker, compiled against the release's client library.
 	reprise, worker string
 }
 
@@ -77,7 +77,8 @@ func releases(t *testing.T) (first, today *release) {
 	return first, today
 }
 
-// build builds the command reprise from the folder source, and the worker from the folder workers.
+// build compiles a release's two binaries: ./cmd/reprise in the directory source, and ./worker in
+// the directory workers.
 func build(name, source, workers string) (*release, error) {
 	r := &release{name: name, source: source}
 	for _, b := range []struct {

@@ -17,7 +17,7 @@ func (c *cluster) sameBytes() {
 	for _, n := range c.nodes {
 		c.awaitCaughtUp(n)
 	}
-	logs := map[string][]map[string]string{} // the replicas of each group
+	logs := map[string][]map[string]string{} // by raft group: each replica's file contents by name
 	for _, n := range c.nodes {
 		if code := n.process.end(syscall.SIGTERM); code != 0 {
 			c.t.Errorf("%v ends with exit code %d", n, code)

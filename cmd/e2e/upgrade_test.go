@@ -35,7 +35,8 @@ func TestRollingUpgrade(t *testing.T) {
 		// As long as one node runs the first release, the cluster's level is not raised.
 		{1, today, syscall.SIGTERM}, {2, today, syscall.SIGKILL}, {1, first, syscall.SIGKILL},
 		{3, today, syscall.SIGTERM}, {2, first, syscall.SIGTERM}, {3, first, syscall.SIGKILL},
-		// After these steps the level rises, and no node can return to the first release.
+		// The last three steps upgrade every node. Then the level rises, which rules out a
+		// downgrade.
 		{3, today, syscall.SIGTERM}, {1, today, syscall.SIGKILL}, {2, today, syscall.SIGTERM},
 	} {
 		if level := c.level(); level != 0 {

@@ -192,8 +192,8 @@ func (f *aclFlags) filters() ([]*api.Acl, error) {
 	return each(list, f.principals, func(a *api.Acl, p string) { a.Principal = p }), nil
 }
 
-// resources copies common for each resource given by flags, and sets the resource in the copy.
-// Without such flags, it returns only common.
+// resources returns one copy of the template ACL common for each resource named by --topic, --group
+// or --cluster. If no resource is named, it returns just the template.
 func (f *aclFlags) resources(common *api.Acl) []*api.Acl {
 	var list []*api.Acl
 	one := []*api.Acl{common}

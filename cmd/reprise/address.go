@@ -10,9 +10,9 @@ import (
 // if the user names none. Its port is the default port of Kafka. Tests use another address.
 var defaultAddress = "127.0.0.1:9092"
 
-// tryDefaultAddress returns an error if no node answers at the default address. Commands wait for a
-// cluster that the user has named. They do not wait for one at the default address, because there
-// may never have been a cluster.
+// tryDefaultAddress dials the default address once, and returns an error if nothing listens there.
+// So a command without --bootstrap fails at once, instead of retrying until its timeout for a
+// cluster that may never have been started.
 func tryDefaultAddress(timeout time.Duration) error {
 	conn, err := net.DialTimeout("tcp", defaultAddress, timeout)
 	if err != nil {

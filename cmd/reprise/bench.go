@@ -125,7 +125,7 @@ func (b *bench) startDev() error {
 	if err != nil {
 		return err
 	}
-	// Clear the security settings from the environment: the --dev cluster has no TLS or users.
+	// The --dev cluster has no TLS or users, so ignore any TLS and login settings.
 	b.bootstrap, b.security = b.cluster.Bootstrap(), security{}
 	fmt.Fprintf(b.out, "%d nodes in this process, data in %s on %s\n", b.nodes, b.cluster.Data(), fs)
 	return nil
@@ -155,7 +155,8 @@ func (b *bench) measureAll(ctx context.Context) error {
 	return b.compare(best, perBatch)
 }
 
-// compare measures the machine's speed without a broker.
+// compare prints how fast this machine syncs and replicates data without a broker, and compares
+// best, the broker's records per second, with that. perBatch is the number of records in a batch.
 func (b *bench) compare(best, perBatch float64) error {
 	folder, err := osenv.OpenFolder(filepath.Join(b.cluster.Data(), "bare"))
 	if err != nil {

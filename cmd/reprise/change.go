@@ -43,7 +43,7 @@ func (c *connection) registerYes(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "do not ask, on a terminal, before it is done")
 }
 
-// errDeclined is the error of a command whose question was not answered with yes.
+// errDeclined is returned when the user does not answer a confirmation prompt with yes.
 var errDeclined = errors.New("nothing was changed; only y or yes goes on")
 
 // confirm asks the user whether to do something that cannot be undone. Without a terminal it does

@@ -141,8 +141,8 @@ func isSettled(p *api.PartitionInfo) bool {
 	return p != nil
 }
 
-// wait checks the cluster again and again until done returns true. It gives up when the time is
-// over, or after a permanent error. late is the message for the user when the time is over.
+// wait polls the cluster's metadata until done returns true, ctx ends, or a request fails with a
+// permanent error. late says what is still pending, for the error message when ctx ends.
 func (t *target) wait(ctx context.Context, cl *client.Client, late string, done func(*api.MetadataResponse, *api.PartitionInfo) bool) error {
 	var topics []string
 	if t.topic != "" {

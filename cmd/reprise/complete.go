@@ -70,9 +70,9 @@ func addCompletions(cmd *cobra.Command) {
 	}
 }
 
-// complete returns a function that completes names in the cluster, such as topics. most is how many
-// names the command takes, or 0 for a flag. The function prints no errors, because the user is
-// still typing.
+// complete returns a shell completion function that offers names fetched from the cluster. It
+// offers none once the number of arguments reaches most; 0 means no limit. It prints no errors,
+// because the user is still typing.
 func complete(names listNames, most int) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
 		c, err := connectionOf(cmd)

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
-// A shell completes the names that the cluster has.
+// Shell completion offers the cluster's topics, groups, users and nodes, and topic config names.
 func TestCompletion(t *testing.T) {
 	c := embed.Run(t, embed.Config{Nodes: 1})
 	t.Setenv(bootstrapVariable, c.Bootstrap()[0])
@@ -49,7 +49,8 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// Where no cluster answers, completion is quick and says nothing.
+// If the cluster cannot be reached, shell completion returns within a second, with no candidates
+// and no error. The output ":4" is cobra's directive not to complete file names.
 func TestCompletionWithoutACluster(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -32,8 +32,8 @@ func wantRows(t *testing.T, page string, rows ...string) {
 
 const configurationPage = "../../docs/configuration.md"
 
-// The page docs/configuration.md lists every flag of serve, with its variable, its name in the file
-// and its default.
+// The page docs/configuration.md lists every flag of 'reprise serve', with the flag's environment
+// variable and default.
 func TestConfigurationPage(t *testing.T) {
 	newServe().Flags().VisitAll(func(f *pflag.Flag) {
 		value := cmp.Or(strings.Trim(f.DefValue, "[]"), "-")

@@ -28,7 +28,7 @@ type connection struct {
 	security security
 	// says returns where to write messages to the user. If says is nil, there are no messages.
 	says    func() io.Writer
-	outlook *explanation // why the command is slow; set by withClient
+	outlook *explanation // tells the user why a command is slow; set by withClient
 	flags   *pflag.FlagSet
 	yes     bool // --yes: do not ask for confirmation
 }

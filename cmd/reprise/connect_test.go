@@ -69,8 +69,8 @@ func TestWhichCluster(t *testing.T) {
 	}
 }
 
-// 'reprise bench --dev' drops all security flags, because its own cluster has no users. Then the
-// command must not log in, even if $REPRISE_USER is set.
+// A connection with empty security settings does not log in, even if $REPRISE_USER is set. 'reprise
+// bench --dev' relies on this: it clears the settings, because its cluster has no users.
 func TestNoLoginWithoutFlags(t *testing.T) {
 	t.Setenv(userVariable, "ann")
 	t.Setenv(passwordVariable, "secret")

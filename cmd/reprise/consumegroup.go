@@ -120,7 +120,8 @@ func (g *groupConsumer) follow() error {
 		}
 		records, err := g.poll()
 		if errors.Is(err, &client.Error{Code: api.Code_POLL_OVERDUE}) {
-			// The program that reads the output had paused, so the member polled too late.
+			// The member polled too late, because printing was blocked by a slow reader of stdout.
+			// Report that and keep polling.
 			fmt.Fprintln(g.log, err)
 			continue
 		}
@@ -147,9 +148,9 @@ func (g *groupConsumer) follow() error {
 	}
 }
 
-// checkOutage probes the cluster, and tells the user when an outage begins or ends. A member that
-// owns no partitions needs the probe to tell an outage or a missing topic from the normal case that
-// other members own all partitions.
+// checkOutage probes the cluster, and tells the user when an outage begins or ends. Having no
+// partitions does not by itself show an outage or a missing topic, because other members may own
+// them all.
 func (g *groupConsumer) checkOutage() {
 	began := time.Now()
 	err := g.ask(g.ctx)
@@ -173,8 +174,8 @@ func (g *groupConsumer) poll() ([]client.GroupRecord, error) {
 	return records, err
 }
 
-// commit commits the printed records of some partitions. It only logs an error, because the next
-// commit may succeed. run returns the error of the last commit.
+// commit commits the offsets of the printed records, in the partitions p for which of(p) is true. A
+// failure is only logged and kept in g.failed, because a later commit may succeed.
 func (g *groupConsumer) commit(of func(core.TopicPartition) bool) {
 	g.lastTime = time.Now()
 	var list []core.CommitPosition

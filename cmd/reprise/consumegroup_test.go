@@ -100,8 +100,8 @@ func TestGroupConsumerLosesAPartition(t *testing.T) {
 	}
 }
 
-// When --max records are printed, the consumer's context ends. The consumer still commits once,
-// with another context.
+// Printing the last of --max records cancels the consumer's context. The final commit must still
+// succeed, so it needs a context of its own.
 func TestGroupConsumerHasEnough(t *testing.T) {
 	g, m, stop := scriptedConsumer(t)
 	log := &bytes.Buffer{}

@@ -73,7 +73,7 @@ type so that the others find the cluster.`,
 // defaultPort is the port of the default address.
 func defaultPort() int {
 	_, text, _ := net.SplitHostPort(defaultAddress)
-	port, _ := strconv.Atoi(text) // 0 is any port
+	port, _ := strconv.Atoi(text) // on error the port is 0, which means any free port
 	return port
 }
 

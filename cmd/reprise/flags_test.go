@@ -69,7 +69,8 @@ func TestElectionOfMeta(t *testing.T) {
 	}
 }
 
-// A node does not advertise an address like 0.0.0.0, at which other machines reach only themselves.
+// 'reprise serve' refuses to advertise a wildcard address such as 0.0.0.0, because a machine that
+// dials it connects to itself.
 func TestAdvertisedHost(t *testing.T) {
 	for args, says := range map[string]string{
 		"--listen :9001":                                   "at :9001, which is themselves",

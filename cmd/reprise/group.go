@@ -96,7 +96,7 @@ type groupOffsetView struct {
 
 	id      uint64 // of the topic
 	deleted bool   // the topic is deleted
-	added   bool   // a partition added later, which the group reads from its log start
+	added   bool   // added to the topic later, so the group reads it from its log start
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -120,7 +120,8 @@ func newGroupDescribe() *cobra.Command {
 	return cmd
 }
 
-// describeGroup asks for a group, and for the ends of its partitions.
+// describeGroup fetches a consumer group's members and committed offsets, and each partition's end
+// offset to compute the lag.
 func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name string) (*groupView, error) {
 	d, err := cl.DescribeGroup(ctx, name)
 	if err != nil {
@@ -143,7 +144,7 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 	asking := make(chan struct{}, maxAsked)
 	for i := range v.Partitions {
 		if _, there := names[v.Partitions[i].id]; !there {
-			continue // deleted, or the user may not describe it
+			continue // the topic is deleted, or the user is not authorized to describe it
 		}
 		asking <- struct{}{}
 		wg.Go(func() {
@@ -158,7 +159,7 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 	return v, nil
 }
 
-// maxAsked bounds the partitions whose ends are requested at once.
+// maxAsked is the maximum number of concurrent requests for partitions' end offsets.
 const maxAsked = 1024
 
 // ask gets the start and end offset of the partition. It ignores errors, so that one partition

@@ -65,7 +65,7 @@ func (f *resetFlags) check(given func(string) bool) error {
 	for _, name := range []string{"to-earliest", "to-latest", "to-offset", "to-time", "shift-by"} {
 		switch {
 		case name == "to-earliest" && !f.toEarliest, name == "to-latest" && !f.toLatest:
-			// A flag that is set to false asks for nothing.
+			// Treat --to-earliest=false and --to-latest=false as not given.
 		case given(name) && f.what != "":
 			return cli.Usagef("--%s and --%s both say where to; give one", f.what, name)
 		case given(name):
@@ -135,7 +135,7 @@ func (f *resetFlags) reset(ctx context.Context, cl *client.Client, group string,
 	})
 }
 
-// plan lists the resets by topic and partition.
+// plan returns the current and the new offset of each partition to reset. It changes nothing.
 func (f *resetFlags) plan(ctx context.Context, cl *client.Client, group string) ([]resetView, error) {
 	offsets, err := cl.FetchOffsets(ctx, group)
 	if err != nil {
@@ -197,5 +197,5 @@ func (f *resetFlags) target(ctx context.Context, cl *client.Client, v resetView)
 	return min(max(to, start), end), nil
 }
 
-// shifted returns the sum of two numbers, limited to the largest offset.
+// shifted returns from+by, or math.MaxInt64 if the sum would overflow.
 func shifted(from, by int64) int64 { return from + min(by, math.MaxInt64-from) }

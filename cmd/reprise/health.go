@@ -26,8 +26,8 @@ const (
 // serves reports whether a raft group in this state has a leader.
 func (h health) serves() bool { return h == healthy || h == degraded }
 
-// nodeReports holds the answers of nodes. heard has all answers. nodes and groups have only the
-// answers from one cluster.
+// nodeReports holds the status that each queried node reported. heard has every report. The maps
+// nodes and groups leave out nodes whose cluster id differs from the field cluster.
 type nodeReports struct {
 	heard   []*nodeReport
 	cluster string
@@ -35,8 +35,8 @@ type nodeReports struct {
 	groups  map[uint64]map[uint64]*api.GroupStatus // by node and group
 }
 
-// viewCluster combines the answers of the nodes. passing is true if the state may change in a
-// moment, as during an election.
+// viewCluster builds the cluster's status from the nodes' reports. passing is true if the status is
+// probably transient, as during an election.
 func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	m, confirmed := chooseMetadata(heard)
 	w := gather(heard, m.ClusterId)
@@ -68,8 +68,8 @@ func chooseMetadata(heard []*nodeReport) (m *api.MetadataResponse, confirmed boo
 			answer[t.node.ClusterId]++
 		}
 	}
-	// Compare the clusters first. A node that lost its disk may have founded a new cluster, and that
-	// cluster must not win.
+	// Rank a node first by how many answering nodes share its cluster id. A node that lost its disk
+	// may have founded a new cluster on its own, and its metadata must not be chosen.
 	rank := func(t *nodeReport) []int {
 		return []int{answer[t.node.ClusterId], len(t.known.GetNodes()), int(statusOf(t.node, uint64(api.MetaGroup)).GetApplied())}
 	}
@@ -122,7 +122,7 @@ func (w *nodeReports) at(address string) *nodeReport {
 
 // quorum is the state of a raft group's voters.
 type quorum struct {
-	leader uint64 // a node, 0 for none
+	leader uint64 // the leader's node id, or 0 if there is no leader
 	// voters counts all voters. answer counts the voters that answer.
 	voters, answer int
 	majority       bool
@@ -213,7 +213,8 @@ func (w *nodeReports) leader(id uint64, claim *api.GroupStatus, nodeOf map[uint6
 	return node
 }
 
-// viewMeta describes the meta group. Confirmed metadata proves that the group has a majority.
+// viewMeta returns the status of the meta group. confirmed says that m came from a quorum read,
+// which proves that the group has a leader and a majority, whichever nodes answered this command.
 func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView {
 	nodeOf := make(map[uint64]uint64) // in the meta group, replica ids equal node ids
 	for _, node := range m.Nodes {
@@ -287,9 +288,9 @@ func (w *nodeReports) strangers(m *api.MetadataResponse) []strangerView {
 // viewPartition describes a partition. soon is true if its state may change in a moment, for
 // example during an election.
 //
-// Sometimes a leader answers, but too few other replicas do. Then either the leader is cut off and
-// will step down, or this machine cannot reach the other replicas. If a majority has confirmed the
-// metadata, viewPartition assumes that only this machine cannot reach them.
+// If the leader answers but a majority of the replicas does not, either the leader is isolated and
+// will step down, or only this command cannot reach the others. viewPartition assumes the latter,
+// and shows the leader, if a quorum read of the metadata succeeded (confirmed).
 func (w *nodeReports) viewPartition(topic string, p *api.PartitionInfo, confirmed bool) (v partitionView, soon bool) {
 	nodeOf := make(map[uint64]uint64)
 	for _, r := range p.Replicas {

@@ -18,7 +18,8 @@ const (
 	// maxLine limits a line of standard input, in bytes. A topic's max.message.bytes cannot be
 	// larger.
 	maxLine = 8 << 20
-	// maxJSONLine has room for a record of maxLine bytes in JSON, even if every byte is escaped.
+	// maxJSONLine limits a line of JSON input. It fits a record of maxLine bytes even if each byte
+	// takes six (\u00XX), plus 1 MiB for the other fields.
 	maxJSONLine = 6*maxLine + 1<<20
 )
 
@@ -103,7 +104,7 @@ func (i input) scan(ctx context.Context, in io.Reader, to chan<- readRecord) {
 		in = textfile.NewReader(in)
 	}
 	scanner := bufio.NewScanner(in)
-	scanner.Buffer(nil, i.maxLine+2) // the bound plus the line's end
+	scanner.Buffer(nil, i.maxLine+2) // 2 more bytes for "\r\n"
 	scanner.Split(splitLines)
 	number := 1
 	for ; ctx.Err() == nil && scanner.Scan(); number++ {

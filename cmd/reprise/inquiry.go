@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// directCalls sends single requests to chosen nodes. A client.Client would retry and use other
-// nodes, but here a missing answer is a result too.
+// directCalls sends a request once, to one given node, so that the caller learns whether that node
+// answers. A client.Client would hide a failure by retrying on other nodes.
 type directCalls struct {
 	driver  *osenv.Driver
 	network *rpc.ClientNetwork

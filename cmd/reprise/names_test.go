@@ -13,8 +13,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/server"
 )
 
-// A new node with --init and --join waits until it can look up the other nodes. So nodes that start
-// at the same time find each other. All other nodes start at once.
+// A new node with both --init and --join retries the DNS lookup of its peers until all names
+// resolve, so that nodes that start together form one cluster. A node that has data, or only one of
+// the flags, looks up nothing.
 func TestNamesAreAwaited(t *testing.T) {
 	join := []env.Endpoint{"10.0.0.1:9001", "a.example.org:9001", "b.example.org:9001"}
 	for _, c := range []struct {

@@ -166,8 +166,8 @@ func (p *producer) produceLines(ctx context.Context, in io.Reader, out io.Writer
 	return nil
 }
 
-// send starts to produce a record. Once the record is being sent, the end of ctx does not cancel
-// it.
+// send hands a record to the client. Canceling ctx aborts only a ProduceAsync that is still
+// blocked. Once that call has returned, the record is detached from ctx and stays in flight.
 func (p *producer) send(ctx context.Context, record client.Record) *client.Produced {
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	begun := context.AfterFunc(ctx, cancel)
@@ -175,7 +175,8 @@ func (p *producer) send(ctx context.Context, record client.Record) *client.Produ
 	return p.client.ProduceAsync(own, p.mode, p.topic, p.partition, record)
 }
 
-// After longWait without an acknowledgement, an outage is reported. An election takes less time.
+// longWait is how long a record may stay unacknowledged before the user is told of an outage. It is
+// longer than a leader election, so that elections are not reported.
 const longWait = 3 * time.Second
 
 // await waits for the outcome of a record, and reports an outage if that takes long.

@@ -145,7 +145,7 @@ func TestRealGarbageOnThePort(t *testing.T) {
 	c.wantServing("first")
 }
 
-// throw sends bytes. Then it reads until the node closes the connection, but only for a short time.
+// throw sends garbage to a node, and reads until the node closes the connection or 2 s pass.
 func throw(t *testing.T, address, garbage string) {
 	const while = 2 * time.Second
 	link, err := net.DialTimeout("tcp", address, settleTime)
@@ -164,7 +164,8 @@ func throw(t *testing.T, address, garbage string) {
 	}
 }
 
-// A node that cannot run as requested ends with a reason, and changes no existing data.
+// 'reprise serve' with invalid flags, or an unusable address or data folder, exits with an error
+// that names the cause. A node that is already running keeps its data and still serves.
 func TestRealUnusableNodes(t *testing.T) {
 	c := newCluster(t, 1)
 	c.command("topic", "create", "t")
@@ -257,8 +258,8 @@ func TestRealFolderOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A node whose disk has less free space than its reserve refuses records and says what to do. It
-// still serves reads, and accepts records again when the reserve is free.
+// A node with less free disk space than --reserve-bytes refuses produces with STORAGE_FULL, but
+// still serves reads. Restarted without the huge reserve, it accepts records again.
 func TestRealReserve(t *testing.T) {
 	c := newCluster(t, 1)
 	c.command("topic", "create", "t")

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// settleTime limits waits, so that a test fails instead of hanging. It is not a promise of the
-// product.
+// settleTime is how long a test waits for a condition before it fails. It only prevents hangs, and
+// says nothing about how fast the broker must be.
 const settleTime = time.Minute
 
 // node is one `reprise serve`, which the test may restart.
@@ -130,7 +130,7 @@ func (c *cluster) newClient(config client.Config) *client.Client {
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = cl.Close(ctx) // operations still in flight are for the test itself to check
+		_ = cl.Close(ctx) // this is only cleanup: each test checks its own operations' results
 	})
 	return cl
 }

@@ -23,7 +23,7 @@ func TestRealCoordinatorKilled(t *testing.T) {
 	)
 	c := newCluster(t, 3)
 	c.command("topic", "create", topic, "--partitions", "2")
-	// Create the consumer groups' internal topic by hand: any number of partitions must work.
+	// Create __groups explicitly, to check that it works with a non-default number of partitions.
 	c.command("topic", "create", api.GroupsTopic, "--partitions", "2")
 	g := &groupRun{chaos: &chaos{cluster: c, topic: topic}, group: group, topicID: c.metadata(topic).Topics[0].Id, partitions: 2}
 	cl := c.newClient(client.Config{})

@@ -21,8 +21,8 @@ func TestRealDev(t *testing.T) {
 	tryDev(t, true)
 }
 
-// tryDev runs "reprise dev" and the commands that it prints. If named is true, the cluster's
-// address is not the default one, so the commands must contain it.
+// tryDev runs "reprise dev", and then the example commands that it prints. named says that the
+// default address is taken, so the examples must export REPRISE_BOOTSTRAP.
 func tryDev(t *testing.T, named bool) {
 	t.Helper()
 	cluster := start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")

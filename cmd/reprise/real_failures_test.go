@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Each subtest provokes one bug that is known from other brokers. TestRealCluster and the simulator
-// provoke the same bugs under load and combined.
+// Each subtest checks that Reprise does not have a bug known from other brokers, and is named after
+// that bug. TestRealCluster and the simulator cover the same scenarios combined and under load.
 func TestRealFailures(t *testing.T) {
 	for _, f := range []struct {
 		name string
@@ -344,8 +344,8 @@ func produceTooEarly(t *testing.T) {
 	}
 }
 
-// A partition that has seen 20,000 producers is not much slower than one that has seen ten. Both
-// are timed with the same work, in turns.
+// costOfProducers checks that producing to a partition that has seen 20,000 producer ids takes at
+// most 4 times as long as to one that has seen 10. The two are timed alternately.
 func costOfProducers(t *testing.T) {
 	const few, many, rounds, records, inFlight, limit = 10, 20_000, 50, 1000, 500, 4
 	c := newCluster(t, 1)

@@ -167,7 +167,7 @@ func (g *groupRun) checkCommitted(ends []int64) error {
 	return nil
 }
 
-// lookOn starts to read all committed offsets again and again. A call of awaitDrained ends this.
+// lookOn polls the group's committed offsets in the background, until g.stopLooking is called.
 func (g *groupRun) lookOn() {
 	ctx, stop := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
@@ -291,8 +291,9 @@ func (g *groupRun) finalRead() {
 	}
 }
 
-// judgeMembers adds the members' histories to the recording. It checks that every record was
-// processed, and none twice without a reason.
+// judgeMembers adds the members' histories to the recording. It checks that every acknowledged
+// record was processed, and was redelivered only after a crash, a lost partition or a failed
+// commit.
 func (g *groupRun) judgeMembers() {
 	g.t.Helper()
 	processed, shared := map[recordAt]histories.Value{}, newHandings()

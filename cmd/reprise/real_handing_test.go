@@ -14,8 +14,8 @@ import (
 // stint is a period during which one consumer process owned one partition.
 type stint struct {
 	life *life
-	// ended is the event that ended the stint: Revoked or Lost. If neither was recorded, ended is
-	// Assigned.
+	// ended says how the ownership ended: Revoked or Lost. It keeps its initial value, Assigned, if
+	// the process recorded neither, as when it was killed.
 	ended histories.Op
 	// committed is the highest offset whose commit was acknowledged.
 	committed int64
@@ -50,7 +50,7 @@ type handing struct {
 // handings are all deliveries, by record.
 type handings struct {
 	of map[recordAt][]handing
-	// twice[r] counts the repeated deliveries for the reason r, as stint.excuse returns it.
+	// twice counts redeliveries by cause, such as "crashed". The key "" counts unexplained ones.
 	twice map[string]int
 }
 
@@ -95,7 +95,8 @@ func (h *handings) add(l *life, history *histories.History) {
 	}
 }
 
-// judge checks that every repeated delivery had a reason.
+// judge fails the test if a record was delivered again, unless its previous receiver had crashed,
+// lost the partition or failed to commit.
 func (h *handings) judge(t *testing.T) {
 	t.Helper()
 	const shown = 5

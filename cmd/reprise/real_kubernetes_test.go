@@ -78,8 +78,9 @@ func TestRealKubernetes(t *testing.T) {
 		t.Fatalf("the set is %+v", set)
 	}
 	folder := t.TempDir()
-	// names has four strings for each pod: its long address in docs/kubernetes.md, the local
-	// address that replaces it, its short address, and the local address again.
+	// names holds old, new pairs for strings.NewReplacer. Each pod has two pairs, which map its
+	// full and its short DNS address to one local address. So names[4*i+1] is pod i's local
+	// address.
 	var names []string
 	monitors := make([]string, set.Replicas)
 	for i := range set.Replicas {

@@ -254,7 +254,7 @@ func (l *load) inFlight(partition int) int {
 	return 0
 }
 
-// mark resets each partition's record of its longest time without an acknowledgement.
+// mark starts a new measurement of each partition's longest gap between acknowledgements.
 func (l *load) mark() {
 	for _, p := range l.pulses {
 		p.mark()

@@ -110,7 +110,7 @@ func work(ctx context.Context, s *client.Subscription, processed io.Writer) {
 		}
 		time.Sleep(memberWork)
 		if _, err := processed.Write(lines.Bytes()); err != nil {
-			panic(err) // the records must not count as processed
+			panic(err) // going on would commit records that are missing from the file
 		}
 		if ctx.Err() != nil {
 			return

@@ -30,7 +30,7 @@ type Cluster struct {
 
 	addresses []string // for clients, in the order of Nodes
 	system    system
-	topics    int // made so far
+	topics    int // number of topics created, used to name the next one
 }
 
 // system is the part of a cluster that differs between brokers.

@@ -83,7 +83,7 @@ func (t *natsTopic) Produce(ctx context.Context, partition int32, value []byte) 
 		return err
 	}
 	if t.options.Goal == Failover {
-		return retry(ctx, publish) // the client does not repeat a request that was lost
+		return retry(ctx, publish) // the NATS client does not resend a lost request itself
 	}
 	return publish(ctx)
 }

@@ -57,7 +57,8 @@ func (t *trial) usage() (all machine.Usage, err error) {
 	return all, nil
 }
 
-// awaitQuiet waits for work that the servers and the kernel do in the background.
+// awaitQuiet waits up to maxQuietWait for the servers' CPU use to fall below quietCores, and then
+// flushes the page cache to disk.
 func (t *trial) awaitQuiet(ctx context.Context) error {
 	defer machine.Flush()
 	for range maxQuietWait / quietTime {

@@ -20,7 +20,7 @@ const (
 )
 
 const (
-	// defaultRecordBytes is the size of records, unless a load is about their size.
+	// defaultRecordBytes is the record size for loads that do not set their own.
 	defaultRecordBytes = 1 << 10
 	// maxTopicBytes bounds disk use: a load ends early once it has produced this many bytes.
 	maxTopicBytes = 2 << 30

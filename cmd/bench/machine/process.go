@@ -69,7 +69,7 @@ func (p *Process) Thaw() error { return p.running.Signal(syscall.SIGCONT) }
 func (p *Process) Check() error {
 	select {
 	case <-p.ended:
-		log, _ := os.ReadFile(p.log) // the error is of use without the log, too
+		log, _ := os.ReadFile(p.log) // if the log is unreadable, still report the exit
 		return fmt.Errorf("%s has ended; the end of its log:\n%s", p.command[0], log[max(len(log)-logTail, 0):])
 	default:
 		return nil

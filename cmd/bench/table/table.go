@@ -31,7 +31,7 @@ type Table struct {
 	columns []string
 	lines   []line // in the order in which they were first added
 	samples map[cell][]float64
-	notes   map[cell]string // by row and column; the key's figure is always ""
+	notes   map[cell]string // see Note; a note covers a whole row, so its key has no figure
 }
 
 type line struct{ row, figure string }

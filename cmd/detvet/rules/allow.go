@@ -15,7 +15,8 @@ const allowPrefix = "//detvet:allow"
 var Allowances = &analysis.Analyzer{
 	Name: "allowances",
 	Doc:  "an allowance names a rule and gives a reason",
-	// Run is set by init, because checkAllowances refers to All, which contains Allowances.
+	// init sets Run. Setting it here would be an initialization cycle: checkAllowances calls All,
+	// which refers to Allowances.
 	Run: nil,
 }
 
@@ -65,7 +66,7 @@ func allowances(pass *analysis.Pass, f *ast.File) []*allowance {
 	return list
 }
 
-// findings reports the findings of a rule in a file, except the allowed ones.
+// findings reports one rule's violations in one file, unless //detvet:allow suppresses them.
 type findings struct {
 	pass    *analysis.Pass
 	allowed []*allowance

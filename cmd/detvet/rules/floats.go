@@ -32,8 +32,8 @@ func findFloats(found *findings, f *ast.File) {
 	})
 }
 
-// isDefined reports whether an expression is a name that is being defined, such as x in "var x
-// float64". The rule reports the type or the value instead.
+// isDefined reports whether e is the name in a declaration, such as x in "var x float64".
+// findFloats skips such names, because it already reports the declared type or value.
 func isDefined(pass *analysis.Pass, e ast.Expr) bool {
 	name, ok := e.(*ast.Ident)
 	return ok && pass.TypesInfo.Defs[name] != nil

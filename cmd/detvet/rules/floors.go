@@ -133,8 +133,8 @@ var only = map[string][]string{
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
-	// Libraries for tests. The rule skips _test.go files, so any test may import them. "tests" is a
-	// placeholder that matches no package.
+	// Libraries for tests. Imports in _test.go files are not checked, so these entries restrict
+	// only other files. No package is named "tests", so that value allows none.
 	"pgregory.net/rapid":                {"broker/env/envtest"},
 	"github.com/cockroachdb/datadriven": {"tests"},
 }
@@ -159,7 +159,8 @@ func runFloors(pass *analysis.Pass) (any, error) {
 	})
 }
 
-// checkUse checks an import against the restricted packages.
+// checkUse reports an import that the package at path may not use (see allowedImporters), or an
+// import of a third-party library that is not listed at all.
 func checkUse(found *findings, spec *ast.ImportSpec, path string) {
 	imported := importPath(spec)
 	users, limited := allowedImporters(imported)
@@ -178,7 +179,8 @@ func checkFloor(found *findings, spec *ast.ImportSpec, path string, mine int) {
 	}
 }
 
-// floor returns the floor of a package. All commands share one.
+// floor returns a package's layer in the import hierarchy. A package under cmd that has no entry of
+// its own in plan gets the layer of "cmd".
 func floor(path string) (int, bool) {
 	n, ok := plan[path]
 	if !ok && isUnder(path, "cmd") {

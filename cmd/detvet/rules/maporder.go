@@ -41,8 +41,8 @@ func findMapOrder(found *findings, f *ast.File) {
 				found.report(n, "the core ranges over a map, whose order is random: %s", sortedWalk)
 			}
 		case *ast.CallExpr:
-			// Inspect visits slices.Sorted(...) before its argument, so the argument is already in
-			// sorted when the case below checks it.
+			// In slices.Sorted(maps.Keys(m)), mark maps.Keys as allowed. Inspect visits the outer
+			// call first, so the mark is set before the next case sees maps.Keys.
 			if argument := sortedBy(found.pass, n); argument != nil {
 				sorted[argument] = true
 			}
@@ -59,9 +59,9 @@ func findMapOrder(found *findings, f *ast.File) {
 	})
 }
 
-// sortedBy returns the function whose result is sorted by a call: for slices.Sorted(maps.Keys(m))
-// it returns maps.Keys. It returns nil for calls that sort nothing. For slices.SortedFunc, only
-// maps.Keys counts.
+// sortedBy returns the function whose result the call sorts, such as maps.Keys for
+// slices.Sorted(maps.Keys(m)), or nil. Inside slices.SortedFunc it accepts only maps.Keys, because
+// map values may compare as equal, and would then stay in random order.
 func sortedBy(pass *analysis.Pass, call *ast.CallExpr) ast.Expr {
 	byFunction := calls(pass, call, "slices", "SortedFunc")
 	if !byFunction && !calls(pass, call, "slices", "Sorted") {

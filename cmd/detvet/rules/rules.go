@@ -61,7 +61,7 @@ func forTests(path string) bool {
 		name == pathpkg.Base(folder)+"test"
 }
 
-// isUnder reports whether a path is a folder or lies below it.
+// isUnder reports whether path equals folder or is inside it.
 func isUnder(path, folder string) bool {
 	return path == folder || strings.HasPrefix(path, folder+"/")
 }

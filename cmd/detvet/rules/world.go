@@ -17,7 +17,8 @@ var World = &analysis.Analyzer{
 	Run:  onCore(findWorld),
 }
 
-// worldly maps each forbidden package to its replacement. The packages below it are forbidden too.
+// worldly maps each package that the core must not import to advice for the error message.
+// Subpackages are forbidden too.
 var worldly = map[string]string{
 	"os":           "go through env.Disk, or take an io.Reader or io.Writer",
 	"net":          "go through env.Network",

@@ -31,7 +31,8 @@ type plan struct {
 	User, Password string
 	Topic, Group   string
 	Partitions     int
-	// First is the value of the first record. The values of different workers are far apart.
+	// First is the value of this worker's first record. Each worker counts up in its own range, so
+	// that values are unique across workers.
 	First histories.Value
 	// Begun is the machineTime at which the history starts.
 	Begun histories.Time
@@ -62,7 +63,7 @@ func main() {
 	}
 }
 
-// run works until ctx ends, and then waits for every answer.
+// run produces and consumes until ctx ends, and then waits for the requests still in flight.
 func (p *plan) run(ctx context.Context) error {
 	file, err := os.Create(p.Events)
 	if err != nil {
