@@ -6,7 +6,8 @@ import (
 )
 
 // Each calls do(0) to do(n-1) in any order, perhaps concurrently, and returns when all calls have
-// returned. With it, a command lends its cores to packages that start no goroutines themselves.
+// returned. Packages that start no goroutines themselves take an Each, so that their caller can run
+// the work in parallel.
 type Each func(n int, do func(i int))
 
 // InOrder is the Each that makes one call after the other.
@@ -16,14 +17,14 @@ func InOrder(n int, do func(i int)) {
 	}
 }
 
-// A history is read in rounds of chunksPerRound chunks. A chunk ends with the line that brings it
-// to chunkBytes.
+// readAll reads chunksPerRound chunks of lines at a time, and then parses them, possibly in
+// parallel. It adds whole lines to a chunk until the chunk has at least chunkBytes.
 const (
 	chunksPerRound = 32
 	chunkBytes     = 256 << 10
 )
 
-// chunk is a run of lines that the fast parser can read independently of all other lines.
+// chunk holds consecutive lines of a history. Different chunks can be parsed concurrently.
 type chunk struct {
 	text   []byte
 	lines  []chunkLine
@@ -60,7 +61,8 @@ func (r *Reader) readAll(each Each) ([]Event, error) {
 	return slices.Concat(parts...), nil
 }
 
-// fill replaces the chunk's lines by the reader's next ones. The lines before an error are kept.
+// fill empties the chunk and reads the next lines from r into it. On an error, io.EOF included, the
+// chunk holds the lines read so far.
 func (c *chunk) fill(r *Reader) error {
 	c.text, c.lines = c.text[:0], c.lines[:0]
 	for len(c.text) < chunkBytes {

@@ -8,8 +8,9 @@ import (
 
 func backwards(n int, do func(int)) { InOrder(n, func(i int) { do(n - 1 - i) }) }
 
-// A history of several rounds is read whole, in whichever order its chunks are parsed. The error
-// names the first bad line.
+// ReadWith returns all events in order, and reports the first bad line, even if the chunks are
+// parsed in reverse. The lines are padded to about 4000 bytes on average, so that the history fills
+// twice as many chunks as are read at a time.
 func TestChunksInAnyOrder(t *testing.T) {
 	lines := make([]string, 2*chunksPerRound*chunkBytes/4000)
 	for i := range lines {

@@ -95,8 +95,8 @@ func (w *ednWriter) appendField(f field, e *Event) {
 	w.line = f.put(w.line, e) // put writes JSON scalars and arrays, which are valid EDN too
 }
 
-// inValue reports whether a field of the event is written inside :value. Other fields have keys of
-// their own.
+// inValue reports whether WriteEDN puts the named field inside Jepsen's :value rather than under a
+// key of its own. That holds for a produce's values and offset, and for a fetch's records.
 func inValue(e *Event, field string) bool {
 	return field == values.name || field == records.name || field == found.name && e.Op == Produce
 }

@@ -133,8 +133,8 @@ func fromValue(op edn.Form, raw map[string]json.RawMessage) error {
 	return nil
 }
 
-// checkBatch returns an error if the records of a batch do not have consecutive offsets. A history
-// in JSON Lines has only the offset of the first record.
+// checkBatch returns an error unless the records of a batch have consecutive offsets. An Event
+// stores only the first offset, so it could not represent a gap.
 func checkBatch(sends edn.Form) error {
 	var next api.Offset
 	for send := range sends.Items() {

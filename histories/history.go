@@ -25,7 +25,8 @@ func (h *History) Append(e Event) { h.Events = append(h.Events, e) }
 // of the format.
 func Read(from io.Reader) (*History, error) { return ReadWith(from, InOrder) }
 
-// ReadWith is like Read, but parses the lines of JSON in parts, by each.
+// ReadWith is like Read, but lets the caller parallelize the work: JSON Lines are split into
+// chunks, and each() schedules the parsing of the chunks.
 func ReadWith(from io.Reader, each Each) (*History, error) {
 	text := bufio.NewReader(textfile.NewReader(textfile.Unpack(from)))
 	if isEDN(text) {

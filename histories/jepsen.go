@@ -23,14 +23,14 @@ const jepsenTopic = "key"
 // each micro-operation becomes an operation of its own, with the beginning and end of the whole
 // operation. As these operations overlap, each has its own process.
 type jepsen struct {
-	// events are unsorted until the method history sorts them. Until then, the index of an event is
-	// the position in Jepsen's history of the entry from which it was made.
+	// events are the translated events. Until history() sorts and renumbers them, an event's Index
+	// is the position of its source entry in Jepsen's history.
 	events []Event
 	moment
 	clients map[Process]*jepsenClient
-	// spares counts the processes that the translation adds to those of Jepsen. They are numbered
-	// -2, -3 and so on until last, the highest process number in Jepsen's history, is known. The
-	// method history then renumbers them from last+1.
+	// spares counts the extra processes that the translation creates. last is the highest process
+	// number seen in the input so far. To avoid clashes, extra processes get the temporary numbers
+	// -2, -3 and so on; at the end, history() renumbers them from last+1.
 	spares Process
 	last   Process
 }
@@ -38,7 +38,8 @@ type jepsen struct {
 // jepsenClient is a process of Jepsen, which has a producer and a consumer.
 type jepsenClient struct {
 	producer api.ProducerID
-	// lanes[i] is the process that does the i-th micro-operation.
+	// lanes[i] is the process number under which the i-th send or poll within each of the client's
+	// operations is recorded.
 	lanes []Process
 	// busy: the client has an operation under way. since is the moment when the operation began.
 	// sends has a call for each record that the operation sends.
@@ -325,9 +326,9 @@ func countBelow(offsets []api.Offset, limit api.Offset) api.Offset {
 	return api.Offset(n)
 }
 
-// tellApart makes the values of different partitions differ. Jepsen counts the values of each key
-// from 1, so one value may be sent to two partitions. Then tellApart puts the partition's number
-// before every value. For example, value 40 of key 7 becomes 7040 if the greatest value has three
+// tellApart makes record values unique across partitions, as the checker expects. Jepsen counts
+// each partition's values from 1, so values may repeat. If any does, tellApart prefixes every value
+// with its partition's number: value 40 of partition 7 becomes 7040 if the greatest value has three
 // digits.
 func tellApart(operations []Operation) error {
 	var sent []Value

@@ -76,8 +76,9 @@ func recordsOf(list edn.Form) ([]Record, error) {
 	return records, nil
 }
 
-// advance moves the client past the records of a poll. It returns the offset at which the poll
-// should have begun.
+// advance moves the consumer's position past the records of a poll, and returns the previous
+// position, where the poll should have begun. If that position is unknown, it returns 0 after a
+// rewind, and otherwise the offset of the poll's first record.
 func (c *consumer) advance(p poll) api.Offset {
 	begin, known := c.next[p.partition]
 	if !known && !c.rewound {

@@ -18,7 +18,7 @@ type plainFields struct {
 
 type plainField struct{ name, value []byte }
 
-// mostFields limits the number of fields in a plain line. No event has so many.
+// mostFields is the most fields that parsePlain accepts in a line. Every event has fewer.
 const mostFields = 16
 
 // parsePlain is the fast parser for a plain line (ASCII JSON without escapes) that has only known

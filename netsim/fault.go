@@ -11,8 +11,8 @@ type Fault struct {
 	// {a, b} and {b, c} separate a from c, and both still reach b. Endpoints on no side are not
 	// affected. Without sides, the fault affects every link.
 	Sides [][]string `json:"sides,omitempty"`
-	// OneWay: the fault affects only links from an earlier side to a later one. For an endpoint on
-	// several sides, only the first side counts.
+	// OneWay: the fault affects only messages from Sides[i] to Sides[j] with i < j. An endpoint on
+	// several sides counts as being on the first of them.
 	OneWay bool `json:"one_way,omitempty"`
 	// Flap, if above 0, makes the fault come and go: it is present for this time, then absent for
 	// as long, and so on.
@@ -80,9 +80,9 @@ func (n *Network) Heal(id int) {
 	n.faults = slices.DeleteFunc(n.faults, func(f inForce) bool { return f.id == id })
 }
 
-// Cut reports whether a fault would drop a message sent now. A connection breaks if either
-// direction is cut. So whenever a cut may have begun, after a Start or at a NextFlap, the caller
-// checks both directions.
+// Cut reports whether a fault would drop a message sent now, in the given direction only. A
+// connection breaks if either direction is cut. To find broken connections, call Cut for both
+// directions after each Start, and at each time that NextFlap returns.
 func (n *Network) Cut(now Time, from, to string) bool {
 	_, cut := n.conditions(now, from, to)
 	return cut

@@ -148,8 +148,9 @@ func TestRemovingLeavesTheRest(t *testing.T) {
 	})
 }
 
-// TestDrawsAreApart: disabling one fault does not change the random numbers of the others. The
-// messages are sent so rarely that none waits for another.
+// TestDrawsAreApart: turning message loss off does not change the arrival times of the other
+// messages, because each kind of fault has its own random numbers. Messages are a second apart, so
+// that none queues behind another.
 func TestDrawsAreApart(t *testing.T) {
 	p := rough
 	p.Reorder, p.Damage, p.Duplicate = 0, 0, 0

@@ -21,9 +21,9 @@ type Finding struct {
 	Proof []histories.Index
 }
 
-// Findings returns the earliest finding of each name. The first in the list gives the run's failure
-// its name. The oracle's finding normally comes first. It comes last if clients saw something wrong
-// earlier, because it is then often only a consequence.
+// Findings returns the earliest finding of each kind (Name). The run's failure is named after the
+// first element. The oracle's violation comes first, unless the checker's first anomaly happened
+// before it. In that case the violation is often only a consequence, and comes last.
 func (r *Result) Findings() []Finding {
 	all := r.anomalies()
 	v := r.Violation
@@ -32,7 +32,8 @@ func (r *Result) Findings() []Finding {
 	}
 	inside := Finding{Name: string(v.Name), Message: v.Message, At: v.At - env.Time(r.Counts.ReadyMillis)*env.Millisecond}
 	place := 0
-	// ReadyMillis is rounded down, so findings within a millisecond may be of the same moment.
+	// inside.At may be up to 1 ms too late, because ReadyMillis is rounded down. So the anomaly
+	// counts as earlier only if it leads by more than that.
 	if len(all) > 0 && all[0].At > 0 && all[0].At+env.Millisecond < inside.At {
 		place = len(all)
 	}
@@ -57,9 +58,9 @@ func (r *Result) anomalies() (all []Finding) {
 	return all
 }
 
-// namedEvent matches a reference such as "event 12" in an anomaly's message. The checker refers in
-// this way to the history's notes about members of consumer groups, because Anomaly.Witness can
-// list only operations.
+// namedEvent matches a reference such as "event 12" in an anomaly's message. The checker cites
+// events such as a partition's assignment to a consumer only there, because the anomaly's list of
+// evidence (Anomaly.Witness) can hold only client operations.
 var namedEvent = regexp.MustCompile(`\bevent (\d+)`)
 
 // proof returns the events of the history that show an anomaly: the completion of each operation in

@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// An oracle's finding names the failure unless clients saw something wrong before it.
+// Findings lists the oracle's violation ("inside", at 3 s) first, unless the clients' history shows
+// an anomaly at an earlier time. Event i of the history happens at i seconds.
 func TestOrderOfFindings(t *testing.T) {
 	h := &histories.History{}
 	for i := range 4 {

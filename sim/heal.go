@@ -78,8 +78,8 @@ func (r *run) awaitBalance() {
 	}
 }
 
-// alarmLimit is how long after the recovery a node may still report a lost majority. It is long
-// because a node limits how often it reports, so it may withdraw the alarm late.
+// alarmLimit is how long after the recovery a node's "no majority" alarm may stay raised. It is
+// generous because nodes rate-limit their notices, which can delay the one that clears the alarm.
 const alarmLimit = 60 * env.Second
 
 // awaitAlarmsEnd waits until no node reports a lost majority.
@@ -140,8 +140,9 @@ func (r *run) readAll() {
 	}
 }
 
-// lastRestart restarts every node when all clients are done. Then all replicas of a raft group must
-// have equal files, and every node must have loaded the state that follows from the oracle's logs.
+// lastRestart restarts every node at the end of the run, to check what is on disk. All replicas of
+// a raft group must have equal files, and the state that each node loads must match the oracle's
+// own copy of the committed logs.
 func (r *run) lastRestart() {
 	if r.BlackBox || r.Plan.Unrestricted {
 		return

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// Moment is called at the time Options.Until, before the events of that microsecond. It is a place
-// for a breakpoint. When a debugger has stopped here, the next breakpoint in the broker stops it in
-// the code that handles these events.
+// Moment is an empty function for a debugger's breakpoint. A run calls it at the virtual time
+// Options.Until, before the events of that microsecond. To debug these events, break here first,
+// then set breakpoints in the broker and continue.
 //
 //go:noinline
 func Moment() {}

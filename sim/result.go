@@ -141,9 +141,9 @@ func (r *run) countAdminOperations() {
 	}
 }
 
-// options returns the checker's options. A run of a standard plan must reach minimum numbers of
-// operations, faults and leader changes. Shrunk plans are exempt, and so are unrestricted ones,
-// which may damage a majority.
+// options returns the checker's options. To pass, a run normally needs a minimum number of
+// operations, faults and leader changes. Plans marked Small are exempt, and so are Unrestricted
+// ones, whose faults may damage a majority of the nodes.
 func (r *run) options() checker.Options {
 	var o checker.Options
 	if r.Plan.Small || r.Plan.Unrestricted {
@@ -160,8 +160,9 @@ func (r *run) options() checker.Options {
 	return o
 }
 
-// logs returns the contents of all partitions as the oracle knows them, for the checker. It returns
-// nil if whole is false, which means that the checker must not rely on the oracle's logs.
+// logs returns the oracle's copy of every partition's records, for the checker to compare with the
+// history. The caller sets whole if that copy is complete and may be used; otherwise logs returns
+// nil.
 func (r *run) logs(whole bool) *checker.Facts {
 	if !whole {
 		return nil

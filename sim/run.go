@@ -40,11 +40,11 @@ type Options struct {
 	BlackBox bool
 	// Received: the result has a digest of what nodes and clients received.
 	Received bool
-	// Record: the result has a recording of all events, for people.
+	// Record: Result.Recording holds every event, for tools that display the run.
 	Record bool
-	// Until is how long the run lasts after the cluster is ready. 0 means that it goes on to its
-	// end. The events of the last microsecond still happen. The result then says what each node was
-	// doing at the end.
+	// Until stops the run this long after the cluster is ready; 0 lets it finish. Events within the
+	// microsecond that begins at Until still happen. Result.Nodes then says what each node was
+	// doing.
 	Until env.Time
 	// Traced is called with each trace event of a node, and with the time; nil for none.
 	Traced func(at env.Time, host string, e trace.Event)

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// The verdict on a scenario is pass if its faults fired, and weak if they never fired.
+// A scenario that isolates the leader passes. With its faults removed, the same plan gets the
+// verdict weak (inconclusive), and the reason names the fault that never fired.
 func TestScenarioThatNeverCame(t *testing.T) {
 	p, err := plan.GenerateScenario("isolated-leader", 1)
 	if err != nil {
@@ -27,7 +28,9 @@ func TestScenarioThatNeverCame(t *testing.T) {
 	}
 }
 
-// Each of these scenarios is there for one rare path of the broker, and has to reach it.
+// Two scenarios (scripted fault plans) exist to exercise rare code: repairing a truncated segment,
+// and resuming a snapshot copy from another node. Each run must pass, and the broker must emit the
+// trace event (mark) that shows that this code ran.
 func TestScenariosOfRarePaths(t *testing.T) {
 	for name, mark := range map[string]string{"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on"} {
 		p, err := plan.GenerateScenario(name, 1)

@@ -30,7 +30,8 @@ func operationsOf(t *testing.T, r *Result) []histories.Operation {
 	return all
 }
 
-// A run in which nodes come and go all the time passes, and the cluster did change.
+// Runs of the membership workload pass. Each must include a node that joins, a node that leaves, a
+// replica move and a requested leader election.
 func TestMembershipSeeds(t *testing.T) {
 	left := 0
 	for seed := uint64(1); seed <= 3; seed++ {

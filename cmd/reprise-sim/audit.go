@@ -102,8 +102,8 @@ type auditor struct {
 	line   *liveLine
 }
 
-// runSeeds runs the plan of each seed, without removing any fault. It stops early if the time is
-// over.
+// runSeeds runs the unchanged plan of each seed, as the baseline for tryWithoutFaults. It starts no
+// run after the deadline end.
 func (a *auditor) runSeeds(ctx context.Context, first, last uint64, end time.Time) error {
 	tasks := make(chan task)
 	go func() {
@@ -138,8 +138,8 @@ func (a *auditor) stage(ctx context.Context, first, seeds uint64, end time.Time)
 	return a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countScenario(t, o) })
 }
 
-// patience limits the extra samples. If removing a kind of fault has never changed a run, the audit
-// takes more samples of this kind, up to patience times the usual number.
+// patience limits how long tryWithoutFaults keeps trying a kind of fault that has shown no effect
+// yet: for at most patience * samples rounds. Other kinds get only samples rounds.
 const patience = 4
 
 // tryWithoutFaults removes one fault from a plan and runs the plan again, to see whether the fault

@@ -96,8 +96,9 @@ func TestZeros(t *testing.T) {
 	}
 }
 
-// A plan runs again with one fault removed, and nodes and clients receive the same messages. The
-// trial counts as tried, on top of the three from audited(), but not as effective.
+// A rerun with one fault removed reports the same digest of received messages ("base") as the
+// original run, so the fault had no effect. The count of tries rises from 3 to 4, and the count of
+// effective ones stays the same.
 func TestNoEffect(t *testing.T) {
 	l := audited()
 	e := l.entries[0]

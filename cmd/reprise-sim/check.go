@@ -72,8 +72,8 @@ const historyExample = `  {"index":0,"time":1000,"process":0,"kind":"invoke","op
   {"index":3,"time":3900,"process":1,"kind":"ok","op":"fetch","records":[[0,17],[1,18]],"high_watermark":2,"log_start":0}
 `
 
-// check judges a history. A long history takes much memory, and judging it leaves much garbage. So
-// the garbage is collected early.
+// check runs the checker on a history. It lowers GOGC meanwhile to limit peak memory, because a
+// long history makes the heap large, and the checker produces much garbage.
 func (j *judging) check(h *histories.History) checker.Report {
 	const percent = 25
 	defer debug.SetGCPercent(debug.SetGCPercent(percent))

@@ -12,9 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/saved"
 )
 
-// chosen holds the seed that a command works on, and the flags that determine its plan. These flags
-// are the same as for 'reprise-sim run'. So other commands can examine a failed run without a saved
-// file.
+// chosen holds --seed and the flags that select the seed's plan. They are the same flags as those
+// of 'reprise-sim run', so commands such as inspect can repeat a failed run without a saved file.
 type chosen struct{ task }
 
 // kindsOfPlans are the flags that determine the plan of a seed.

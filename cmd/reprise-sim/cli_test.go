@@ -142,7 +142,7 @@ func TestKeptRun(t *testing.T) {
 	}
 }
 
-// Unknown fields in a file are ignored, and one line names them all.
+// Unknown JSON fields in a plan or a history are ignored. A single warning on stderr lists them.
 func TestUnknownFields(t *testing.T) {
 	p, err := os.ReadFile(writeQuickPlan(t))
 	if err != nil {

@@ -93,7 +93,8 @@ func TestTwice(t *testing.T) {
 	}
 }
 
-// programWithOtherPlan returns the path of a program that runs each task with another plan.
+// programWithOtherPlan writes a wrapper script that fakes a nondeterministic simulator, and returns
+// its path. The script blanks the plan file in each task, so the seed's standard plan runs instead.
 func programWithOtherPlan(t *testing.T, program string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "otherwise")

@@ -50,7 +50,8 @@ func readHistory(name string, notes io.Writer) (*histories.History, error) {
 	return historyFrom(f, name, notes)
 }
 
-// historyFrom reads a history from a stream. The name of the stream stands in errors and notes.
+// historyFrom reads a history from a stream, and writes a warning about unknown fields to notes.
+// name identifies the stream in errors and in that warning.
 func historyFrom(from io.Reader, name string, notes io.Writer) (*histories.History, error) {
 	h, err := histories.ReadWith(from, inPairs)
 	if err != nil {
@@ -178,8 +179,8 @@ func (a *account) write(w io.Writer) error {
 	return checker.Explain(w, a.history, &a.report)
 }
 
-// biography lists what clients saw of the record that an oracle's violation is about, if there is
-// one. For anomalies that the checker found, checker.Explain does that.
+// biography applies when an oracle has found a violation that concerns one record. It lists the
+// clients' operations on that record. checker.Explain does the same for the checker's anomalies.
 func (a *account) biography(b *strings.Builder) {
 	record := a.result.Concerned
 	if record == nil {

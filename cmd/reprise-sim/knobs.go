@@ -16,8 +16,8 @@ type knob struct {
 	count func(*plan.Plan) int
 	// without removes the nth use of the knob from a plan. The first use is number 0.
 	without func(p *plan.Plan, nth int)
-	// told: the outcome of a run says how often the knob fired. Otherwise the knob counts as fired
-	// whenever a plan uses it.
+	// told is true if runs report in outcome.Faults how often the knob actually fired. If it is
+	// false, the audit assumes that every use in the plan fired.
 	told bool
 }
 
@@ -81,8 +81,8 @@ type linkPart struct {
 	of   func(*netsim.Profile) *int64
 }
 
-// The ways in which a link can be bad. A plan can set those in the list usual for a whole run. The
-// fault "weather" can add those in the list worse for a limited time.
+// The link properties that the audit checks. "usual" lists those that a plan can set for a whole
+// run. "worse" lists those that plan.Weather, a fault that degrades links for a while, can set.
 var (
 	usual = []linkPart{longTail, loss, duplicate, reorder, damage, breaks, halfOpen}
 	worse = []linkPart{latency, jitter, bandwidth, loss, duplicate, reorder, damage, breaks}

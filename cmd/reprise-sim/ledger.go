@@ -83,8 +83,9 @@ func (l *ledger) countScenario(t task, o *outcome) {
 	}
 }
 
-// trial returns the plan of a seed in which a's knob fired, with one use of the knob removed.
-// Successive rounds remove the first use from each of these seeds, then the second use, and so on.
+// trial picks a seed in whose run a.knob (such as a kind of fault) fired, and returns the seed's
+// plan with one use of the knob removed. As round grows, it cycles through a.seeds: the first pass
+// removes each plan's first use, the next pass its second use, and so on.
 func (l *ledger) trial(a *entry, round int) (trial, bool) {
 	if len(a.seeds) == 0 {
 		return trial{}, false

@@ -21,7 +21,8 @@ type outcome struct {
 	// Anomalies are the names of the problems found by oracles and checker, in the order of
 	// sim.Result.Findings.
 	Anomalies []string `json:"anomalies"`
-	// Violation is the first finding of an oracle; Witness describes the first problem.
+	// Violation is the first broken invariant that an oracle found inside the nodes, if any.
+	// Witness is a description of Anomalies[0] for the user.
 	Violation *oracle.Violation `json:"violation,omitempty"`
 	Witness   string            `json:"witness,omitempty"`
 	Reasons   []string          `json:"reasons,omitempty"`
@@ -119,7 +120,8 @@ func firstLines(text string, most int) []string {
 // tally sums up outcomes.
 type tally struct {
 	began time.Time
-	// took is the total run time of merged outcomes. If it is 0, the time since began counts.
+	// took is the sum of the runs' wall times; only the merge command sets it. If it is 0, the
+	// summary shows time.Since(began) instead.
 	took              time.Duration
 	verdicts          map[checker.Verdict]int
 	seeds, ops, acked int
@@ -152,8 +154,8 @@ func (t *tally) add(o *outcome) {
 	}
 }
 
-// failed reports whether the seeds together are a failure. One failed seed is enough. With 100
-// seeds or more, 1 % of weak or unknown ones is enough, too.
+// failed reports whether the command as a whole fails: if any seed failed, or if at least 100 seeds
+// ran and 1 % or more of them were inconclusive (verdict weak or unknown).
 func (t *tally) failed() bool {
 	weak := t.verdicts[checker.Weak] + t.verdicts[checker.Unknown]
 	return t.verdicts[checker.Fail] > 0 || t.seeds >= 100 && weak*100 >= t.seeds

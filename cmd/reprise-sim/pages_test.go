@@ -23,8 +23,8 @@ import (
 // the name and the next two cells.
 var tableRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| ([^|]*) \\| ([^|]*)\\|")
 
-// sameRows checks that the tables under a heading list the same names as the code. The parameter
-// code maps each name to the text of the next cell in its row. The text "" allows any cell.
+// sameRows checks that the tables under a heading of a page in docs/ have exactly one row for each
+// key of the map code. The key's value is the expected second cell; "" accepts any non-empty text.
 func sameRows(t *testing.T, page, heading string, code map[string]string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))

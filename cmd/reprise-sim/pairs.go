@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// inPairs is the histories.Each that makes two calls at a time. More would be faster on large
-// machines, but each partition that is being judged takes much memory.
+// inPairs calls do(0) to do(n-1) on two goroutines; it is a histories.Each. More goroutines would
+// be faster on large machines, but the checker judges one partition per call, and each such call
+// takes much memory.
 func inPairs(n int, do func(i int)) {
 	var next atomic.Int64
 	var workers sync.WaitGroup

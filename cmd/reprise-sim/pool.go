@@ -192,8 +192,8 @@ func (c *child) end() {
 	_ = c.cmd.Wait()
 }
 
-// tail keeps the beginning of what a child writes to stderr, up to tailBytes. If the child panics,
-// the cause stands there.
+// tail keeps the first tailBytes (despite its name, not the last) that a child process writes to
+// stderr, because a panic prints its cause first.
 type tail struct {
 	lock sync.Mutex
 	kept bytes.Buffer

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// A run that was stopped shows what each node was doing, and who waited.
+// 'replay --until' stops the run at the given time, and prints the state of each node and the
+// clients that wait for an answer.
 func TestReplayUntil(t *testing.T) {
 	lost := filepath.Join(filepath.Dir(kept), "log-gone-everywhere.plan.json")
 	code, stdout, stderr := call("replay", lost, "--until", "6000.5")

@@ -254,9 +254,9 @@ func (r *reducer) report(p *plan.Plan, out string, asJSON bool) error {
 	return nil
 }
 
-// keep saves the plan as a regression test. The test requires that the same faults fire and the
-// same rare code paths (marks) are taken again. It leaves out the marks that also occur in an idle
-// run of the plan, which has no faults and no operations.
+// keep saves the plan as a regression test. It records which faults fired and which rare code paths
+// (marks) were taken, so that the test can require them again. Marks that occur even without any
+// faults and operations say nothing about the bug, so a second run finds them and they are dropped.
 func (r *reducer) keep(p *plan.Plan, name string) error {
 	failed, err := r.play(p)
 	if err != nil {

@@ -129,8 +129,8 @@ func (f *failures) add(t task, o *outcome) {
 	}
 }
 
-// first returns a failure of the kind that was reported first: the one that came soonest in its
-// run. It returns nil if nothing failed.
+// first returns the failure to explain to the user, or nil if nothing failed. Among the runs with
+// the first failure name seen, it picks the one that failed earliest in virtual time.
 func (f *failures) first() *failure {
 	if len(f.names) == 0 {
 		return nil

@@ -46,7 +46,8 @@ func (p *pair) do(ctx context.Context, t task, limit time.Duration) (*outcome, e
 	return a, err
 }
 
-// witness runs a task twice more with traces as text, and describes the first difference.
+// witness reruns a task in both processes, this time with the full traces written to files, and
+// describes the first event at which they differ.
 func (p *pair) witness(ctx context.Context, t task, limit time.Duration) (string, error) {
 	folder, err := os.MkdirTemp("", "reprise-twice-")
 	if err != nil {

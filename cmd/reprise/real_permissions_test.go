@@ -16,8 +16,8 @@ import (
 // permission describes the permissions that a command needs according to docs/permissions.md.
 type permission struct {
 	command string
-	// needs: the user needs one of these permissions. An element such as "read topic, read group"
-	// means both.
+	// needs lists alternatives, any one of which is enough. An alternative such as "read topic,
+	// read group" consists of two permissions, and the user must have both.
 	needs []string
 	// args is the command line to run. By default it is the same as command.
 	args string

@@ -75,7 +75,7 @@ type process struct {
 	exited chan struct{}
 }
 
-// start starts a command of the product.
+// start starts the reprise binary in the background. Its output goes to the file named log.
 func start(t *testing.T, log string, args ...string) *process {
 	t.Helper()
 	return launch(t, log, exec.Command(binary(t, product), args...))
@@ -167,7 +167,7 @@ type outcome struct {
 	errors string
 }
 
-// run runs a command of the product to its end.
+// run runs the reprise binary with the given standard input, and waits until it exits.
 func run(t *testing.T, input string, args ...string) outcome {
 	t.Helper()
 	return runTo(t, exec.Command(binary(t, product), args...), input)
@@ -191,9 +191,9 @@ func runTo(t *testing.T, command *exec.Cmd, input string) outcome {
 	return outcome{command.ProcessState.ExitCode(), out.String(), errs.String()}
 }
 
-// freeAddress returns a TCP address that no other test uses until this test ends. To reserve the
-// address, the test keeps the UDP port with the same number open. The port is below the range for
-// outgoing connections, so it is still free when a node restarts.
+// freeAddress returns a TCP address that no other test uses until this test ends. It holds the UDP
+// port of the same number open as a lock, so other calls of freeAddress skip the number. The port
+// is below the ephemeral range, so no outgoing connection takes it while a node restarts.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	const first, last, tries = 15000, 30000, 100

@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// A topic's log shrinks by time and by size according to its configs. Records are found by
-// timestamp, and partitions can be added.
+// Retention deletes a topic's records by size and by age. The test also covers max.message.bytes
+// and the search for records by timestamp.
 func TestRealRetention(t *testing.T) {
 	command, must := oneNode(t)
 	for range 10 {

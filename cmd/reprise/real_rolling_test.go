@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Every node is restarted in turn, as for an upgrade, while clients append. No client gets an
-// error. The test prints how long each partition was without an acknowledgement. The goal is half a
-// second.
+// Every node is restarted in turn, as for an upgrade, while clients produce. No produce may fail.
+// The test logs the longest time for which a partition acknowledged nothing. The target for that
+// gap is half a second, but the test does not enforce it.
 func TestRealRollingRestart(t *testing.T) {
 	const (
 		topic                 = "rolling"

@@ -30,7 +30,8 @@ const (
 	inputParts  = "vkhT"
 )
 
-// parseFormat accepts any text. A % or \ without a meaning is kept as text.
+// parseFormat splits a --format into placeholders and text. It never fails: an unknown sequence
+// such as %x or \q is kept as literal text.
 func parseFormat(format string) recordFormat {
 	var f recordFormat
 	add := func(text string) {
@@ -92,8 +93,8 @@ func (f recordFormat) print(out *bufio.Writer, r client.GroupRecord) {
 	}
 }
 
-// forInput returns the format for reading lines of input. Two parts without text between them are
-// an error, because a line could not be split there.
+// forInput checks that the format can parse lines of input, and drops its trailing newline. For
+// example, '%k%v' is an error, because nothing shows where the key ends.
 func (f recordFormat) forInput() (recordFormat, error) {
 	const ask = `; give one like '%k\t%v', or json`
 	if n := len(f); n > 0 && f[n-1].part == 0 {

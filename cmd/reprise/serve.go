@@ -23,8 +23,9 @@ import (
 // told not to restart a node that exits with this code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
-// minMemoryBytes is the smallest --memory-bytes. A node frees memory by syncing its segments (a
-// checkpoint); with less memory it would have to do so after nearly every batch.
+// minMemoryBytes is the smallest allowed --memory-bytes. A node keeps log entries in memory until
+// it has synced them to segment files. With a smaller budget it would run out of memory for
+// entries, and have to sync, after nearly every batch.
 const minMemoryBytes = 8 << 20
 
 type serveFlags struct {
@@ -153,8 +154,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	return server.Config{Node: node, Data: f.data, Listen: f.listen, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth}, nil
 }
 
-// credentials loads the TLS files given by flags. Without TLS, other machines can reach the node
-// only if --insecure or --auth is set.
+// credentials loads the TLS files that the flags name. If they name none, it refuses a --listen
+// address other than loopback, unless --insecure or --auth is set.
 func (f *serveFlags) credentials() (rpc.Credentials, error) {
 	switch {
 	case f.clientAuth == clientAuthRequested && f.auth && f.files.CA != "":

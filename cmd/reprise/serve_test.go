@@ -46,7 +46,7 @@ func (f fullFile) WriteAt(data []byte, at int64) (int, error) {
 	return f.File.WriteAt(data, at)
 }
 
-// hears is a log writer. It closes the channel said at the first line that contains a given text.
+// hears is an io.Writer that watches a log. It closes h.said at the first line containing h.what.
 type hears struct {
 	what string
 	said chan struct{}
@@ -181,7 +181,8 @@ func TestPausesGrow(t *testing.T) {
 	}
 }
 
-// A node that waits for space stops when asked, and is not started again.
+// A full disk has stopped the node, and serve waits for free space to restart it. If the context is
+// cancelled now, serve returns without an error and without a restart.
 func TestServeStopsWhileItWaitsForRoom(t *testing.T) {
 	r := newTrial(t, room/2)
 	ctx, stop := context.WithCancel(t.Context())

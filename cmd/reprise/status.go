@@ -17,8 +17,8 @@ import (
 // clusterView is the output of 'cluster status'. Its JSON is for scripts.
 type clusterView struct {
 	Cluster string `json:"cluster"`
-	// State is the worst state of the parts below. Problems lists what is wrong. Works describes what
-	// the cluster can still do.
+	// State sums up the health of the nodes, the meta group and the partitions: the worst counts.
+	// Problems lists what is wrong. Works describes what the cluster can still do.
 	State    health   `json:"state"`
 	Problems []string `json:"problems"`
 	Works    string   `json:"works"`
@@ -32,9 +32,9 @@ type clusterView struct {
 	// cluster.
 	Strangers []strangerView `json:"strangers,omitempty"`
 
-	// blocking is the subset of Problems that a slow command prints to explain its wait: every
-	// missing majority or leader, plus Problems[0], which usually names the nodes that do not
-	// answer.
+	// blocking is the subset of Problems that other commands print when they wait unusually long
+	// (see missingMajority). It has every problem about a missing majority or leader. It also has
+	// Problems[0], which usually names the unreachable nodes.
 	blocking []string
 }
 
@@ -251,8 +251,8 @@ func show(out io.Writer, asJSON bool, v any, tables func(io.Writer) error) error
 	return e.Encode(v)
 }
 
-// viewPartition describes a partition with its leader. groups holds the replicas' reports by node
-// and group.
+// viewPartition builds the view of a partition that the given node leads. groups[node][id] is the
+// status that a node has reported for its replica of raft group id.
 func viewPartition(topic string, p *api.PartitionInfo, leader uint64, groups map[uint64]map[uint64]*api.GroupStatus) partitionView {
 	v := partitionView{Topic: topic, Partition: p.Partition, Leader: leader}
 	lead := groups[leader][p.Group]

@@ -153,7 +153,8 @@ func confirmMetadata(t *nodeReport) *nodeReport {
 	return t
 }
 
-// The answers of the nodes are combined into one view, even if one of them is wrong.
+// viewCluster derives the right leader and health from the nodes' reports, even if a node is
+// silent, has an outdated view, or belongs to another cluster.
 func TestViewCluster(t *testing.T) {
 	founder := &nodeReport{address: "n1", node: &api.DescribeNodeResponse{NodeId: 1, ClusterId: "B"}}
 	founder.known = &api.MetadataResponse{ClusterId: "B", Nodes: []*api.NodeInfo{{Id: 1, Address: "n1"}}}

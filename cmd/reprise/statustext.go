@@ -52,7 +52,8 @@ func (v *clusterView) judge() {
 	v.judgeSpace(worsen)
 }
 
-// judgePartitions summarizes the partitions, because there may be thousands.
+// judgePartitions reports unhealthy partitions, and updates v.Works. It reports one problem per
+// state rather than per partition, because there may be thousands of partitions.
 func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 	names := make(map[health][]string)
 	for _, p := range v.Partitions {
@@ -130,8 +131,8 @@ func firstOf(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// shape returns the view without offsets, which change all the time. --watch prints the view again
-// only if its shape has changed.
+// shape returns a fingerprint of the view, by which --watch detects changes. It leaves out offsets
+// and lags, which change all the time. silent is the error if no node has answered.
 func (v *clusterView) shape(silent error) string {
 	if silent != nil {
 		return silent.Error()

@@ -74,7 +74,8 @@ func (s *survey) view(ctx context.Context) (*clusterView, error) {
 	}
 }
 
-// reuseLast reuses the last answer of a node that had no time to answer again.
+// reuseLast fills in the previous round's report for each node whose request was still pending when
+// this round ended.
 func (s *survey) reuseLast(heard []*nodeReport) {
 	for i, t := range heard {
 		at := slices.IndexFunc(s.earlier, func(e *nodeReport) bool { return e.address == t.address })
@@ -171,8 +172,8 @@ func (s *survey) collect(ctx context.Context, begun time.Time) []*nodeReport {
 	return heard
 }
 
-// askAsync runs ask in a goroutine. ask returns a function that stores the answer. askAsync sends
-// this function to collect, which calls it. So a single goroutine stores all answers.
+// askAsync runs ask in a new goroutine. ask makes a request, and returns a closure that stores the
+// answer. The closure is sent to done and runs on collect's goroutine, so the reports need no lock.
 func (s *survey) askAsync(ctx context.Context, done chan<- func(), ask func() func()) {
 	go func() {
 		note := ask()
@@ -196,7 +197,8 @@ func (s *survey) describe(ctx context.Context, t *nodeReport) func() {
 	return func() { t.node, t.known = r.GetDescribeNode(), m.GetMetadata() }
 }
 
-// confirm asks for metadata confirmed by a majority of the meta group.
+// confirm asks a node for metadata that a majority of the meta group has confirmed. On success, the
+// returned function stores the metadata in t and sets *anywhere.
 func (s *survey) confirm(ctx context.Context, t *nodeReport, anywhere *bool) func() {
 	r, err := s.inquiry.ask(ctx, t.address, api.NewRequest(&api.MetadataRequest{Linearizable: true}))
 	return func() {

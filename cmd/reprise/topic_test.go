@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/embed"
 )
 
-// startWithoutLeader starts a cluster with a topic "t" of three partitions, each with a record. It
-// calls the given function, and then stops the leader of the second partition. It returns the
-// addresses of the nodes.
+// startWithoutLeader starts a cluster with a topic "t" of three partitions, each with one replica
+// and one record. It calls before(), and then kills the node of partition 1, which leaves that
+// partition without a leader. It returns the nodes' addresses for --bootstrap.
 func startWithoutLeader(t *testing.T, before func(*client.Client)) string {
 	c := embed.Run(t, embed.Config{})
 	cl, err := client.New(client.Config{Bootstrap: c.Bootstrap()})

@@ -63,8 +63,8 @@ func (r *Reader) Next() (Form, error) {
 	return Form{}, err
 }
 
-// findForm returns the first byte of the next form that is not a list. To find it, the Reader
-// enters and leaves lists.
+// findForm returns the first byte of the next form that is not a list. It consumes any list
+// brackets on the way, and tracks the open lists in r.around.
 func (r *Reader) findForm() (byte, error) {
 	for {
 		c, err := r.skip(0)

@@ -15,7 +15,7 @@ const maxWindow = 128 << 20
 // the first bytes. It passes every other file on unchanged.
 func Unpack(from io.Reader) io.Reader { return &unpacker{from: from} }
 
-// unpacker recognizes the compression in the first call of Read. Before that it reads nothing.
+// unpacker detects the compression format lazily, in the first call of Read.
 type unpacker struct {
 	from, contents io.Reader
 	// err is the error of the function open. Every call of Read returns it again.

@@ -28,7 +28,7 @@ type Adversary struct {
 	raw *rawClient
 	// group judges who owns a partition of the consumer group; nil if the run has no group.
 	group *ownership.Judge
-	// commits are the commits of the group's other members.
+	// commits holds recent offset commits of the consumer group's well-behaved members.
 	commits commitLog
 	// batches numbers the batches, so that their values are unique in the run.
 	batches int
@@ -39,8 +39,8 @@ func New(run *testbed.Run, group *ownership.Judge) *Adversary {
 	return &Adversary{run: run, group: group, commits: commitLog{pending: make(map[testbed.RequestKey]*api.Request)}}
 }
 
-// Sent is called for every message between clients and nodes. It collects the commits of the
-// group's members.
+// Sent is called for every message between clients and nodes. It collects the offset commits of
+// well-behaved consumers, so that a rogue member can replay them later.
 func (a *Adversary) Sent(from, to env.Endpoint, m *api.Message) {
 	if a.group != nil {
 		a.commits.sent(from, to, m)

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// futureEpoch is above every epoch that a member reaches in a run. It is that high because epochs
-// can begin at api.FencingEpochs.
+// futureEpoch is a member epoch that no run reaches, so the coordinator must refuse it. Real epochs
+// can start as high as api.FencingEpochs, hence the large multiple.
 const futureEpoch = 1000 * api.FencingEpochs
 
 // commitment is a rogue's commit for one partition.
@@ -54,9 +54,9 @@ func (m *rogueMember) commit(c commitment, what string, allowed ...api.Code) {
 	})
 }
 
-// commitOwn commits the group's current offset again, in a partition that the rogue owns. If the
-// rogue does not know that offset yet, this step only fetches it. No other member commits in the
-// partition meanwhile.
+// commitOwn sends a valid but harmless commit: it repeats the committed offset of a partition that
+// the rogue owns. That offset cannot be stale, because only the owner may commit. If the rogue does
+// not know the offset yet, commitOwn only fetches it.
 func (m *rogueMember) commitOwn() {
 	s := m.membership
 	mine := s.Owned()
@@ -74,7 +74,8 @@ func (m *rogueMember) commitOwn() {
 	m.commit(commitment{s.ID, s.Epoch, m.commits, p, at}, "which is its own", api.Code_OK, api.Code_UNKNOWN_MEMBER)
 }
 
-// locate reads the group's committed offset of a partition, and starts to read there.
+// locate fetches the consumer group's committed offset of partition p, and records it as the
+// rogue's read position.
 func (m *rogueMember) locate(p int32) {
 	r, s := m.run, m.membership
 	process := r.Recorder.NewProcess()
@@ -100,8 +101,8 @@ func (m *rogueMember) locate(p int32) {
 	})
 }
 
-// commitLost commits an offset in a partition that the rogue lost or never owned. It uses a past,
-// the current or a future epoch.
+// commitLost sends a commit that the coordinator must refuse: under one of the rogue's former
+// member ids, with an invalid epoch, or for a partition that the rogue does not own.
 func (m *rogueMember) commitLost() {
 	s := m.membership
 	id, epoch, what := s.ID, s.Epoch, "which it does not own"

@@ -109,8 +109,8 @@ func (m *rogueMember) step() {
 	}
 }
 
-// beatAtExpiry sends a heartbeat at about the time when the session expires. The coordinator may be
-// committing the expiry at that moment.
+// beatAtExpiry sends a heartbeat up to 300 ms after the session timeout, so that it races with the
+// coordinator's proposal to remove the member.
 func (m *rogueMember) beatAtExpiry() {
 	s, r := m.membership, m.run
 	at := s.LastAnswered + s.Session + env.Time(m.draw(drawVariant, int64(300*env.Millisecond)))
@@ -256,16 +256,17 @@ func (m *rogueMember) beat() {
 	m.send(q)
 }
 
-// delayedHasNoEffect reports whether the delayed heartbeat must have no effect. This is so if the
-// coordinator has since told the rogue to keep every partition that the heartbeat gives up.
+// delayedHasNoEffect reports whether there is a held-back heartbeat that the coordinator must
+// ignore as stale. The heartbeat gives partitions up. It is stale once the coordinator has told the
+// rogue, in a later epoch, to keep every one of them.
 func (m *rogueMember) delayedHasNoEffect() bool {
 	return m.delayed != nil && !slices.ContainsFunc(m.delayed.GetGiven(), func(p *api.GroupPartition) bool {
 		return !m.membership.Overrules(m.delayed.GetEpoch(), p.GetPartition())
 	})
 }
 
-// giveUp notes that the rogue gives partitions up. The rogue loses them now, even if its heartbeat
-// arrives much later.
+// giveUp records that the rogue releases partitions. For the ownership check they count as released
+// from now on, even if the heartbeat that says so reaches the coordinator much later.
 func (m *rogueMember) giveUp(list []int32, epoch uint64) {
 	m.membership.GiveUp(list, epoch)
 	for _, p := range list {

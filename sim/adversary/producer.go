@@ -37,7 +37,8 @@ type rogueProducer struct {
 // unassignedID is the first of the producer ids that the cluster never assigns in a run.
 const unassignedID api.ProducerID = 1 << 40
 
-// remembered is the least number of batches that a partition remembers per producer, as in KIP-98.
+// remembered is how many of a producer's latest batches a partition must remember, so that it can
+// answer a duplicate with the original offset, as in Kafka (KIP-98).
 const remembered = 5
 
 type sent struct {

@@ -33,7 +33,7 @@ type Clients struct {
 	All []*Client
 	// Admin is the administrator's client. It is not among All.
 	Admin *Admin
-	// Homes tells which cluster each client belongs to.
+	// Homes tracks which cluster each client belongs to, because a fault can start a second one.
 	Homes *Homes
 	// Group judges who owns a partition of the consumer group; nil if the run has no group.
 	Group *ownership.Judge
@@ -73,8 +73,9 @@ type Client struct {
 const (
 	// timeout is how long an operation of the workload may take.
 	timeout = 8 * env.Second
-	// Timeouts of an attempt. Half of the clients have the short timeout, so they find a new leader
-	// sooner. They then write to the new leader while the other clients still ask the old one.
+	// How long a client waits for an answer before it retries. Half of the clients use the short
+	// timeout, so that after a failover some clients already write to the new leader while others
+	// still talk to the old one.
 	longAttempt  = 2 * env.Second
 	shortAttempt = 400 * env.Millisecond
 )
@@ -126,8 +127,8 @@ func (c *Clients) exists(topic string, p api.Partition) bool {
 	return c.run.Partition(plan.Target{Topic: topic, Partition: int32(p)}) != nil
 }
 
-// Start starts the clients in All. If the plan needs them, it also starts the two extra clients in
-// onlooker.go and roamer.go.
+// Start starts the clients in All. If the plan needs them, it also starts the onlooker, which reads
+// topics that other clients delete and recreate, and the roamer, which produces to any partition.
 func (c *Clients) Start() {
 	for _, one := range c.All {
 		one.start()
@@ -145,7 +146,8 @@ func (c *Clients) Heal() {
 	}
 }
 
-// Sent is called for every message between clients and nodes, to check it.
+// Sent is called for every message between clients and nodes. It checks that each client stays with
+// one cluster, and learns the ids of created topics.
 func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 	c.Homes.check(from, to, m.GetRequest())
 	if c.Group != nil {

@@ -115,9 +115,9 @@ func (t *incarnations) sent(from, to env.Endpoint, m *api.Message) {
 	}
 }
 
-// number tells topics of the same name apart: it returns 1 for the first one created, 2 for the
-// second, and so on. An unknown id must belong to the newest topic of this name. A lost CreateTopic
-// response cannot shift the numbers, because the client then never uses that name again.
+// number tells apart topics that were created under the same name: it returns 1 for the first, 2
+// for the second, and so on. Ids are numbered in the order in which they are first seen. That is
+// the order of creation, because a client reuses a name only if its last CreateTopic was answered.
 func (t *incarnations) number(name string, id api.TopicID) int {
 	at := slices.Index(t.created[name], id)
 	if at < 0 {

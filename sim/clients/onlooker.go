@@ -11,8 +11,8 @@ import (
 // onlookerPause is the time between two reads by the onlooker.
 const onlookerPause = 100 * env.Millisecond
 
-// startOnlooker starts the onlooker, a client that reads the other clients' own topics. Those
-// clients delete the topics and create them again.
+// startOnlooker starts the onlooker, an extra client that reads private topics while they are
+// deleted and recreated. A private topic (Op.Own) belongs to one client of the workload.
 func (c *Clients) startOnlooker() {
 	known, places := map[runner.Place]bool{}, []runner.Place(nil)
 	for i := range c.run.Plan.Operations {
@@ -34,8 +34,8 @@ func (c *Clients) startOnlooker() {
 	host.Do(func(p env.Process) { o.Start(p.(*core.Client)) })
 }
 
-// ownTopic returns the name that the history uses for a client's own topic. It returns "" if the
-// client does not know yet that the topic was created.
+// ownTopic returns the history's name for a topic that a client of the workload created for itself.
+// It returns "" until that client has learned that the creation succeeded.
 func (c *Clients) ownTopic(id api.TopicID) string {
 	for _, one := range c.All {
 		if one.runner != nil {

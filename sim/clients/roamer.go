@@ -22,9 +22,9 @@ const (
 	roamingPause      = 100 * env.Millisecond
 )
 
-// roamer writes records to a topic of its own, without a fixed partition. If a partition takes no
-// records at present, the client library may choose another one. So these records are not part of
-// the history, where a produce must name its partition when it begins.
+// roamer is a client that produces to its own topic, and lets the client library redirect a record
+// to another partition if the first is unavailable. The history cannot express that, because there
+// a produce names its partition up front. JudgeRoaming checks these records instead.
 type roamer struct {
 	clients *Clients
 	host    *world.Host
