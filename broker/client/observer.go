@@ -14,7 +14,8 @@ import (
 type observer struct {
 	hooks Hooks
 	log   *logbook
-	// connected are the nodes that answer. Only the driver's goroutine may use it.
+	// connected holds the nodes that have answered on their current connection. Only the driver's
+	// goroutine may use it.
 	connected map[env.Endpoint]bool
 }
 
@@ -62,7 +63,7 @@ func (o *observer) lost(node env.Endpoint) {
 	call(o.hooks.Disconnected, string(node))
 }
 
-// close reports the end of the connections.
+// close calls the Disconnected hook for each node that is still connected.
 func (o *observer) close() {
 	for node := range o.connected {
 		call(o.hooks.Disconnected, string(node))
@@ -112,7 +113,7 @@ func (o *observer) produced(topic string, records []Record, took time.Duration, 
 	o.hooks.Produced(e)
 }
 
-// consumed reports records of one partition that the program receives.
+// consumed tells the Consumed hook that the application has received records of one partition.
 func (o *observer) consumed(topic string, partition int32, records []Message) {
 	if o.hooks.Consumed == nil || len(records) == 0 {
 		return

@@ -112,8 +112,8 @@ func TestLogOfAMember(t *testing.T) {
 	text.await(ctx, t, `"a member got partitions" group=g partitions="t/0 t/1`, "and 2 more", "a member gives partitions up")
 }
 
-// The numbers that hooks report add up correctly, even if a record fails, or has no answer when the
-// client is closed.
+// The test sums the records, bytes and connections that the hooks report. The totals must be right
+// even though one produce fails and another is still unanswered at Close.
 func TestHooks(t *testing.T) {
 	k := newCluster(t)
 	var mu sync.Mutex

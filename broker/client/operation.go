@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// operation is an operation of the core for which goroutines can wait. Its result is in the type
-// that contains it: Produced or pending.
+// operation lets goroutines wait for an asynchronous call into the client core. The result is
+// stored in the struct that embeds operation: production or pending.
 type operation struct {
 	client *Client
 	// ctx bounds the operation; nil for no bound. Each wait for the result may have a context of
@@ -49,8 +49,9 @@ func (o *operation) isDone() bool { return o.answered.isSet() }
 // lets the caller still get the core's error, which says whether the operation may have happened.
 const verdict = 20 * time.Millisecond
 
-// timeout returns the time limit of the core's operation: the time until the deadline of ctx, less
-// a margin of at most an eighth. It is never 0, because 0 selects the core's default.
+// timeout returns the time limit for an operation in the core. It ends slightly before the deadline
+// of ctx, so that the core's error still reaches the caller. It is never 0, because 0 selects the
+// core's default.
 func (c *Client) timeout(ctx context.Context) env.Time {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -64,8 +65,9 @@ func (c *Client) timeout(ctx context.Context) env.Time {
 // Usually the core answers at once.
 const lastWord = time.Second
 
-// await waits until the result is there, ctx ends, or the client has stopped. It returns the
-// context that explains a failure: the operation's own if that has ended, otherwise ctx.
+// await waits until the result is there, ctx ends, or the client has stopped. If the operation's
+// own context, o.ctx, has ended, await waits up to lastWord longer for the core's result. It
+// returns the context whose error the caller should report: o.ctx if that has ended, otherwise ctx.
 func (o *operation) await(ctx context.Context) context.Context {
 	if !o.isDone() {
 		select {

@@ -34,7 +34,7 @@ const (
 	// stickyBytes is how many bytes of records without a key go to one partition before the client
 	// chooses again. Switching more often would make batches small (KIP-794).
 	stickyBytes = 16 << 10
-	// maxSpreads limits how many topics the client remembers.
+	// maxSpreads limits the number of topics whose partitioners are cached in Client.spread.
 	maxSpreads = 65_536
 )
 
@@ -53,9 +53,9 @@ func (c *Client) choose(s *partitioner, key []byte, bytes int) int32 {
 	return s.sticky
 }
 
-// partitionerOf returns a topic's partitioner. If it is old, partitionerOf still returns it, and
-// the client renews it in the background. So a produce does not wait for the renewal, or fail with
-// it.
+// partitionerOf returns a topic's partitioner, and looks the topic up on first use. An expired
+// partitioner is still returned while it is refreshed in the background, so that a slow or failed
+// refresh does not affect a produce.
 func (c *Client) partitionerOf(ctx context.Context, topic string) (*partitioner, error) {
 	c.mu.Lock()
 	s, now := c.spread[topic], time.Now()
@@ -104,8 +104,8 @@ func (c *Client) lookUp(ctx context.Context, topic string) (*partitioner, error)
 	return s, nil
 }
 
-// partitionCount asks for a topic's number of partitions. Its errors are definite, because nothing
-// was produced yet.
+// partitionCount asks for a topic's number of partitions on behalf of a produce. Its errors say
+// that the produce definitely failed, because no record has been sent yet.
 func (c *Client) partitionCount(ctx context.Context, topic string) (int32, error) {
 	m, err := c.Metadata(ctx, topic)
 	op := "produce to " + topic

@@ -41,8 +41,8 @@ func TestPartitioner(t *testing.T) {
 	}
 }
 
-// A topic is created again with fewer partitions. After the first error the client asks how many
-// there are.
+// A topic of 8 partitions is re-created with 1. At most one produce may fail, because the first
+// error makes the client look up the partition count again.
 func TestPartitionsAreFewer(t *testing.T) {
 	k := newCluster(t)
 	k.change(func(w *coretest.World) { w.CreateTopic("orders", 8) })

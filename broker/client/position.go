@@ -25,9 +25,9 @@ type Position struct {
 // maxTold limits the number of topics whose ids the client remembers in Client.told.
 const maxTold = 65_536
 
-// incarnation returns the id of the topic that an offset probably belongs to. That is the topic
-// from which the client last returned offsets. In two cases incarnation returns 0, which means any
-// topic of this name:
+// incarnation guesses the topic id that a caller's offset refers to, so that a re-created topic can
+// be detected. The guess is the id that the topic had when the client last returned an offset of
+// this partition. In two cases it is 0, which matches any topic of this name:
 //
 //   - Offset 0 is the start of every topic.
 //   - If the client has returned no offset yet, the caller has this offset from elsewhere.

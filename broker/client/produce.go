@@ -50,8 +50,8 @@ func (c *Client) ProduceMode(ctx context.Context, mode Mode, topic string, parti
 // Produced stands for a call of ProduceAsync. Its methods wait for the result.
 type Produced struct{ state *production }
 
-// production is the state of a produce. It is not part of Produced, because programs may compare
-// values of that type.
+// production is the state of one ProduceAsync call. Produced only points to it, because the slice
+// and func fields here would make that exported type incomparable with ==.
 type production struct {
 	// handle is what ProduceAsync returns. As a field, it needs no allocation of its own.
 	handle Produced
@@ -61,7 +61,8 @@ type production struct {
 	// replaces it with the client's choice.
 	partition int32
 	mode      Mode
-	// chosen: the client has chosen the partition. anywhere: the core may choose another one.
+	// chosen is set if the client picked the partition. anywhere is set if the core may move the
+	// records to another partition while this one is unavailable.
 	chosen, anywhere bool
 	// records is a copy of the caller's slice, because the core sets timestamps. For a single
 	// record, the array below backs the slice, which saves an allocation. bytes is the room that
@@ -184,7 +185,8 @@ func (p *production) choosePartition(spread *partitioner) (err error) {
 	return nil
 }
 
-// admit waits until the budget has room for the records.
+// admit waits until the records fit into the client's buffer (Config.Buffer), and reserves room for
+// them.
 func (p *production) admit() error {
 	if err := p.ctx.Err(); err != nil {
 		return neverBegunError(p.describe(), err)
@@ -233,7 +235,8 @@ func (p *production) finish(r core.Result) {
 		p.result = Appended{Partition: int32(r.Partition), Offset: int64(r.Offset)}
 	}
 	p.report()
-	// Release the budget last, because Close stops the client as soon as the whole budget is free.
+	// Free the records' buffer space only after reporting the result, because a waiting Close stops
+	// the client as soon as the buffer is empty.
 	p.client.budget.release(p.bytes)
 }
 

@@ -32,7 +32,8 @@ func (s *serial) work() {
 	}
 }
 
-// take returns the waiting functions. If there are none, the goroutine has to end.
+// take empties the queue and returns its functions. If there are none, it marks s as idle, and the
+// calling worker goroutine must exit.
 func (s *serial) take() []func() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

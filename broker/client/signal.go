@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// signal is a flag that is set once, and for which goroutines can wait. It makes its channel only
-// on demand, because most records of a stream are answered before anybody waits for them.
+// signal is a flag that is set once, and for which goroutines can wait. Its channel is allocated on
+// demand, because most asynchronous produces finish before any goroutine waits for them.
 type signal struct {
 	mu     sync.Mutex
 	flag   atomic.Bool

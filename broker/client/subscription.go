@@ -76,7 +76,8 @@ type Subscription struct {
 	// abandoned: Close has stopped waiting, so the user's callbacks are no longer called. Only the
 	// driver's goroutine may use it.
 	abandoned bool
-	// granted is the lease of the current membership. Only the driver's goroutine may use it.
+	// granted is the member's current lease: how long it may keep its partitions without an answer
+	// to a heartbeat. Only the driver's goroutine may use it.
 	granted *lease
 
 	mu sync.Mutex
@@ -86,7 +87,7 @@ type Subscription struct {
 	// polled is the core's last answer. If a partition is lost before Poll returns its records, they
 	// are removed from polled.
 	polled polled
-	// lease of the records that Poll returned last.
+	// lease is the lease that the member held when it got the records that Poll returned last.
 	lease *lease
 }
 
@@ -370,7 +371,7 @@ func (s *Subscription) Close(ctx context.Context) error {
 	}
 }
 
-// call runs an operation of the core and waits for its end.
+// call starts an asynchronous operation in the client core, and waits for its result.
 func (s *Subscription) call(ctx context.Context, op string, start func(done func(*api.Error))) error {
 	p, err := s.begin(op, start)
 	if err != nil {

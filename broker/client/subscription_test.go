@@ -166,8 +166,9 @@ func TestCloseGivesUp(t *testing.T) {
 	}
 }
 
-// The context of the last poll's records ends with the member's lease. After the member has joined
-// again, its records have a new context.
+// The nodes stop answering heartbeats, so the member's lease runs out. That must cancel
+// Subscription.Context with ErrLeaseOver. In the second round the member has rejoined, and has a
+// new context and a higher epoch.
 func TestContextEndsWithTheLease(t *testing.T) {
 	c, cl := groupCluster(t)
 	ctx := within(t, 60*time.Second)
@@ -214,7 +215,7 @@ func TestCommitUnderWayAtClose(t *testing.T) {
 	var once sync.Once
 	c.ignore(func(q *api.Request) bool {
 		offsets := q.GetCommitOffsets().GetOffsets()
-		unanswered := len(offsets) > 0 && offsets[0].Offset == 1 // but not the commit of the start offset
+		unanswered := len(offsets) > 0 && offsets[0].Offset == 1 // a commit of offset 0 is answered
 		if unanswered {
 			once.Do(func() { close(sent) })
 		}

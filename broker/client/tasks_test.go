@@ -29,7 +29,7 @@ func TestTasksTakeNoMoreLines(t *testing.T) {
 	for name, there := range ours {
 		kgo := theirs[name].lines
 		if kgo == 0 {
-			continue // a helper
+			continue // not a task, because it has no kgo counterpart
 		}
 		t.Logf("%s: %d, kgo %d", name, there.lines, kgo)
 		if there.lines > kgo {
@@ -43,7 +43,7 @@ func TestTasksTakeNoMoreLines(t *testing.T) {
 	}
 }
 
-// One of the examples is a test itself. It has to pass.
+// This runs testProduceWithKey, an example from the manual that is itself written as a test.
 func TestProduceWithKey(t *testing.T) { testProduceWithKey(t) }
 
 // function stores the file that contains a function, and the function's number of lines.

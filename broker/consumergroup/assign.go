@@ -30,14 +30,14 @@ const assignors = 3
 // candidate is a member as an assignor sees it.
 type candidate struct {
 	id    MemberID
-	wants []bool // by the index of the topic
+	wants []bool // wants[i]: the member subscribes to the i-th topic
 	owned map[Partition]bool
 	given []Partition
 	load  int // number of partitions that it has got so far
 }
 
-// assign spreads the partitions of topics over members. The result is in the field "given" of each
-// member. Members and topics ascend by id.
+// assign spreads the partitions of topics over members, and stores each member's share in
+// candidate.given. Both members and topics must be sorted by id.
 func assign(rule Assignor, members []*candidate, topics []Topic) {
 	switch rule {
 	case Range:

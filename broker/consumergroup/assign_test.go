@@ -114,9 +114,9 @@ func TestStickyMovesAsLittleAsItCan(t *testing.T) {
 	})
 }
 
-// Sticky gives each partition to a member that wants its topic, whatever members want and own. The
-// result is balanced: if two members want a partition, its owner has at most one partition more
-// than the other member. A second run moves nothing.
+// For random subscriptions and previous owners, Sticky must give each partition to a subscriber of
+// its topic. That member may have at most one partition more than any other subscriber of the
+// topic. A second run must move nothing.
 func TestStickyIsEvenWhoeverWantsWhat(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var topics []Topic

@@ -147,8 +147,8 @@ func TestCoordinatorIsFull(t *testing.T) {
 	}
 }
 
-// A coordinator that has no room for new topics still removes deleted ones, because that makes
-// room.
+// A nearly full coordinator gets a command that deletes one topic and adds a huge one. It must
+// refuse the new topic, but still remove the deleted one, because that frees memory.
 func TestWhatIsGoneGoesFromAFullCoordinator(t *testing.T) {
 	s := apply(plainJoin("a"), EncodeTopics(tag, now, "g", Catalogue{Version: 1, Topics: []Topic{{"t", 1, 2, 0}}}))
 	for n := range MaxBytes/MaxMetadata/100 - 1 {

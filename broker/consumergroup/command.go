@@ -136,7 +136,8 @@ type Catalogue struct {
 	Began api.GroupID
 	// Topics has the existing topics that the group's members want, ascending by id.
 	Topics []Topic
-	// Gone are deleted topics in which the group still has owners or offsets, ascending.
+	// Gone lists, ascending, the deleted topics for which the consumer group still stores partition
+	// owners or committed offsets.
 	Gone []api.TopicID
 }
 
@@ -266,8 +267,8 @@ func readTopics(r *codec.Reader) []Topic {
 	return topics
 }
 
-// appendBeginning encodes began, the newest raft group id when the consumer group was created, and
-// the number of partitions added to each topic since then.
+// appendBeginning encodes the fields that tell which partitions are newer than the consumer group:
+// Catalogue.Began, and Topic.Added of each topic.
 func appendBeginning(b []byte, began api.GroupID, topics []Topic) []byte {
 	b = codec.AppendUvarint(b, uint64(began))
 	for _, t := range topics {

@@ -27,8 +27,8 @@ func (e *epochs) giveNewEpoch(m *member) {
 	m.epoch = e.last
 }
 
-// raise raises the log to a higher cluster level. When the log leaves level 0, every member gets a
-// new epoch, from the shared counter.
+// raise applies a new cluster level (the version of the log formats). Level 1 replaces per-member
+// epoch counters by a shared one, so on leaving level 0 every member gets a new epoch.
 func (s *State) raise(level api.Level) {
 	if s.level == 0 && level > 0 {
 		s.epochs.last = api.FencingEpochs

@@ -8,8 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// large is a coordinator that measures how long each command takes. A node does nothing else while
-// it applies a command.
+// large wraps a State and times each Apply. The time matters, because Apply blocks the whole node.
 type large struct {
 	*testing.T
 	*State

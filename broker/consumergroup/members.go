@@ -101,7 +101,7 @@ func (g *group) joiner(j *Join) *member {
 }
 
 // Joiner returns the id of the existing member that a join changes or replaces. It returns 0 if
-// there is no such member, or if another client has taken the place of the joining client.
+// there is no such member, or if the join would be refused with FENCED_INSTANCE.
 func (s *State) Joiner(name string, j *Join) MemberID {
 	g := s.groups[name]
 	m := g.joiner(j)
@@ -201,8 +201,8 @@ func (g *group) fencesJoin(j *Join) bool {
 	return j.Former != 0 && g.byToken(j.Token) == nil && g.fences(j.Instance, j.Former)
 }
 
-// Fenced returns a message if another client has taken over a client's instance name, else "". A
-// client whose id is 0 has no member yet, so nobody can have taken its place.
+// Fenced returns an error message if the static member id was replaced by another client with the
+// same instance name, and "" otherwise. Id 0, a client that has not joined yet, is never fenced.
 func (s *State) Fenced(name string, id MemberID, instance string) string {
 	g := s.groups[name]
 	if g == nil || id == 0 || g.members[id] != nil || !g.fences(instance, id) {
@@ -323,7 +323,8 @@ func (s *State) updateTopics(c *decoded, out *Outcome) {
 	}
 }
 
-// validTopics reports whether topics are valid and ascend by id, and are not too many.
+// validTopics reports whether topics are sorted by id, have valid names and partition counts, and
+// stay within MaxTopics and MaxPartitions.
 func validTopics(topics []Topic) bool {
 	all, last := int64(0), api.TopicID(0)
 	for _, t := range topics {

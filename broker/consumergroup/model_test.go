@@ -14,17 +14,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// machine runs two replicas of a coordinator with one group. The replica live keeps running, and
-// the replica saved restarts again and again. The maps store what clients have learnt about the
-// group.
+// machine is the model for a property test of one consumer group. It applies each command to two
+// replicas: "live" is never restarted, and "saved" goes through Save and Restore at random. The
+// maps hold the state that the test expects.
 type machine struct {
 	live, saved *State
 	number      uint64
 	wall        api.Milliseconds
 	catalogue   Catalogue
 	lastTopic   api.TopicID
-	// since has the owner of each partition, and the epoch in which that member became the owner.
-	// The test takes both from the coordinator's answers.
+	// since has the owner of each partition, and the epoch in which that member became the owner,
+	// as of the last command.
 	since map[Partition]owner
 	// epochs has the highest epoch that the test has seen of each member.
 	epochs map[MemberID]Epoch
@@ -376,9 +376,9 @@ func (m *machine) Garbage(t *rapid.T) {
 	}
 }
 
-// Check compares both replicas. Then it checks that each partition of a wanted topic is assigned to
-// exactly one member that wants the topic. This member owns the partition, or waits until another
-// member gives up the partition.
+// Check verifies that both replicas have the same state and the expected offsets. Unless a
+// rebalance is due, each partition of a subscribed topic must also have an owner, and be assigned
+// to exactly one subscriber.
 func (m *machine) Check(t *rapid.T) {
 	if live, saved := m.live.Save(), m.saved.Save(); !bytes.Equal(live, saved) {
 		t.Fatalf("a replica that started again has the state\n%x, not\n%x", saved, live)
@@ -418,7 +418,8 @@ func (m *machine) Check(t *rapid.T) {
 	}
 }
 
-// checkDerived computes the fields that follow from the rest of the state, and compares them.
+// checkDerived recomputes the state's redundant data (subscriber counts, each member's owned
+// partitions, the size in bytes), and compares it with the stored values.
 func (m *machine) checkDerived(t *rapid.T) {
 	bytes := 0
 	for name, g := range m.live.groups {

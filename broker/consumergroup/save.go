@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// stateMark is the first byte of a coordinator's saved states. Saved states of partitions with
-	// records begin with a small version number instead. So the first byte tells the two apart.
+	// stateMark is the first byte of a coordinator's saved state. It distinguishes that state from
+	// an ordinary partition's, which begins with a small version number.
 	stateMark           = 'G'
 	versionWithoutLevel = 3
 	stateVersion        = 4
@@ -24,8 +24,8 @@ const (
 // damaged.
 var ErrState = errors.New("not a state of a group coordinator")
 
-// IsState reports whether a saved state belongs to a coordinator, not to a partition with records.
-// It does not check whether the state is valid.
+// IsState reports whether a saved state is a coordinator's rather than an ordinary partition's. It
+// looks only at the first byte.
 func IsState(data []byte) bool { return len(data) > 0 && data[0] == stateMark }
 
 // Save encodes the state. Equal states give equal bytes.

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// denyTopicRequests makes every node deny requests about topics. If the client does not know the
-// topic yet, it is denied the look-up. Otherwise it is denied the request itself.
+// denyTopicRequests makes the nodes refuse every request except InitProducer with the given code.
+// That includes the metadata requests with which the client looks up a topic.
 func denyTopicRequests(s *scene, code api.Code) {
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
 		if q.GetInitProducer() != nil {
@@ -20,8 +20,9 @@ func denyTopicRequests(s *scene, code api.Code) {
 	})
 }
 
-// A denial is final: there is no retry, and operations that waited for the topic's look-up fail,
-// too. When the operation is allowed later, a new one succeeds.
+// An authentication or authorization error ends an operation without retries, even if the error
+// answers only the metadata request for its topic. Once the nodes allow access again, the same call
+// succeeds.
 func TestDenialsEndOperations(t *testing.T) {
 	for _, code := range []api.Code{api.Code_TOPIC_AUTHORIZATION_FAILED, api.Code_SASL_AUTHENTICATION_FAILED} {
 		for name, work := range map[string]func(s *scene, done func(core.Result)){
@@ -96,7 +97,7 @@ func TestAccessRequests(t *testing.T) {
 			t.Errorf("question %d takes another's answer", i)
 		}
 		if i == 2 {
-			continue // no request of this kind can be invalid
+			continue // DescribeUsers has no argument that could be invalid
 		}
 		s.requests = nil
 		s.expect(s.await(func(done func(core.Result)) { start("a\xff", bad, done) }), api.Code_INVALID_REQUEST, true)

@@ -220,7 +220,7 @@ func (c *Client) MoveReplica(topic string, p api.Partition, from, to api.NodeID,
 }
 
 // ElectLeader makes a node the leader of a partition, or of the meta group if the topic is empty.
-// If node is 0, the last election is undone.
+// If node is 0, the choice made by an earlier ElectLeader is cancelled.
 func (c *Client) ElectLeader(topic string, p api.Partition, node api.NodeID, timeout env.Time, done func(Result)) {
 	request := &api.ElectLeaderRequest{Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Node: uint64(node)}
 	o := &operation{
@@ -249,9 +249,9 @@ func (c *Client) DescribeNode(node env.Endpoint, timeout env.Time, done func(Res
 	}, timeout)
 }
 
-// After calls the function then in the first Flush after the pause. Other code in the client's
-// env.Process must use After instead of env.Clock.WakeAt. A process has only one alarm, and the
-// client needs it.
+// After schedules a callback for the first Flush after the pause. Code that shares the client's
+// env.Process must use After, because calling env.Clock.WakeAt would overwrite the client's own
+// wake-up time.
 func (c *Client) After(pause env.Time, then func()) {
 	t := &timers.Timer{Do: func() { c.callInNextFlush(then) }}
 	c.timers.Set(t, c.clock.Now()+max(0, pause))

@@ -58,7 +58,8 @@ func (a *assignment) update(keep, revoke []TopicPartition, by env.Time) (notOwne
 	return notOwned
 }
 
-// dropLost drops the partitions that are missing in an answer. The coordinator has reassigned them.
+// dropLost drops the partitions that the coordinator lists in neither keep nor revoke, because they
+// no longer belong to this member.
 func (a *assignment) dropLost(keep, revoke []TopicPartition) {
 	a.notifyLost(a.remove(func(o *ownedPartition) bool {
 		return !containsPartition(keep, o.key) && !containsPartition(revoke, o.key)

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// grownBatchBytes is the size to which batches grow by default. Such a batch still fits into one
-	// fetch and one raft message of 1 MiB.
+	// grownBatchBytes is the default ceiling for a writer's adaptive batch size; see adjustLimit.
+	// Such a batch still fits into one fetch and one raft message of 1 MiB.
 	grownBatchBytes = 1_000_000
 	// growTime is the longest time that a record waits for its batch to grow. Without this bound, a
 	// record could wait a whole round trip to a distant cluster.

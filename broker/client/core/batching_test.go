@@ -32,8 +32,8 @@ func (s *scene) delayAnswers(delay func(bytes int) env.Time) {
 	})
 }
 
-// limitBatches makes the nodes report named as max.message.bytes in metadata, and refuse batches of
-// more than enforced bytes.
+// limitBatches gives the nodes two batch size limits. They advertise the first as max.message.bytes
+// in metadata, but refuse batches by the second.
 func (s *scene) limitBatches(named, enforced int) {
 	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 		if q.GetMetadata() == nil {

@@ -49,9 +49,9 @@ type topic struct {
 	// denied is the error of the last linearizable look-up, if that error is not retriable, such as
 	// a failed authorization.
 	denied *api.Error
-	// waiters are called when the look-up in flight ends. lateWaiters were added after that look-up
-	// began. If it does not find the topic, lateWaiters wait for another look-up, because the topic
-	// may be new.
+	// waiters are called when the topic's metadata request in flight ends. lateWaiters were added
+	// after that request was sent. If the answer lacks the topic, they wait for a second request,
+	// because the topic may have been created in between.
 	waiters, lateWaiters []func(confirmed bool)
 }
 
@@ -172,7 +172,8 @@ func maxMessageBytes(info *api.TopicInfo) int {
 	return 0
 }
 
-// forget drops the view of a topic, if it still has the given id.
+// forget drops a topic's cached id and partitions, so that its next use looks it up again. It does
+// nothing if the cached id differs from the given one.
 func (t *topic) forget(id api.TopicID) {
 	if t != nil && t.id == id {
 		t.id, t.partitions = 0, nil
@@ -198,7 +199,7 @@ func (k *cluster) setAddress(node api.NodeID, address string) {
 // sortEndpoints rebuilds the list of endpoints. The next one to ask stays the same if it is still
 // in the list.
 func (k *cluster) sortEndpoints() {
-	delete(k.nodes, 0) // 0 means no node, whatever an answer says
+	delete(k.nodes, 0) // id 0 stands for an unknown leader, so it must have no address
 	var current env.Endpoint
 	if len(k.endpoints) > 0 {
 		current = k.anyNode()

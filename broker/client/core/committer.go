@@ -134,8 +134,8 @@ func notOwned(group string, p TopicPartition) *api.Error {
 	return api.Errorf(api.Code_MEMBER_FENCED, "the member of group %q does not own %q partition %d; commit what it owns", group, p.Topic, p.Partition)
 }
 
-// endUnsent ends a commit that needs no request. The next commit begins only after the given
-// function was called.
+// endUnsent completes a commit that sends no request, by running the callback in the next Flush.
+// Until then the commit counts as in flight, so that commits complete in order.
 func (c *committer) endUnsent(then func()) {
 	c.inFlight = true
 	c.client.callInNextFlush(func() {

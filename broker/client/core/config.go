@@ -40,7 +40,7 @@ type Config struct {
 	Trouble func(env.Endpoint) (why string, lasting bool)
 	// Trace receives events that say that a rare path was taken; nil discards them.
 	Trace trace.Sink
-	// Observer receives what the client does; its zero value ignores it.
+	// Observer has optional callbacks for finished requests and broken connections.
 	Observer Observer
 
 	// maxBatchBytes is the size to which a writer may raise BatchBytes.
@@ -53,14 +53,14 @@ const (
 	maxInflight = 5
 	// maxWriters bounds the partitions a client writes to at the same time.
 	maxWriters = 65_536
-	// writerIdleTime is how long the client keeps a partition's writer after its last use. Brokers
-	// forget a producer only after a day.
+	// writerIdleTime is how long the client keeps an unused partitionWriter, and with it the
+	// producer id. It is well below the day after which brokers forget an idle producer.
 	writerIdleTime = 10 * 60 * env.Second
 	// maxTopics bounds the topics in the client's view.
 	maxTopics = 65_536
 	// maxRedirects is how many redirects in a row a request follows without a pause.
 	maxRedirects = 3
-	// leaderMaxAge is how often a writer without acknowledgements looks up the partition's leader.
+	// leaderMaxAge is how often a writer in mode Unacknowledged looks up the partition's leader.
 	// Such a writer gets no answers that could name a new leader.
 	leaderMaxAge = env.Second
 	// metadataMaxAge is the age at which a client with traffic refreshes its view of the nodes,

@@ -75,7 +75,7 @@ func (c *Client) Subscribe(options ConsumerOptions, events ConsumerEvents) (*Con
 	return k, nil
 }
 
-// makeParts makes the parts of a consumer, and gives each part the functions that it calls.
+// makeParts initializes the consumer's components, and connects them by pointers and callbacks.
 func (k *Consumer) makeParts() {
 	base, now := &k.consumerBase, k.now()
 	k.assignment = assignment{consumerBase: base}
@@ -290,7 +290,8 @@ func (k *Consumer) notifyOwns() {
 	k.ownsUntil = until
 }
 
-// setTimer sets the timer to the earliest time at which a part has something to do.
+// setTimer schedules the next pump for the consumer's earliest deadline, such as a heartbeat, a
+// retry, or the end of the lease.
 func (k *Consumer) setTimer(now env.Time) {
 	if k.isStopped {
 		return

@@ -72,7 +72,7 @@ func (s *groupStory) client(name string) *core.Client {
 	return c
 }
 
-// watch checks every commit that arrives at a node.
+// watch fails the test if a member commits an offset beyond the records that it has processed.
 func (s *groupStory) watch(q *api.CommitOffsetsRequest) {
 	for _, o := range q.GetOffsets() {
 		key := coretest.Key{Topic: api.TopicID(o.Partition.TopicId), Partition: api.Partition(o.Partition.Partition)}
@@ -96,8 +96,8 @@ func (m *participant) start() {
 		Assigned: func(list []core.AssignedPartition) {
 			for _, p := range list {
 				key := keyOf(p.TopicPartition)
-				// The member may have owned this partition before. A commit that it sent then may
-				// arrive only now. It covers only records that the member had processed by then.
+				// Never lower m.processed, which commits are checked against: a delayed commit from
+				// the member's earlier ownership of this partition may still arrive.
 				m.handed[key], m.processed[key] = p.Offset, max(p.Offset, m.processed[key])
 			}
 		},

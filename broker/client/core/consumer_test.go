@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// reader is a consumer in a scene. It records which of its callbacks were called.
+// reader is a Consumer under test. It records its callbacks and the result of its last poll.
 type reader struct {
 	*core.Consumer
 	scene *scene
@@ -220,8 +220,8 @@ func TestConsumerGivesUpAtPoll(t *testing.T) {
 	for range 5 {
 		if a.begin(10, 20*env.Second); owner() == a.Member() {
 			s.run(20 * env.Second)
-			// Partition 0 may still be assigned to a. Each rebalance rotates the assignment, so b
-			// gets its turn.
+			// Member a may still own partition 0. The fake coordinator rotates the assignment at
+			// each rebalance, so force one to move the partition to member b.
 			s.world.Group("g").Rebalance()
 		}
 	}
@@ -343,8 +343,8 @@ func TestConsumerLeaseEnds(t *testing.T) {
 	}
 }
 
-// After an outage of the coordinator, a member joins again. It need not wait until its own former
-// session is over.
+// A member's lease runs out while the coordinator does not answer. When the member rejoins, it
+// sends a leave for its old id, and so gets its partitions back before the old session times out.
 func TestConsumerEndsItsFormerMembership(t *testing.T) {
 	s := withGroups(t)
 	s.fill(1)

@@ -44,7 +44,8 @@ func TestConsumerOvertaken(t *testing.T) {
 	}
 }
 
-// For a position after the end of the log, the reset policy decides.
+// The committed offset is 9, but the log has only two records. The consumer then reads from the log
+// start with ResetEarliest, and from the end with ResetLatest.
 func TestConsumerBeyondTheEnd(t *testing.T) {
 	for policy, want := range map[core.ResetPolicy]string{core.ResetEarliest: "a b", core.ResetLatest: ""} {
 		s := withGroups(t)
@@ -257,7 +258,7 @@ func TestConsumerOfATakenInstanceIsDone(t *testing.T) {
 			for id := range api.NodeID(3) {
 				s.world.SetUp(id+1, false)
 			}
-			s.run(15 * env.Second) // its lease is over
+			s.run(15 * env.Second) // longer than the first consumer's lease of 10 s
 			for id := range api.NodeID(3) {
 				s.world.SetUp(id+1, true)
 			}

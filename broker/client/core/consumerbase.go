@@ -14,8 +14,8 @@ type consumerBase struct {
 	// checkLease ends the membership if its lease is over. The consumer calls it before it uses an
 	// answer about its partitions, because they may have other owners by then.
 	checkLease func(now env.Time)
-	// resume calls the consumer's pump. Each function that handles an answer calls resume at its
-	// end.
+	// resume runs Consumer.pump or Reader.pump, which starts the work that is due next. Every
+	// response handler calls it last.
 	resume func()
 	// partitionFailed is called when a request to a partition has failed, and the client has
 	// stopped retrying it.

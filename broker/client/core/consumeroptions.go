@@ -87,9 +87,9 @@ const (
 	// heartbeatsPerLease is the number of heartbeats in leaseTime. With 4, two heartbeats in a row
 	// may be lost.
 	heartbeatsPerLease = 4
-	// maxEarlyHeartbeats is the number of extra heartbeats of a new member that waits for its first
-	// partitions. They take about 3 s. In that time the other members learn that they have to give
-	// partitions up.
+	// maxEarlyHeartbeats limits the rapid heartbeats with which a new member asks for its first
+	// partitions. Together they span about 3 s, long enough for the present owners to learn from a
+	// regular heartbeat that they must give partitions up.
 	maxEarlyHeartbeats = 16
 	// minFetchBytes is the lowest limit for one fetch, however many partitions share the buffer.
 	minFetchBytes = 4 << 10

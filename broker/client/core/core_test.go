@@ -39,7 +39,7 @@ type story struct {
 	asked, answered int
 	value           uint64
 	digest          uint64
-	// lost has the errors that came after the faults had ended.
+	// lost has the errors of operations started after fault injection ended. Each fails the test.
 	lost []string
 	// narrow: all records go to one partition.
 	narrow bool
@@ -131,7 +131,8 @@ func (s *story) useNewTopic() {
 	s.client.ListOffsets(topic, 0, api.OffsetSpec_LATEST, 0, func(core.Result) { s.answered++ })
 }
 
-// changeWorld performs one random change of the world.
+// changeWorld makes one random change to the cluster: it moves a leader, starts or stops a node,
+// re-creates a topic, or replaces nodes.
 func (s *story) changeWorld() {
 	w, r := s.world, s.random
 	topic := w.Topic(fmt.Sprint("t", r.Below(topics)))
@@ -249,7 +250,8 @@ func (s *story) goOn() {
 	s.goOnBlindly()
 }
 
-// goOnBlindly sends records without acknowledgement. The last of them must arrive.
+// goOnBlindly produces one record a second in mode Unacknowledged. Early ones may go to a former
+// leader and be lost, but the last one must reach the log.
 func (s *story) goOnBlindly() {
 	p := s.world.Topic("t0").Partitions[0]
 	var last []byte

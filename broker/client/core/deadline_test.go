@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Without a running node, an operation ends at its deadline and is definite, because it was never
-// sent.
+// All nodes are down. Each operation must fail at its deadline with a definite error, because its
+// request was never sent.
 func TestNobodyThere(t *testing.T) {
 	s := newScene(t, core.Config{})
 	for id := range api.NodeID(3) {
@@ -39,8 +39,8 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// The deadline cuts the last attempt of a read short. The read then reports the error of the
-// attempt before, because that error says more.
+// The first attempt of a read gets META_UNAVAILABLE, and the retry gets no answer before the
+// deadline. The read must report META_UNAVAILABLE, which is more informative than a timeout.
 func TestCauseOutlivesAShortAttempt(t *testing.T) {
 	s := newScene(t, core.Config{})
 	answer := errorResponse(api.Code_META_UNAVAILABLE)
@@ -56,7 +56,8 @@ func TestCauseOutlivesAShortAttempt(t *testing.T) {
 	s.expect(r, api.Code_META_UNAVAILABLE, true)
 }
 
-// If no node finds a topic in time, the error quotes the last answer.
+// Every metadata request fails until the operation's deadline. The operation's error must quote the
+// last of these failures.
 func TestTopicNotFoundInTime(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {

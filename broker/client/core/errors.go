@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// notSent is the response to an attempt that sent nothing.
+// notSent makes a local error response for a request that never left the client. It uses NOT_READY,
+// because that code is definite and retriable.
 func notSent(format string, args ...any) *api.Response {
 	return localError(api.Code_NOT_READY, format, args...)
 }
@@ -88,7 +89,8 @@ func (w *partitionWriter) whyUnsent() string {
 	return "their turn did not come: those before them had no answer, or they lingered for more to share a batch"
 }
 
-// addForeign adds to an error the address at which another cluster answered, if there is one.
+// addForeign adds a hint to an error's message if a node at a known address has turned out to
+// belong to another cluster.
 func (k *cluster) addForeign(err *api.Error) *api.Error {
 	if len(k.foreign) == 0 || err.Code == api.Code_WRONG_CLUSTER {
 		return err

@@ -97,8 +97,9 @@ func TestOtherClusterBesideTheDead(t *testing.T) {
 	s.expect(s.produce(core.Idempotent, "2"), api.Code_OK, true)
 }
 
-// The first node that carries out a request determines the client's cluster, whatever kind of
-// request it was.
+// The client learns its cluster id from the first successful response, even from one to
+// CreateTopic. All later requests must carry that id, also after node 1 has moved to another
+// cluster.
 func TestFirstAnswerBinds(t *testing.T) {
 	s := newScene(t, core.Config{})
 	create := func(name string) core.Result {

@@ -13,7 +13,8 @@ type Operation interface {
 	GiveUp()
 }
 
-// Latest returns the operation that was started last, nil if it was refused.
+// Latest returns a handle to the operation that was started last, or nil if the client refused to
+// start it. Each handle is returned only once.
 func (c *Client) Latest() Operation {
 	o := c.latest
 	c.latest = nil

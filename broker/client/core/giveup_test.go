@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// changes returns all operations that change something, by name.
+// changes returns, by name, functions that each start one kind of write operation on the client.
 func (s *scene) changes() map[string]func(func(core.Result)) {
 	c := s.client
 	rule := []*api.Acl{{
@@ -59,8 +59,8 @@ func (s *scene) lookUpLeaders() {
 	s.expect(s.await(func(done func(core.Result)) { s.client.ListGroups(0, done) }), api.Code_OK, true)
 }
 
-// An operation is given up before it was sent. It must not happen later, when the nodes are back.
-// It does not matter whether the client knew the nodes before.
+// An operation is given up while all nodes are down. It must fail definitely, and must not be sent
+// when the nodes are back. The test runs with and without cached leaders.
 func TestGivenUpBeforeItWasSent(t *testing.T) {
 	for _, known := range []bool{false, true} {
 		for name := range newScene(t, core.Config{}).changes() {
@@ -75,7 +75,7 @@ func TestGivenUpBeforeItWasSent(t *testing.T) {
 			o := s.client.Latest()
 			s.run(env.Second)
 			if known && name == "unacknowledged" {
-				continue // it was sent, and gets no answer
+				continue // with a cached leader, this produce has already been sent
 			}
 			o.GiveUp()
 			s.run(0)

@@ -55,8 +55,8 @@ func (w *partitionWriter) send(now env.Time) {
 		case !ok || b.attempt != nil && b.attempt.to != to:
 			return
 		case b.attempt == nil && i > 0 && w.inflight[i-1].attemptNumber < b.attemptNumber:
-			// The broker refused this batch because the batch before it was missing. Wait until the
-			// missing batch is sent again.
+			// This batch has failed, and its predecessor has not been resent since. A retry now
+			// could hit a gap in the sequence, so wait for the predecessor.
 			return
 		case b.attempt == nil:
 			w.sendBatch(b, to, now)
@@ -90,8 +90,8 @@ func (w *partitionWriter) chooseNode(now env.Time) (env.Endpoint, bool) {
 	return k.leaderNode(k.topics[w.key.topic].partition(w.key.partition)), true
 }
 
-// isLeader reports whether a node leads the partition, as far as the client knows. While no leader
-// is known, it returns false for every node. So only one batch is sent to find the leader.
+// isLeader reports whether a node leads the partition, as far as the client knows. While the leader
+// is unknown it returns false, which makes send stop after one batch.
 func (w *partitionWriter) isLeader(node env.Endpoint) bool {
 	k := w.client.cluster
 	p := k.topics[w.key.topic].partition(w.key.partition)
@@ -206,8 +206,8 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		// The topic was deleted (and perhaps created again), or the node does not know it yet.
 		w.client.cluster.topics[w.key.topic].forget(w.topic)
 	case gap && !b.wasOldest:
-		// When this batch arrived, the broker lacked earlier batches. They may have arrived since.
-		// In any case this batch is sent again after them.
+		// The sequence gap is harmless: earlier batches were still unacknowledged when this one was
+		// sent. It is retried after them.
 	case gap:
 		w.handleGap(b)
 	case code == api.Code_BATCH_TOO_LARGE && b.canSplit():

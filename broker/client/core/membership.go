@@ -33,8 +33,8 @@ type memberState struct {
 	epoch, generation uint64
 	// joinToken identifies the join in progress, nil if there is none.
 	joinToken []byte
-	// ended counts the memberships that have ended. With it, late answers to an earlier membership
-	// are recognized and ignored. former is the id of the last ended membership, 0 for none.
+	// ended counts how often the consumer has lost its membership. An answer is ignored if the
+	// count has changed since its request. former is the previous member id, 0 for none.
 	ended, former uint64
 
 	// inFlight: a join or heartbeat has no answer yet.
@@ -127,7 +127,8 @@ func (m *membership) heartbeat(now env.Time) {
 	}, func(Result) {})
 }
 
-// send sends a join or heartbeat. The new lease counts from now, even if only a retry is answered.
+// send sends a join or heartbeat. A successful answer renews the lease. The lease counts from the
+// first attempt, even after retries, so that it never outlasts the session at the coordinator.
 func (m *membership) send(now env.Time, start func(done func(Result)), then func(Result)) {
 	m.inFlight, m.sendAgain = true, false
 	ended := m.ended
@@ -177,8 +178,8 @@ func (m *membership) applyAnswer(sent env.Time, answer *api.MembershipResponse) 
 	keep, revoke := m.topicPartitions(answer.Keeps), m.topicPartitions(answer.Gives)
 	for _, p := range m.assignment.update(keep, revoke, releaseBy) {
 		if !m.hasReleased(p) {
-			// The member never started to read this partition, or does not know its topic's name,
-			// so there is nothing to stop.
+			// The coordinator revokes a partition that the member has never started to read, so the
+			// member can report it as released at once.
 			m.released = append(m.released, releasedPartition{p, releaseBy})
 			m.heartbeatSoon()
 		}

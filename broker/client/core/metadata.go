@@ -88,7 +88,7 @@ func (m *metadata) refreshNodes() {
 	// Ask another node each time, because a removed node that still runs answers too, with old
 	// metadata.
 	m.cluster.nextEndpoint = (m.cluster.nextEndpoint + 1) % len(m.cluster.endpoints)
-	var topics []*api.TopicRef // all
+	var topics []*api.TopicRef // nil asks for all topics
 	for _, name := range slices.Sorted(maps.Keys(m.cluster.topics)) {
 		if m.cluster.topics[name].id != 0 {
 			topics = []*api.TopicRef{{Name: name}} // one topic is enough, because every answer names all nodes
@@ -180,8 +180,9 @@ func (m *metadata) topicLookedUp(t *topic, r Result) {
 	m.resumeWaiters(t)
 }
 
-// resumeWaiters continues the calls that came during a look-up. If the client now knows the topic,
-// they need no other look-up.
+// resumeWaiters handles callers that began to wait while the topic's last metadata request was
+// already in flight. If the topic is known now, it calls them back. Otherwise it sends a new
+// request.
 func (m *metadata) resumeWaiters(t *topic) {
 	if len(t.waiters) == 0 || t.refreshing {
 		return

@@ -222,8 +222,9 @@ func (n *networkClient) disconnected(node env.Endpoint) {
 	}
 }
 
-// lostResponse is the response to an attempt whose link broke or could not be made. If no retry can
-// help, it is an error that ends the operation.
+// lostResponse makes the error response for an attempt whose link broke or could not be made. If
+// every address has a permanent problem, such as a bad certificate, the code is
+// SASL_AUTHENTICATION_FAILED, which stops the retries.
 func (n *networkClient) lostResponse(a *attempt, open bool) *api.Response {
 	switch {
 	case open:

@@ -73,7 +73,8 @@ type operation struct {
 	// topicRef is the part of request that names the topic, nil if there is none.
 	topicRef  *api.TopicRef
 	partition api.Partition
-	// incarnation is the id that the topic must have, 0 for any.
+	// incarnation is the id that the topic must have, 0 for any. It keeps the operation from acting
+	// on a re-created topic of the same name.
 	incarnation api.TopicID
 	// consumerGroup is set for requests to a group's coordinator. The field partition is then
 	// computed from it, once the client knows how many partitions api.GroupsTopic has.
@@ -216,8 +217,9 @@ func (o *operation) chooseNode() (env.Endpoint, bool) {
 	return k.anyNode(), true
 }
 
-// resolveTopic puts the topic's id into the request. After an attempt in doubt, the id stays the
-// same. If the topic was created again meanwhile, a retry with the new id could take effect twice.
+// resolveTopic puts the topic's id into the request, and reports whether the request can be sent.
+// After an attempt with an unknown outcome it keeps the old id, because otherwise the request could
+// take effect on both a deleted topic and its re-created successor.
 func (o *operation) resolveTopic() bool {
 	c := o.client
 	if o.doubt != nil && o.topicRef.Id != 0 {

@@ -107,7 +107,7 @@ func (p *ownedPartition) dropRecords() {
 	p.records, p.bytes = nil, 0
 	p.fetchFrom = p.delivered
 	if p.start == startChosen {
-		p.start = startReset // Assigned was not called yet
+		p.start = startReset // the chosen start in fetchFrom was just overwritten
 	}
 }
 
@@ -136,8 +136,8 @@ func recordBytes(r Record) int {
 	return n
 }
 
-// pump sends the partition's next request. maxBytes limits the size of a fetch. If more than
-// maxBytes are already buffered, pump fetches nothing.
+// pump sends the partition's next request: for its start offset, or for up to maxBytes of records.
+// It fetches nothing while more than maxBytes are buffered.
 func (p *ownedPartition) pump(now env.Time, maxBytes int) {
 	if p.inFlight || p.removed || p.revoked || now < p.retryAt || p.isBounded && p.fetchFrom >= p.end {
 		return
@@ -265,7 +265,7 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 		case r.Err != nil:
 			p.delayAfterError(r.Err)
 		case len(r.Records) == 0 && p.now() < now+p.options.FetchWait/2:
-			p.backOff() // The leader answered before FetchWait was over, without records.
+			p.backOff() // avoid a busy loop if the leader returns empty answers early
 		default:
 			p.failures = 0
 			p.addRecords(r.Records)

@@ -49,8 +49,9 @@ type partitionWriter struct {
 	limit int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
-	// lookingUp: a look-up of the topic is in flight. If a look-up does not find the partition, it
-	// sets missingUpTo. The calls up to this number were made before the look-up, and fail.
+	// lookingUp is set while the writer waits for the topic's metadata. missingUpTo is the number
+	// of the last Produce call made before that request. If the answer lacks the partition, only
+	// the calls up to that number fail.
 	lookingUp   bool
 	missingUpTo uint64
 
@@ -59,8 +60,8 @@ type partitionWriter struct {
 	// batches is the number of the writer's last batch. attempts counts the attempts for all
 	// batches.
 	batches, attempts uint64
-	// requeue is used while the writer is broken. It holds calls that restart will put back at the
-	// head of the queue.
+	// requeue holds the calls of batches that were taken back after a gap in the sequence numbers.
+	// restart puts them back at the head of the queue.
 	requeue []*produceCall
 
 	idState  idState
@@ -78,7 +79,8 @@ type partitionWriter struct {
 	lookUpAt env.Time
 
 	timer timers.Timer
-	// expireAt is when the next deadline may pass. usedAt is the time of the last call.
+	// expireAt is when to look for timed-out Produce calls next. usedAt is the time of the last
+	// Produce call.
 	expireAt env.Time
 	usedAt   env.Time
 	// scheduled: the writer is in producer.scheduled.
@@ -98,7 +100,8 @@ func (w *partitionWriter) enqueue(p *produceCall) {
 	w.schedule()
 }
 
-// pump does everything that is possible now.
+// pump fails the calls that have timed out, moves records away from an unavailable partition where
+// allowed, and sends the batches that are due.
 func (w *partitionWriter) pump() {
 	now := w.client.clock.Now()
 	if now >= w.expireAt {
@@ -134,8 +137,9 @@ func (w *partitionWriter) removeIfIdle(now env.Time) {
 	w.client.timers.Set(&w.timer, now+writerIdleTime)
 }
 
-// resolveTopic finds the topic, and reports whether the writer may send to the partition. If the
-// topic was deleted and created again, the writer first has to finish with the old one.
+// resolveTopic looks up the topic's id, and reports whether the writer may send to the partition.
+// If the topic was re-created, the writer switches to the new id only when no batch for the old one
+// is in flight.
 func (w *partitionWriter) resolveTopic() bool {
 	c := w.client
 	t := c.metadata.topic(w.key.topic)
@@ -211,13 +215,15 @@ func (w *partitionWriter) settleBroken() {
 	}
 }
 
-// restart lets a writer start again under a new producer epoch or id, after a gap in its sequence
-// numbers. It is called when no batch is in flight.
+// restart resets the writer after a gap in its sequence numbers. It puts the calls in w.requeue
+// back at the head of the queue, and makes the next send request a new producer epoch or id first.
+// No batch may be in flight.
 func (w *partitionWriter) restart() {
 	if len(w.requeue) > 0 {
 		w.client.config.traceMark("client queued records again under a new identity")
 	}
-	// The calls may be out of order, because the answer to a later batch may have come first.
+	// Restore the order of the Produce calls. They entered w.requeue as their batches failed, and a
+	// later batch may have failed first.
 	slices.SortFunc(w.requeue, func(a, b *produceCall) int { return cmp.Compare(a.number, b.number) })
 	w.prepend(w.requeue)
 	w.requeue = nil

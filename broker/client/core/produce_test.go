@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// One batch is refused for good. The batches after it return to the queue in the order of their
-// calls, whatever the order of their answers.
+// Batch "1" gets a non-retriable error. Batches "2" to "5" get retriable ones, and the answer to
+// "2" arrives last. The four must still be appended in their original order.
 func TestOrphansKeepTheirOrder(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
@@ -75,8 +75,9 @@ func TestRefusalFromBeforeIsNoGap(t *testing.T) {
 	}
 }
 
-// A writer is removed while its timer is still set for a distant deadline. At that deadline, the
-// next writer of the same partition must not be removed.
+// A produce with a 30-minute timeout succeeds after 11 minutes, and its partitionWriter is removed
+// as idle. That writer's timer must not fire at minute 30 and remove the partition's next writer,
+// which would reorder the records.
 func TestForgottenPartitionIsForgottenOnce(t *testing.T) {
 	const minute = 60 * env.Second
 	s := newScene(t, core.Config{})
@@ -90,7 +91,7 @@ func TestForgottenPartitionIsForgottenOnce(t *testing.T) {
 	s.run(11 * minute)
 	up(true)
 	s.run(19*minute - 500*env.Millisecond)
-	// At the old writer's deadline, a record of the new writer waits for a retry.
+	// Drop the first attempt of record "1", so that it is still pending at minute 30.
 	s.script(answerFirst(isProduce, nil))
 	s.send(core.Idempotent, "1", func(core.Result) {})
 	s.run(env.Second)
@@ -188,7 +189,8 @@ func TestFencedAndDuplicate(t *testing.T) {
 	s.expect(s.produce(core.Idempotent, "b"), api.Code_DUPLICATE_SEQUENCE, false)
 }
 
-// If a batch is refused for good, the batches after it do not fail, and their outcome is known.
+// The first of ten batches gets a non-retriable error. The other nine must still be appended, in
+// order.
 func TestOneRefusedOfMany(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)
@@ -284,7 +286,8 @@ func TestTopicMadeAgain(t *testing.T) {
 	}
 }
 
-// The writer of an idle partition is removed, with its timers.
+// After 20 idle minutes the client has dropped the partition's writer, so the next produce uses a
+// new producer id.
 func TestIdleWriter(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "a"), api.Code_OK, true)

@@ -146,7 +146,8 @@ func (r *Reader) Close() {
 	r.client.timers.Stop(&r.timer)
 }
 
-// pump does everything that is possible now, and sets the timer for the next step.
+// pump sends the metadata, offset and fetch requests that are due, answers a waiting poll if it
+// can, and sets the timer for the next pump.
 func (r *Reader) pump() {
 	if r.isStopped {
 		return

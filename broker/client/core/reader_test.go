@@ -156,7 +156,8 @@ func TestReaderIsOvertaken(t *testing.T) {
 	s.expectRead(r, "d")
 }
 
-// An outage is reported once for all partitions, and the reader continues after it.
+// While all nodes are down, at least one poll must report an error. When they are back, the reader
+// must deliver new records.
 func TestReaderInOutage(t *testing.T) {
 	s := newScene(t, core.Config{OperationTimeout: 3 * env.Second})
 	s.put(0, "a")

@@ -27,7 +27,8 @@ func (r *Reader) lookUpTopic(now env.Time) {
 	})
 }
 
-// lookUpFailed reports that the topic is gone, or that nobody answers.
+// lookUpFailed queues the error of a metadata request for the next poll, and schedules an early
+// retry. If the topic does not exist, the Reader drops its partitions.
 func (r *Reader) lookUpFailed(err *api.Error) {
 	r.lookUpAt = r.now() + troubledMaxAge
 	if err.Code == api.Code_UNKNOWN_TOPIC_OR_PARTITION {

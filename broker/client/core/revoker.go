@@ -31,8 +31,8 @@ type revocation struct {
 // cancel drops the revocation, because the partitions are lost.
 func (v *revoker) cancel() { v.current = nil }
 
-// pump takes the next step. A revocation begins only while the application is idle, that is,
-// processes no records.
+// pump advances a revocation: it first commits the offsets, and then calls Revoked. A new
+// revocation begins only if idle is set, which means that the application is processing no records.
 func (v *revoker) pump(now env.Time, idle bool) {
 	if v.current == nil && idle {
 		v.begin()

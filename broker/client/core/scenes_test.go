@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// scene is a client in a world without faults, for a test that plays one sequence of events.
+// scene is the fixture of scripted tests: one client and a fake cluster without random faults.
 type scene struct {
 	*testing.T
 	world  *coretest.World
@@ -242,9 +242,8 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// A topic is created while the client looks it up, and the look-up does not find it. Records that
-// were produced during the look-up still wait. They are refused only if a later look-up does not
-// find the topic either.
+// A topic is created while a metadata answer that lacks it is on its way to the client. The produce
+// that caused this request fails. Calls made after the creation must ask again, and succeed.
 func TestTopicMadeDuringLookup(t *testing.T) {
 	s := newScene(t, core.Config{})
 	lookups := 0

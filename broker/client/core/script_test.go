@@ -52,8 +52,9 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// applyFate makes node id treat a request in the way that fate names: execute it ("act") or not,
-// and then answer, lose the answer, or cut the link. Its results are those of World.Script.
+// applyFate injects the named fault into a node's handling of a request. In the names, "act" means
+// that the node executes the request, "lose" that no answer comes, and "doubt" that the answer
+// leaves the outcome open. It returns the response, and false if the node is to answer as usual.
 func (s *story) applyFate(fate string, id api.NodeID, q *api.Request) (*api.Response, bool) {
 	w := s.world
 	switch fate {

@@ -14,7 +14,8 @@ type subscription struct {
 	*consumerBase
 	// topics are sorted.
 	topics []string
-	// complete: all topics are known, because there is no Pattern or it was matched at least once.
+	// complete is set once topics is filled in: from the start without a Pattern, and otherwise
+	// after the first listing of the cluster's topics.
 	complete bool
 	// inFlight: a request for the cluster's topics has no answer yet. refreshAt is when to send the
 	// next one.

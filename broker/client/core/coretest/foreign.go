@@ -22,8 +22,8 @@ func (n *node) cluster() string {
 	return Cluster
 }
 
-// checkCluster answers a request for another cluster, and a ping, which is a request without a
-// body. It returns nil for any other request.
+// checkCluster returns an error response if a request names another cluster or has no body (a
+// ping). For any other request it returns nil.
 func (n *node) checkCluster(request *api.Request) *api.Response {
 	switch {
 	case request.ClusterId != "" && request.ClusterId != n.cluster() && !n.old:

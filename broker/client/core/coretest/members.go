@@ -14,7 +14,8 @@ type node struct {
 	id   api.NodeID
 	name env.Endpoint
 	up   bool
-	// past is nil for a member. A removed node keeps the metadata from before its removal in past.
+	// past is the stale metadata that a removed node still serves. It is nil while the node belongs
+	// to the cluster.
 	past *api.MetadataResponse
 	// otherCluster is the id of the cluster that the node has founded by itself, "" for none. If
 	// old is true, the node ignores the cluster id of requests, as older releases do.
@@ -76,7 +77,8 @@ func (w *World) currentMetadata() *api.MetadataResponse {
 	return m
 }
 
-// metadata answers a look-up. The answer of a member is sometimes outdated.
+// metadata answers a metadata request. A removed node always gives a stale answer. Other nodes do
+// so with the probability Faults.Behind, unless the request is linearizable.
 func (w *World) metadata(n *node, q *api.MetadataRequest) *api.Response {
 	known := w.currentMetadata()
 	switch {
@@ -108,7 +110,7 @@ func (w *World) outdatedAnswer(n *node, ref *api.TopicRef, number int32) *api.Re
 	if ref != nil {
 		t := topicOf(n.past, ref)
 		if t == nil || number < 0 || int(number) >= len(t.Partitions) {
-			return errorResponse(api.Code_META_UNAVAILABLE) // it would have to ask the meta group
+			return errorResponse(api.Code_META_UNAVAILABLE) // a removed node cannot ask meta
 		}
 		leader = t.Partitions[number].Leader
 	}

@@ -57,7 +57,8 @@ func (w *World) answer(n *node, request *api.Request) *api.Response {
 	return w.executeOrFault(n, request)
 }
 
-// executeOrFault executes a request, unless a fault decides otherwise.
+// executeOrFault executes a request, or at random injects a fault: a retriable error
+// (Faults.Refuse) or an unknown outcome (Faults.Doubt).
 func (w *World) executeOrFault(n *node, request *api.Request) *api.Response {
 	if w.chance(w.Faults.Refuse) {
 		codes := []api.Code{api.Code_OVERLOADED, api.Code_NOT_READY, api.Code_STORAGE_FULL, api.Code_META_UNAVAILABLE}
@@ -133,7 +134,8 @@ func (w *World) executeOrRedirect(n *node, request *api.Request) *api.Response {
 	return errorResponse(api.Code_INVALID_REQUEST)
 }
 
-// redirect answers a request that is for another node, or for an unknown partition.
+// redirect returns an error response if n is not the leader that the request needs, or if the
+// partition is unknown. It returns nil if n may execute the request.
 func (w *World) redirect(n *node, request *api.Request) *api.Response {
 	var ref *api.TopicRef
 	var number int32

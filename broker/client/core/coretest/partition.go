@@ -50,7 +50,7 @@ type known struct {
 // replicas is the highest number of replicas of a partition.
 const replicas = 3
 
-// CreateTopic creates a topic; the members lead its partitions in turn.
+// CreateTopic creates a topic, and spreads its leaders round-robin over the nodes.
 func (w *World) CreateTopic(name string, partitions int) *Topic {
 	w.lastTopic++
 	t := &Topic{Name: name, ID: w.lastTopic}
@@ -59,7 +59,7 @@ func (w *World) CreateTopic(name string, partitions int) *Topic {
 	return t
 }
 
-// AddPartitions gives a topic more partitions; the members lead them in turn.
+// AddPartitions adds partitions to a topic, and spreads their leaders round-robin over the nodes.
 func (w *World) AddPartitions(t *Topic, count int) {
 	members := w.Members()
 	for i := range count {

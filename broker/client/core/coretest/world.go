@@ -64,7 +64,8 @@ type Faults struct {
 	Delay env.Time
 }
 
-// longest bounds the delay of a late answer, and of a change in doubt.
+// longest is the maximum delay of an answer under Faults.LateAnswer, and of a request's execution
+// under Faults.Doubt.
 const longest = 5 * env.Second
 
 // NewWorld makes a cluster of running nodes; the first is the meta leader.
@@ -117,7 +118,8 @@ func (w *World) Run(until env.Time) {
 	for e := w.events.PopDue(until); e != nil; e = w.events.PopDue(until) {
 		w.now = e.Time()
 		e.Do()
-		// Sometimes several events share one Flush.
+		// If another event is due at the same instant, skip the Flush half of the time, so that
+		// clients also see bursts of events.
 		if w.events.Next() == w.now && w.chance(500) {
 			continue
 		}
@@ -158,7 +160,7 @@ type Host struct {
 	world   *World
 	name    env.Endpoint
 	process env.Process
-	// alarm is the number of the last call of WakeAt. Earlier calls no longer count.
+	// alarm counts the calls of WakeAt, so that only the latest one wakes the client.
 	alarm uint64
 	links map[env.Endpoint]*link
 }
