@@ -132,9 +132,9 @@ type biography struct {
 	value  histories.Value
 }
 
-// events finds the events that concern the record. The map told has a summary for each of them:
-// chronicle.add merges consecutive events with the same non-empty summary. born is the event at
-// which the record was first sent or seen.
+// events finds the events that concern the record. told maps the index of each to a summary of what
+// a read returned, so that repeated reads can be collapsed; it is "" for produces and deletes. born
+// is the event at which the record was first sent or seen.
 func (b *biography) events(operations []*histories.Operation) (told map[histories.Index]string, born histories.Index) {
 	told, born = make(map[histories.Index]string), histories.Never
 	for _, o := range operations {
@@ -193,8 +193,8 @@ func (b *biography) findRecord(o *histories.Operation) (histories.Record, bool) 
 	return histories.Record{}, false
 }
 
-// wasMissedBy reports whether a fetch asked for the record's offset or a lower one, and got no
-// record.
+// wasMissedBy reports whether a fetch should have reached the record, but returned nothing: it got
+// an empty answer at or below the record's offset, or OFFSET_OUT_OF_RANGE at exactly that offset.
 func (b *biography) wasMissedBy(o *histories.Operation) bool {
 	nothing := o.Outcome == histories.Ok && len(o.Answer.Records) == 0 && o.Call.Offset <= b.offset
 	return nothing || o.Code == api.Code_OFFSET_OUT_OF_RANGE && o.Call.Offset == b.offset

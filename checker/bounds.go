@@ -100,8 +100,8 @@ func (p *partition) fetchBound(b *bound) {
 type side uint8
 
 const (
-	// An offset below 0 is out of range in every log, so the answer tells nothing about the end or
-	// the start of this log.
+	// neither: the requested offset is negative. That is out of range in every log, so the answer
+	// tells nothing about this one.
 	neither side = iota
 	aboveEnd
 	belowStart
@@ -139,7 +139,7 @@ func (p *partition) gatherAsked() {
 		case o.Call.Offset >= 0:
 			highest = max(highest, o.Call.Offset)
 		case o.Outcome == histories.Ok && o.Answer.LogStart >= 0:
-			highest = max(highest, o.Answer.LogStart) // "delete all" asked for the log's end
+			highest = max(highest, o.Answer.LogStart) // offset -1 deletes up to the log's end
 		default:
 			highest = noMost
 		}

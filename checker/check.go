@@ -69,8 +69,9 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	return report
 }
 
-// judgePartitions judges each partition by itself. Meanwhile each has findings of its own, so that
-// partitions share nothing that changes.
+// judgePartitions judges the partitions independently, possibly in parallel. To avoid shared
+// mutable state, every partition collects its anomalies in its own list; the lists are merged at
+// the end.
 func (r *run) judgePartitions(each histories.Each) []PartitionReport {
 	if each == nil {
 		each = histories.InOrder
@@ -82,7 +83,7 @@ func (r *run) judgePartitions(each histories.Each) []PartitionReport {
 		p.judge()
 		reports[i] = p.report
 		if len(r.groups) == 0 {
-			p.contents, p.sends = contents{}, nil // large, and only consumer groups need them
+			p.contents, p.sends = contents{}, nil // free memory: only consumer groups need these
 		}
 	})
 	for _, p := range r.partitions {
@@ -341,8 +342,8 @@ type partition struct {
 	origins   map[histories.Value]origin
 	findings  *findings
 	retention bool
-	// deleted: the topic may have been deleted by the end of the run, so the final read may be
-	// missing.
+	// deleted: the topic may have been deleted during the run, so the history need not end with a
+	// read of the whole log.
 	deleted bool
 	// The field log is the log as the simulation knows it at the end of the run. It is nil if the
 	// history does not come from a simulation.

@@ -114,8 +114,8 @@ func (p *partition) isDisputed(offset api.Offset) bool {
 	return slot != nil && slot.disputed
 }
 
-// placeOf returns the entry that says at which offset a value was first seen. The value must have
-// been sent to this partition.
+// placeOf returns the element of p.places for a value, which says where the value was first seen.
+// from identifies the value by its produce, which must be to this partition.
 func (p *partition) placeOf(from origin) *place {
 	return &p.places[from.sendOfValue().first+int(from.position)]
 }
@@ -247,8 +247,8 @@ func (p *partition) placeSend(s *send, k int, seen *place) {
 	})
 }
 
-// tornSend reports a batch whose k-th value does not stand at the right distance from the batch's
-// previous value.
+// tornSend reports a batch whose values are not at consecutive offsets. later is where its k-th
+// value was seen, and earlier is where a preceding value of the batch was seen.
 func (p *partition) tornSend(s *send, k int, earlier, later *place) {
 	p.broken, s.disputed = true, true
 	a := Anomaly{Name: IntSendSkip, Offset: later.offset, Value: s.Call.Values[k], Witness: witness(s.Operation, earlier.by, later.by)}

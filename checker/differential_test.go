@@ -63,9 +63,10 @@ func TestAgainstBruteForce(t *testing.T) {
 // mediumHistories is the number of histories in TestJudgesAgree.
 const mediumHistories = 1_500
 
-// The checker's two linearizability checks, sweep (sweep.go) and porcupine, agree on histories that
-// are too large for porcupine to search as recorded. Porcupine then searches the whole log with
-// narrowed time intervals, and a few short ranges of offsets (windows) with the recorded intervals.
+// The checker's own linearizability check (sweep.go) and the porcupine library agree on larger
+// histories, some of them altered to be illegal. At this size the checker must take its shortcut:
+// it narrows the operations' time intervals before porcupine's search, and keeps the recorded
+// intervals only for a few sample ranges of offsets (Windows).
 func TestJudgesAgree(t *testing.T) {
 	legal := 0
 	for seed := range uint64(mediumHistories) {

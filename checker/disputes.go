@@ -140,9 +140,9 @@ func (d *disputes) reportDisplaced(v histories.Value, told map[histories.Value]b
 	d.add(a)
 }
 
-// countStanding takes the sightings of one value, and counts the offsets among them that still held
-// the value when they were last read. An offset that was never read is taken to hold the first
-// value seen there.
+// countStanding counts how many copies of a value remain in the log, given the places where it was
+// seen. A copy remains if the last read of its offset returned it or, for an offset that was never
+// read, if it was the first value acknowledged there.
 func (d *disputes) countStanding(places []sighting) (n int) {
 	for _, s := range places {
 		last, read := d.last[s.Offset]

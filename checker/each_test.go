@@ -16,8 +16,8 @@ func allAtOnce(n int, do func(int)) {
 	calls.Wait()
 }
 
-// Partitions that are judged concurrently get the same report, even if clients have read values
-// of other partitions.
+// The report is the same whether partitions are judged one by one or concurrently. The test alters
+// some fetched values, so that there are anomalies, including values from other partitions.
 func TestReportDoesNotDependOnEach(t *testing.T) {
 	for seed := range uint64(10) {
 		h, _ := generate(seed, shape{clients: 4, steps: 2000, partitions: 4, batch: 2, most: 5, final: true})

@@ -312,8 +312,8 @@ func note(n *histories.Note) string {
 	return strings.TrimSpace(fmt.Sprintf("%v: %s %s", n.Phase, n.Name, n.Target))
 }
 
-// describe describes an operation in words that fit into a sentence. nil stands for the log
-// itself, as the simulation knows it.
+// describe formats an operation for the message of an anomaly. A nil operation means that the
+// evidence comes from the simulation's final log (Facts), not from a client.
 func describe(o *histories.Operation) string {
 	if o == nil {
 		return "the log itself"

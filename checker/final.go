@@ -101,9 +101,9 @@ func (p finalCheck) readFinal() finalRead {
 	return f
 }
 
-// listedEnds goes through the ListOffsets operations of the final read, and returns the one that
-// found the highest end of the log. It also sets f.first and f.next to the listed log start,
-// because an empty log has no final fetch that would set them.
+// listedEnds looks at the ListOffsets calls made for the read of the whole log at the end of the
+// run, and returns the one with the highest end offset. It also initializes f's range to the log
+// start that they returned, in case the log is empty and is never fetched.
 func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 	for _, o := range p.lists {
 		switch {

@@ -179,7 +179,8 @@ func (g *generator) effect(c *client) {
 	}
 }
 
-// fetch answers a fetch. Records may come from a replica that lags behind.
+// fetch answers a fetch. To imitate a lagging replica, it may use a high watermark below the log's
+// real end, except in the final read.
 func (g *generator) fetch(c *client, log *model) {
 	asked, seen := c.call.Offset, log.end()
 	if asked < log.start || asked > seen {

@@ -192,10 +192,9 @@ func (p *progress) judge() {
 	p.checkHanded()
 }
 
-// checkOwners: a member that gives a partition up stops reading before the next owner starts. After
-// that start, no commit of a former owner succeeds. A member whose session expired may read on
-// until it learns of that; no coordinator can prevent this. Such a member's period of ownership
-// (spell) ends as lost, and may overlap with that of the next owner.
+// checkOwners checks that a member which gives a partition up does so before the next owner starts,
+// and that a former owner cannot commit after that start. Ownership that ends as lost may overlap
+// with the next owner's, because a member reads on until it learns that its session has expired.
 func (p *progress) checkOwners() {
 	for i := range p.spells {
 		a := &p.spells[i]
@@ -224,9 +223,8 @@ func (p *progress) checkOwners() {
 	}
 }
 
-// checkNeverEnded checks the members whose ownership never ends in the history, with neither
-// Revoked nor Lost. If another member takes the partition over, the first must have died, so it
-// must receive no more records.
+// checkNeverEnded checks owners for which the history has no Revoked or Lost note. A takeover from
+// such an owner is legal only if it has died, so a fetch by it after the takeover is an anomaly.
 func (p *progress) checkNeverEnded() {
 	reported := make(map[*spell]bool)
 	for _, o := range p.handed {
@@ -255,9 +253,9 @@ func (p *progress) setsMemberStart(c *commit) bool {
 	return false
 }
 
-// successor returns the period of ownership (spell) that followed the member's last one, or nil if
-// there is none. Only spells that began before the given event count. If the member had no spell by
-// then, the partition's first spell is the successor.
+// successor finds who took the partition over from a member before the given event. It returns that
+// next owner's period of ownership, or nil if nobody took over. If the member had never owned the
+// partition by then, the partition's first owner counts as its successor.
 func (p *progress) successor(member uint64, before histories.Index) *spell {
 	if next := p.latest(member, before) + 1; next < len(p.spells) && p.spells[next].began < before {
 		return &p.spells[next]
@@ -297,11 +295,10 @@ func (p *progress) setsFirstOffset(c *commit) bool {
 	return p.holder(c.Operation) == nil
 }
 
-// checkReads: the committed offset only grows. So a read must not return a lower offset than any
-// commit or read that completed before this read began. And some commit must have asked for the
-// returned offset before the read completed. An acknowledged commit of a lower offset is no
-// violation: it may be a repeated request. Such a request changes nothing, and gets the answer to
-// the first one.
+// checkReads checks each read of the group's committed offset. The result must not be below an
+// offset known to be committed before the read began, and some commit must have asked for it before
+// the read completed. Commits themselves need not ascend: a late retry of an old commit is
+// acknowledged, but changes nothing.
 func (p *progress) checkReads() {
 	for _, read := range p.reads {
 		if read.Outcome != histories.Ok {
@@ -332,12 +329,10 @@ func explainMark(known mark) string {
 	return fmt.Sprintf("%s had told %d", describe(known.by), known.offset)
 }
 
-// checkStarts: a member starts at the group's committed offset. The member reads this offset after
-// its assignment, when no other member can commit any more. So the start is not below an offset
-// that is known to be committed at that time, and some commit has asked for exactly this offset.
-// The member may start elsewhere only if nothing is committed, or if the record at the committed
-// offset may be deleted. The reset policy counts only for the first member: later members must not
-// start beyond the progress of earlier ones.
+// checkStarts checks that each new owner of the partition starts at the group's committed offset,
+// which no former owner can change after the assignment. The owner may use its reset policy instead
+// only if nothing is committed, or the record at that offset may have been deleted. Even then it
+// must not start beyond where earlier owners got to, except to skip deleted records.
 func (p *progress) checkStarts() {
 	stood := histories.NoOffset // the highest start or processed offset of earlier members
 	for i := range p.spells {

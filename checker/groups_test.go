@@ -84,8 +84,8 @@ func (r *reading) takesAndFails(member uint64, n int) {
 	r.recorder.FailedFetch(0, r.reader[member], api.Code_NOT_LEADER, partial)
 }
 
-// jumps: a member seeks to another offset. It reads on as a new process of the history, so that
-// only the consumer group's checks see the jump.
+// jumps: a member seeks to another offset. It gets a new process id, so that the check for
+// consecutive fetches of one process stays silent, and only the consumer group checks can object.
 func (r *reading) jumps(member uint64, to api.Offset) {
 	r.reader[member], r.at[member] = r.recorder.NewProcess(), to
 }

@@ -13,12 +13,11 @@ import (
 // whose records no client saw (see fillHoles).
 const mostTilings = 100_000
 
-// fillHoles looks for a produce that fits into each hole. A hole is an offset below the end of the
-// log whose record no client saw. Only an unseen produce can fill it: one with an unknown outcome,
-// whose values no client saw. If every unseen produce has a single record, they fill the holes in
-// order of invocation. No other order can do better: the lower of two holes must be filled first,
-// so the earlier produce fits there best. Batches of several sizes need a search. An unseen produce
-// that fills no hole is assumed not to be in the log.
+// fillHoles explains the holes: offsets below the end of the log whose records no client saw. Each
+// must come from a produce of unknown outcome whose values no client saw either. If all such
+// produces have one record, they are assigned to the holes in order of invocation, which is optimal
+// because lower offsets are written earlier. Otherwise tile searches for an assignment. Produces
+// that are left over are assumed not to be in the log.
 func (p *partition) fillHoles(bounds []bound) Judgement {
 	holes := p.holes()
 	if len(holes) == 0 {
@@ -73,8 +72,8 @@ func (p *partition) fill(number int, base api.Offset) {
 	p.report.Filled += s.size()
 }
 
-// gap names the anomaly for a hole (see fillHoles) that no produce can fill. It is OffsetGap if
-// some batch is known to have a higher offset, and FutureEnd otherwise.
+// gap names the anomaly for an offset at which no produce can have put a record. It is OffsetGap if
+// a batch is known at a higher offset. Otherwise a read reported too high a log end: FutureEnd.
 func (p *partition) gap(hole api.Offset) Name {
 	after := func(s send) bool { return s.base > hole }
 	if slices.ContainsFunc(p.sends, after) {
@@ -111,14 +110,14 @@ func (p *partition) noFiller(hole api.Offset, name Name, bounds []bound) {
 type tiler struct {
 	p   *partition
 	end api.Offset
-	// queues[c] has the unseen produces of one size, in order of invocation. The first used[c] of
-	// them have been placed.
+	// queues groups the candidate batches (indexes into p.sends) by size, each queue in order of
+	// invocation. The first used[c] batches of queues[c] have been placed.
 	queues [][]int
 	used   []int
-	// Each operation shows a lower and an upper bound of the log's end.
-	// above[o]: the earliest deadline of the operations whose lower bound is above o.
-	// below[o]: the latest invocation of the operations whose upper bound is o.
-	// most[o]: the lowest upper bound of the operations whose lower bound is o.
+	// What the operations show about the log's end, indexed by offset o:
+	// above[o] is the earliest event by which the end was certainly above o.
+	// below[o] is the latest invocation of a read that found the end to be at most o.
+	// most[o] is the lowest upper bound on the end, among the reads whose lower bound is o.
 	above []histories.Index
 	below []histories.Index
 	most  []api.Offset
@@ -151,8 +150,8 @@ func (p *partition) tile(holes []api.Offset, unseen []int, bounds []bound) Judge
 	return Illegal
 }
 
-// queue sorts the unseen produces into queues, one for each size. A queue is in order of
-// invocation.
+// queue groups the batches that no client saw by their number of records, into t.queues. Each queue
+// is in order of invocation.
 func (t *tiler) queue(unseen []int) {
 	unseen = slices.Clone(unseen)
 	sends := t.p.sends

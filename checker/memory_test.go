@@ -29,10 +29,10 @@ func TestMemory(t *testing.T) {
 	t.Logf("%d bytes for each operation", per)
 }
 
-// Porcupine searches a long history in pieces, which must work even if some operation is under way
-// at every moment. The test has four such cases: one operation lasts very long, operations overlap
-// like the links of a chain, many reads return the same end, or the outcome of an append is seen
-// late.
+// The checker cuts a long history into pieces for porcupine's linearizability search. That must
+// work even if there is no idle moment at which to cut. The four legal histories here have none:
+// one fetch spans the whole run, or each read overlaps the next while the log grows, stays the
+// same, or has an unanswered produce.
 func TestSearchOfWhatIsNeverQuiet(t *testing.T) {
 	const n = 50_000
 	ends := func(r *reading) histories.Process {

@@ -67,8 +67,8 @@ const (
 	offerPatienceTicks = 4 * snapshotPatienceTicks
 )
 
-// startCopy begins to copy the files that a snapshot message lists. It returns false if the replica
-// does not need the snapshot. raft then answers the message.
+// startCopy begins to copy the files that a snapshot message lists. It returns false if the message
+// has an old term or offers nothing beyond the commit index; the caller then passes it to raft.
 func (r *Replica) startCopy(m *raftpb.Message) (kept bool) {
 	status := r.raft.BasicStatus()
 	if m.GetTerm() < status.GetTerm() || m.GetSnapshot().GetMetadata().GetIndex() <= status.GetCommit() {
@@ -225,9 +225,9 @@ func (r *Replica) snapshotDone(to api.ReplicaID) {
 	r.snapshots.sent = slices.DeleteFunc(r.snapshots.sent, func(s sentSnapshot) bool { return s.to == to })
 }
 
-// ReadSegment reads a part of a segment for another replica, which copies or repairs its log. asks
-// reports whether the request came from a given replica. If that replica was sent a snapshot, the
-// request shows that it is copying, so the snapshot's timeout starts again.
+// ReadSegment reads a part of a segment for another replica, which copies or repairs its log.
+// asks(id) reports whether replica id is the requester. A request from a follower that was sent a
+// snapshot shows that the copy is making progress, so it restarts that snapshot's timeout.
 func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
 	for i := range r.snapshots.sent {
 		if s := &r.snapshots.sent[i]; asks(s.to) {

@@ -146,7 +146,8 @@ func (r *Replica) loadEntries(lo api.Index) {
 		if r.closed || r.store != store {
 			return
 		}
-		// If retention has just dropped these entries, raft will send a snapshot instead.
+		// An error leaves the cache as it is, and raft asks again. If retention has dropped the
+		// entries, raft then sends a snapshot instead.
 		if err == nil {
 			r.entryCache.entries = entries
 		}

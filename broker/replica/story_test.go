@@ -57,8 +57,8 @@ func arguments(d *datadriven.TestData) (words []string) {
 // story lists the output lines since the last command.
 type story []line
 
-// line says what a node does, and with which records or files. A step is a detail, such as a sync
-// or a vote. Steps are printed only on request.
+// line is one line of a script's output: a node (who), its action (does), and the records or files
+// involved (with). step marks a detail, such as a sync, that is printed only on request.
 type line struct {
 	who, does string
 	with      []string
@@ -99,7 +99,8 @@ func (n *node) step(does string, with ...string) {
 	n.add(line{who: n.String(), does: does, with: with, step: true})
 }
 
-// add appends a line to the story. A script can make a node lose power at a certain line.
+// add appends a line to the test's output. If the script has set a trap on this line's text, the
+// node named in the trap loses power now.
 func (n *node) add(l line) {
 	if n.dying {
 		return

@@ -20,8 +20,8 @@ type deferredTicks struct {
 	ticks          int
 }
 
-// maxDeferredTicks limits the deferred ticks. After so many ticks two heartbeats are late, but no
-// election is due yet.
+// maxDeferredTicks is how many ticks a follower may hold back: just over two heartbeat intervals.
+// That is below the election timeout, so deferring never delays an election.
 const maxDeferredTicks = 2*heartbeatTicks + 1
 
 // The caches of a log are dropped after it has been idle for one to two times cacheTicks.

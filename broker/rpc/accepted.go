@@ -135,8 +135,8 @@ func (c *accepted) Close() error {
 // RemoteAddr implements net.Conn. It returns an origin, which contains the connection itself.
 func (c *accepted) RemoteAddr() net.Addr { return origin{c.Conn.RemoteAddr(), c} }
 
-// origin is a remote address that also has its connection. gRPC gives the address to every stream,
-// so a stream can find its connection.
+// origin is a remote address that also points to its connection. gRPC exposes only the address to a
+// stream, so this is how the function trust gets from a stream to its connection.
 type origin struct {
 	net.Addr
 	connection *accepted

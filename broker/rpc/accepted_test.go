@@ -26,8 +26,8 @@ func large(id uint64) *api.Request {
 	return q
 }
 
-// The node accepts only little data from a sender that has not authenticated. The test tries a
-// call, a link and a peer's stream.
+// An unauthenticated sender loses its connection when it sends more than strangerBytes. The test
+// sends 4 MiB in a unary call, on a client's stream, and on a peer's stream.
 func TestStrangersSendLittle(t *testing.T) {
 	d := &doorkeeper{}
 	d.view.Store(&access.View{Version: 1, Users: users(t, "root"), Decoy: decoySecret})

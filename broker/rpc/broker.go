@@ -75,7 +75,7 @@ func requestMessage(q *api.Request) *api.Message {
 // caller is a client that waits for the answer to one Call.
 type caller struct {
 	visitor  *clientAccess
-	answered chan *api.Response // with room for one
+	answered chan *api.Response // buffered, so that answer never blocks
 }
 
 func (c caller) answer(r *api.Response) {
@@ -127,7 +127,7 @@ type session struct {
 	out      *outbox
 	refusing bool         // the link will end soon
 	pending  atomic.Int64 // requests without an answer; at most maxPending
-	owed     atomic.Int64 // like pending, but lowered only after the answer is queued
+	owed     atomic.Int64 // requests whose answer is not in the outbox yet; see drain
 	drains   atomic.Bool  // the client has said that it will send no further request
 	watch    watch
 }

@@ -245,8 +245,8 @@ func TestStuckClient(t *testing.T) {
 	s.checkRoundTrip()
 }
 
-// A client fetches more than its link can carry. The link stays open, and fetches that do not fit
-// get a retriable error.
+// The node answers 40 requests with 8 MiB of fetched records each, more than the link's outbox
+// holds. The link stays open, and answers that do not fit become OVERLOADED errors.
 func TestManyFetchesAtOnce(t *testing.T) {
 	s := serve(t)
 	stream := s.link()

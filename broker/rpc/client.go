@@ -53,7 +53,8 @@ func (n *ClientNetwork) openLink(ctx context.Context, conn *grpc.ClientConn) (st
 	}
 	why := api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "%v", err)
 	// After a failed authentication, return a stream that fails each request locally with the
-	// reason. The node cannot do that, because it reads only little from an unauthenticated client.
+	// reason. Sending the requests would hide the reason, because the node drops a connection that
+	// sends more than strangerBytes without authenticating.
 	if refused := (refusalError{}); errors.As(err, &refused) {
 		why = refused.cause
 	} else if _, broken := status.FromError(err); broken || errors.Is(err, io.EOF) {

@@ -7,14 +7,14 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/inplace"
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers the codec that the type codec wraps
+	_ "google.golang.org/grpc/encoding/proto" // registers "proto" for newCodec
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
-// buffers is the pool of all links of the process. No decoded message that reaches an Inbox points
-// into its memory.
+// buffers is the buffer pool shared by all links of the process. Its buffers are reused, so a
+// message must be copied out of them before it is passed to an Inbox.
 var buffers mem.BufferPool = &bufferPool{}
 
 // codec is gRPC's protobuf codec, with fewer copies for the messages that carry records.

@@ -160,9 +160,9 @@ func (d *dialer) removeEndedLink(l *link) {
 	}
 }
 
-// remember records why a link has ended, and sets the backoff and dial timeout of the next link to
-// the endpoint. Only a link that stayed open longer than retryMax resets the two, because a shorter
-// one was probably refused by the other end.
+// remember records why a link has ended, and doubles the backoff before the next link to the
+// endpoint. If the link timed out while opening, the dial timeout doubles too. Both are reset only
+// if the link stayed open longer than retryMax, because a short-lived link was probably refused.
 func (d *dialer) remember(l *link) {
 	now := time.Now()
 	next := d.troubles[l.to]

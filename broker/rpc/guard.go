@@ -56,7 +56,7 @@ const (
 type gate struct {
 	Guard
 	secret access.Credential
-	pause  time.Duration // failurePause
+	pause  time.Duration // delays the answer to a failed login; normally failurePause
 	// strangers counts the unauthenticated links of clients. peers counts those of other nodes.
 	strangers, peers limitedCount
 	current          atomic.Pointer[indexed]
@@ -146,8 +146,8 @@ func (g *gate) requiresLogin(method string) bool {
 	return g.Required || g.PeerSecret != "" && method == Peer_Exchange_FullMethodName
 }
 
-// isSuperUser reports whether a principal is a super user. It warns if SuperUsers lists the
-// principal only as p.Former, the name that earlier releases derived from its certificate.
+// isSuperUser reports whether a principal is listed in SuperUsers. A certificate's owner also
+// matches by its legacy name, p.Former, which earlier releases used; such a match logs a warning.
 func (g *gate) isSuperUser(p access.Principal, from string) bool {
 	name := p.Among(g.SuperUsers)
 	if name == p.Former && name != "" {
@@ -213,7 +213,8 @@ type clientAccess struct {
 	// granted caches permissions of the client. at is the view from which they were derived.
 	at      *indexed
 	granted map[access.Need]struct{} // at most maxGranted
-	// told: the node has already warned about an ACL with the principal's former name.
+	// told: the node has already warned that an ACL matches this client only by the legacy name of
+	// its certificate (access.Principal.Former).
 	told bool
 }
 
@@ -295,9 +296,8 @@ func (v *clientAccess) refresh() *api.Error {
 		v.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 			"this node asks who you are: give a user and a password (--user and --password-file), or a certificate that it accepts")
 	case now == nil:
-		// The node has no users or ACLs yet. Fail only this request, and leave v.refused unset:
-		// that would end the link, and the client would not know whether its requests were
-		// executed.
+		// The node has no users or ACLs yet, so fail only this request. Setting v.refused would end
+		// the link, and leave the client unsure whether its requests in flight were executed.
 		return noViewError()
 	case now == v.at:
 	default:

@@ -393,7 +393,8 @@ func BenchmarkAllow(b *testing.B) {
 	}
 }
 
-// A rejected client gets its error even for a request that is larger than strangerBytes.
+// A client whose login is rejected gets the reason (here NOT_READY) even for a 4 MiB request, which
+// is more than the node reads from an unauthenticated connection.
 func TestRefusedThoughLarge(t *testing.T) {
 	d := &doorkeeper{} // knows no users yet, like a node that has just started
 	s := serveGuarded(t, d.guard())

@@ -32,7 +32,7 @@ type Network struct {
 	closed  bool
 	clients map[env.Endpoint]client    // at most maxClients
 	heard   map[env.Endpoint]*peerLink // the latest link of each peer that has one
-	last    uint64                     // number of the last client's name
+	last    uint64                     // counter for client names: "client/1", "client/2", ...
 	closing chan struct{}              // closed by Close
 }
 
@@ -114,9 +114,8 @@ func (n *Network) Close() {
 	select {
 	case <-stopped:
 	case <-time.After(drainTime):
-		// Stop ends the streams of clients that take no answers. It may also wait for connections
-		// on which nothing was sent yet. Close does not wait for them, so Stop runs in the
-		// background.
+		// Force the remaining streams to end. Stop runs in the background, because it can block on
+		// a connection that has not finished its handshake.
 		go n.server.Stop()
 	}
 	n.peers.close()

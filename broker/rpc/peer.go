@@ -110,9 +110,9 @@ func (s *peerService) deliver(from env.Endpoint, frames [][]byte) error {
 // peerLink is a link that a peer has opened.
 type peerLink struct{ replaced chan struct{} }
 
-// replaceLink registers a peer's new link, and reports its old link as lost immediately. This node
-// may notice the end of the old connection much later. A report at that time would look as if the
-// new link were lost.
+// replaceLink registers a peer's new link, and immediately reports its old link as lost. Lost names
+// only the peer, so if it were called later, when the old connection finally ends, the node would
+// take it for the loss of the new link.
 func (n *Network) replaceLink(from env.Endpoint, h *peerLink) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

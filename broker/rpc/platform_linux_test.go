@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// gRPC sets TCP_USER_TIMEOUT only on plain connections. The node also sets it on the wrapped
-// connections that it accepts.
+// An accepted connection has TCP_USER_TIMEOUT set. The listener must set it, because gRPC does so
+// only for a bare *net.TCPConn, and the listener hands it a wrapper.
 func TestAcceptedConnectionsGiveUp(t *testing.T) {
 	l := newListener(listen(t, "127.0.0.1:0"), 1, func() {})
 	defer l.Close()

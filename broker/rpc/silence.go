@@ -29,9 +29,9 @@ import (
 const (
 	// quietTime is how long the link waits for a reaction to a message before it sends its probe.
 	quietTime = 750 * time.Millisecond
-	// headStart is how long the link waits for an answer on its own connection before it probes a
-	// new connection. If the new connection answers first, the old one gets this time again: a node
-	// that was frozen answers both probes at once, in any order.
+	// headStart is the delay between the probe on the link's connection and the probe on a new one.
+	// It is also the grace period for the first probe after the second is answered, because a node
+	// that resumes after a freeze answers both in any order.
 	headStart = 250 * time.Millisecond
 	// slowest is the lowest speed that a connection is assumed to have, in bytes per second. If
 	// many bytes were sent before the probe, the link waits longer for the answer.
@@ -47,7 +47,8 @@ var errSilent = errors.New("nothing came back on the connection, and a new one w
 type silence struct {
 	// unheard is the number of bytes sent since data last arrived.
 	unheard atomic.Int64
-	// timer calls link.suspect quietTime after unheard has risen from 0.
+	// timer starts at the first send since data last arrived. After quietTime, it calls
+	// link.suspect.
 	timer *time.Timer
 	// connection is the link's connection. It is nil until the link is open.
 	connection atomic.Pointer[grpc.ClientConn]

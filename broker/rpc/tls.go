@@ -145,8 +145,8 @@ func (r *renewed) describeCertificate() string {
 // ClientHandshake implements credentials.TransportCredentials.
 func (r *renewed) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	cfg := r.currentConfig()
-	// With Requested, client certificates are optional, but a peer still refuses one that is valid
-	// only for servers. So connect without a certificate rather than with such a one.
+	// If client certificates are optional (Requested) and ours is valid only for servers, present
+	// none: the peer would refuse this certificate, but accepts a connection without one.
 	if own := r.leaf(); r.files.Requested && own != nil && !forClients(own) {
 		cfg = cfg.Clone()
 		cfg.Certificates = nil

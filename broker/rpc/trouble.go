@@ -99,8 +99,9 @@ func (l *link) explain(err error) Trouble {
 	return l.explainUnwelcome(status.Convert(err).Message())
 }
 
-// isRefusal reports whether the link was refused, rather than broken or timed out. codes.Unknown
-// covers local errors, as when the other side fails to prove that it knows the password.
+// isRefusal reports whether one side rejected the other, as opposed to a broken connection or a
+// timeout. codes.Unknown is included because status.Code returns it for errors made on this side,
+// such as a failed check of the other side's SCRAM proof.
 func isRefusal(err error) bool {
 	if errors.Is(err, errLate) || errors.Is(err, context.Canceled) {
 		return false

@@ -6,8 +6,8 @@ type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
 
-	// turns is the eviction queue: a tail joins at the back when it grows, unless it is already
-	// queued. bytes is the total size of these tails.
+	// turns is a FIFO queue of the tails that may hold frames; the first is emptied next. bytes is
+	// their total size.
 	turns []*tail
 	bytes int
 }

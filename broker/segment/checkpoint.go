@@ -42,7 +42,8 @@ func (s *Store) Checkpoint(done func(Position, error)) {
 type checkpoint struct {
 	s        *Store
 	position Position
-	// nameChanges is the value of Store.nameChanges at the start of the checkpoint.
+	// nameChanges is the store's count of file creations and removals when the checkpoint began.
+	// The checkpoint makes these durable by syncing the folder.
 	nameChanges uint64
 	// waiting counts the syncs that have yet to complete.
 	waiting int

@@ -305,8 +305,8 @@ func frames(t *testing.T, b []byte) (raw [][]byte) {
 	return raw
 }
 
-// A valid frame in the wrong place counts as damage. The disk may have written it to the wrong
-// place.
+// A frame with correct checksums counts as damage if its index, offset, term or kind does not fit
+// its position in the file, as after a misdirected write.
 func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 	whole, synced := smallLog(t)
 	for _, index := range []api.Index{1, synced.Segment} {
@@ -371,8 +371,8 @@ func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 	}
 }
 
-// Open notices a missing segment even if all entries have the same term, so that no gap in the
-// terms shows it. The entry count in the next segment's state frame reveals the loss.
+// Open fails if any segment but the oldest is deleted. All entries here have the same term, so Open
+// can detect a gap only from the state frames, each of which counts its predecessor's entries.
 func TestMissingSegmentIsNoticed(t *testing.T) {
 	d := newDisk(1)
 	s := Create(d.log(), firstState)

@@ -20,8 +20,8 @@ type disk struct {
 	visible, durable map[string]*file
 	answers          []func()
 	files            *files.Files
-	// failSync is the name of a file whose next sync fails. The unsynced writes are then lost, but
-	// loads still show them.
+	// failSync is the name of a file whose next sync fails. Its unsynced writes then never become
+	// durable, but reads still return them, as from the page cache.
 	failSync string
 	// failLoad makes loads fail from the failLoad-th one on. 0 means that no load fails.
 	failLoad int
@@ -106,7 +106,7 @@ func (f *file) crash(rng *prng.Stream) {
 	switch rng.Below(4) {
 	case 0:
 		ops = nil
-	case 1: // whole calls in order, the last one torn
+	case 1: // a prefix of the writes survives, and the last of them is torn
 		if len(ops) > 0 {
 			ops = ops[:rng.Below(int64(len(ops)))+1]
 			for _, o := range ops[:len(ops)-1] {
@@ -114,7 +114,7 @@ func (f *file) crash(rng *prng.Stream) {
 			}
 			b = ops[len(ops)-1].tear(b, rng)
 		}
-	case 2: // any sectors of any calls
+	case 2: // random sectors of each write survive
 		for _, o := range ops {
 			b = o.tear(b, rng)
 		}

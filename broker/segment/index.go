@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// At first, the index points of a file are minPointSpacing bytes apart. When there are
-	// maxPoints of them, every other point is dropped, and the distance doubles.
+	// Each segment has a sparse in-memory index, whose entries (points) start minPointSpacing bytes
+	// apart. At maxPoints, every other point is dropped, and the spacing doubles.
 	minPointSpacing = 4 << 10
 	maxPoints       = 4096
 	// maxIndexed is how many old segments may have index points.
@@ -54,14 +54,14 @@ func newSegment(folder string, state *Frame, bytes int64) *segment {
 	return g
 }
 
-// dropPoints drops the index points, and moves edge back to the first entry.
+// dropPoints empties the segment's sparse index, so that indexing starts again at the first entry.
 func (g *segment) dropPoints() {
 	g.points, g.pointSpacing = nil, minPointSpacing
 	g.edge = place{g.state, g.index + 1, g.base}
 }
 
-// noteFrame extends the index by a frame that was read or written. It ignores frames that do not
-// begin at edge.
+// noteFrame extends the sparse index over a frame that was read or written. It ignores the frame
+// unless it begins exactly where the indexed part of the file ends (g.edge).
 func (g *segment) noteFrame(at place, fr *Frame) {
 	if at.position != g.edge.position {
 		return
@@ -88,8 +88,8 @@ func (p place) after(fr *Frame) place {
 	return place{p.position + int64(fr.bytes()), p.index + 1, fr.nextOffset()}
 }
 
-// seek returns the last indexed place at or before a wanted frame. The caller identifies that frame
-// by beyond, which reports whether a place is after it.
+// seek returns where to start reading to find a frame: the last indexed place at or before it.
+// beyond(p) must report whether p lies past that frame.
 func (g *segment) seek(beyond func(place) bool) place {
 	if !beyond(g.edge) {
 		return g.edge

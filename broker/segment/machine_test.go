@@ -117,7 +117,7 @@ type machine struct {
 func newMachine(t *rapid.T) *machine {
 	small := rapid.Bool().Draw(t, "small")
 	m := &machine{log: newLog(2_000), maxData: 300, disk: newDisk(rapid.Uint64().Draw(t, "disk")), goodDisk: newDisk(1)}
-	if !small { // large enough for frames above largeDataBytes, and several loads per segment
+	if !small { // some entries then exceed largeDataBytes, and a segment takes several reads
 		m.log.roll, m.maxData = 150_000, largeDataBytes*5/4
 	}
 	m.good = m.log.create(m.goodDisk)
@@ -212,8 +212,8 @@ func (m *machine) CheckpointCut(t *rapid.T) {
 	m.reopen(t)
 }
 
-// CheckpointFails makes the sync of a checkpoint fail. The unsynced writes are lost, but loads
-// still show them.
+// CheckpointFails makes a checkpoint's sync fail, which leaves writes readable but not durable. The
+// next checkpoint must fail too. After a restart and a good checkpoint, a crash must lose nothing.
 func (m *machine) CheckpointFails(t *rapid.T) {
 	m.Append(t)
 	m.disk.failSync = m.store.active().name

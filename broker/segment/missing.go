@@ -5,8 +5,9 @@ import "github.com/reprise-mq/reprise/broker/api"
 // The disk may lose the oldest file of a log. The other files do not show that, because retention
 // removes the oldest files, too. So the caller has to say which offset the log must still have.
 
-// Missing returns the file before the oldest one, if the disk has lost it. start is the first
-// offset that the log must still have.
+// Missing reports whether the log's oldest file has been lost: the log should still hold the offset
+// start, but its files begin later. It returns the file that belongs just before the remaining
+// ones.
 func (s *Store) Missing(start api.Offset) (DamagedFile, bool) {
 	first := s.segments[0]
 	if first.base <= start || first.previous == 0 {

@@ -50,8 +50,8 @@ type Torn struct {
 //   - After this position, Open cuts the log off at the first gap or bad frame. The frames that it
 //     keeps after the position are durable only after the next Checkpoint.
 //
-// Call Full before the next Append. The last segment may be full, because a crash can remove the
-// segment after it.
+// Before the next Append, call Full and, if it returns true, Roll. The last segment may be full
+// already, because a crash can undo the creation of its successor.
 //
 // Any error other than ErrDamaged comes from the Replayer.
 func Open(log Log, synced Position, replayer Replayer, done func(*Store, Torn, error)) {
@@ -106,14 +106,15 @@ func (r *recovery) listed() {
 	r.readHeader()
 }
 
-// fileSynced reports whether the synced position covers the file being read, at least in part.
+// fileSynced reports whether the state frame of the file being read is known to have been synced.
+// That holds for the log's first file, and for all files up to the one with the synced position.
 func (r *recovery) fileSynced() bool {
 	return r.at == 0 || r.found[r.at].Segment <= r.synced.Segment
 }
 
-// readHeader reads the header of the current file's state frame. The frame's data is read, too, if
-// the file is to be replayed, or if the term rose during the previous segment: the data lists the
-// index at which each of the new terms began.
+// readHeader reads the header of the current file's state frame. The frame's data is loaded only if
+// it is needed: to replay this file, or to learn at which indexes new raft terms began in the
+// previous file.
 func (r *recovery) readHeader() {
 	name := r.name()
 	r.s.f.Load(name, 0, headerBytes, func(data []byte, err error) {
@@ -226,7 +227,7 @@ func (r *recovery) beyondSynced(end int64) bool {
 // synced position.
 func (r *recovery) noteEnd(end int64, index api.Index) {
 	at := Position{index, r.found[r.at].Segment, end}
-	if r.synced.Index == 0 { // an import: the manifest does not say the index
+	if r.synced.Index == 0 { // Import knows only the file and its length, so ignore the index
 		at.Index = 0
 	}
 	r.foundSyncedEnd = r.foundSyncedEnd || at == r.synced
@@ -254,9 +255,9 @@ func (r *recovery) addFrames(at place, raw []byte, frames []Frame) bool {
 	return true
 }
 
-// segmentRead decides what follows the reading of a file: the next file, the end of the log, or an
-// error. For a replayed file, g.length covers only the valid frames, so it may be below
-// file.Length.
+// segmentRead is called when a file has been read. It goes on to the next file, ends the log here,
+// or fails if synced data is invalid or missing. If reading stopped at a bad frame, the segment's
+// length (g.length) is less than the file's size.
 func (r *recovery) segmentRead() {
 	if r.replayError != nil {
 		r.done(nil, Torn{}, r.replayError)

@@ -95,8 +95,8 @@ func (r *logRead) addWanted(frames []Frame) bool {
 // fits reports whether the read has room for another frame. The first frame always fits.
 func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+bytes <= r.max }
 
-// start begins to read the segment g at the last indexed place up to the first wanted frame. beyond
-// reports whether a place is after that frame.
+// start reads the segment g from disk, beginning at the nearest indexed place at or before the
+// first wanted frame. beyond(p) must report whether p lies past that frame.
 func (r *logRead) start(g *segment, beyond func(place) bool) {
 	r.segment = g
 	r.s.touch(g)
@@ -115,8 +115,8 @@ func (r *logRead) start(g *segment, beyond func(place) bool) {
 	w.loadNext(0)
 }
 
-// ended completes the read. It ignores the error, which does not tell damage from retention. If no
-// frame was read, the segment is damaged, unless retention has dropped it meanwhile.
+// ended completes the read. If no frame was read, either retention has dropped the segment
+// meanwhile, or it is damaged. The error argument cannot distinguish the two, so it is ignored.
 func (r *logRead) ended(error) {
 	if len(r.frames) > 0 {
 		r.done(r.frames, nil) // these frames are valid; the next read finds any damage after them
@@ -130,8 +130,8 @@ func (r *logRead) ended(error) {
 	r.done(nil, fmt.Errorf("%w: read of %s", ErrDamaged, r.segment.name))
 }
 
-// ownedEntry is a raft entry with the numbers to which it points. A separate allocation for each
-// number would be slow.
+// ownedEntry is a raftpb.Entry together with the storage for its pointer fields Term, Index and
+// Type. This saves three allocations per entry.
 type ownedEntry struct {
 	entry       raftpb.Entry
 	term, index uint64

@@ -12,8 +12,8 @@ import (
 // DamagedFile is a damaged or missing file of a log that is to be repaired.
 type DamagedFile struct {
 	File
-	// Last is the index of the last entry in the file, and the file must end after this entry. The
-	// newest file is different: Last is 0, and the file must end at Length.
+	// Last is the index of the entry with which the file must end. For the log's newest file Last
+	// is 0, and Length gives the end instead.
 	Last api.Index
 }
 
@@ -29,7 +29,8 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 	return DamagedFile{File: File{index, s.segments[i].length}, Last: s.segments[i+1].index}, true
 }
 
-// Repaired sets the new length of a repaired segment. The newest segment keeps its length.
+// Repaired records the length that a segment's file has after its repair. It does nothing for a
+// file that was repaired as the active segment (Last is 0), which may have grown meanwhile.
 func (s *Store) Repaired(file DamagedFile) {
 	if i, held := s.find(file.Segment); held && file.Last > 0 {
 		g := s.segments[i]
@@ -52,8 +53,8 @@ type Repair struct {
 	at      place
 	term    api.Term
 	partial []byte
-	// previous is the index in the name of the previous file. It is calculated from the state
-	// frame.
+	// previous identifies the segment before this one, by the index in its file name. It is known
+	// once this file's state frame has arrived.
 	previous api.Index
 }
 
@@ -89,8 +90,8 @@ func (r *Repair) Next(max int) (position int64, length int, ok bool) {
 	return position, length, length > 0
 }
 
-// complete reports whether the last frame has been written. For the newest file it always returns
-// false, because the last frame is not known.
+// complete reports whether the repair has written the entry r.file.Last. It is always false for the
+// log's newest file, whose end is given by a length instead.
 func (r *Repair) complete() bool { return r.file.Last > 0 && r.at.index > r.file.Last }
 
 // Write takes a peer's answer, and writes the complete frames in it. ErrDamaged means that the peer

@@ -102,8 +102,8 @@ func olderFiles(whole map[string][]byte) (list []DamagedFile) {
 	return list
 }
 
-// A repaired file ends where the next file begins. It does not matter how long the file was before,
-// or how long the peer's copy is.
+// The repair of an older file stops at the last entry before the next segment. The test starts from
+// a missing, empty, truncated or overlong file, and the peer's copy has extra bytes at its end.
 func TestMendToWhereTheNextBegins(t *testing.T) {
 	whole, _ := smallLog(t)
 	for _, file := range olderFiles(whole) {
@@ -155,7 +155,7 @@ func TestWrongLengthIsFound(t *testing.T) {
 			})
 			d.run()
 			if file.Segment >= synced.Segment {
-				continue // Open reads these files whole, so it meets the wrong length before Scrub
+				continue // no need for Scrub here: Open itself checks these newer files in full
 			}
 			s, _ := opened(t, d, synced)
 			found := false

@@ -20,8 +20,8 @@ var (
 	ErrGone = errors.New("no longer in the log")
 )
 
-// stateFactor limits how much of the log the states take. In a full segment, the entries take at
-// least stateFactor times the bytes of the state. So states take at most a fifth of the log.
+// stateFactor bounds the overhead of state frames. A segment is not full until its entries take
+// stateFactor times the bytes of its state frame, so that frame is at most a fifth of the file.
 const stateFactor = 4
 
 // largeDataBytes is the size from which an entry's header and data are appended separately, to
@@ -51,8 +51,8 @@ type Log struct {
 	Cache *Cache
 }
 
-// Store is the log of one raft group. Do not call its methods concurrently. Callbacks run when the
-// disk's answers are passed to files.Files.
+// Store is the log of one raft group. Do not call its methods concurrently. Disk operations are
+// asynchronous: their callbacks run when files.Files is told that they have completed.
 type Store struct {
 	f      *files.Files
 	folder string
@@ -194,7 +194,8 @@ func (s *Store) noteAppended(fr Frame) {
 	s.used = true
 }
 
-// termStartAt returns the pair of i and the term of entry i, even if that term began earlier.
+// termStartAt returns the term of entry i as a termStart. Its index is always i, not the index at
+// which that term really began.
 func (s *Store) termStartAt(i api.Index) termStart {
 	n := sort.Search(len(s.terms), func(k int) bool { return s.terms[k].index > i })
 	return termStart{i, s.terms[n-1].term}

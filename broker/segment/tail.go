@@ -32,7 +32,8 @@ type tail struct {
 	chunk []byte
 }
 
-// encode returns the encoded frame, and makes fr.Data a part of these bytes.
+// encode encodes a frame into the current chunk, and returns the encoded bytes. It repoints fr.Data
+// into the chunk, so that the cached frame and the disk write share one copy of the data.
 func (t *tail) encode(group api.GroupID, fr *Frame) []byte {
 	n := fr.bytes()
 	if cap(t.chunk)-len(t.chunk) < n {

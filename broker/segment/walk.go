@@ -74,8 +74,8 @@ func (w *walk) loaded(data []byte, asked int64) {
 	w.loadNext(need)
 }
 
-// frames decodes the complete frames in data. If the last frame is cut off, need is how many of its
-// bytes to load before the next attempt.
+// frames decodes the complete frames in data. If data ends inside a frame, need is the minimum size
+// of the next load: that frame's length, or headerBytes if its header is incomplete too.
 func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 	for len(data) > 0 {
 		if len(data) < headerBytes {

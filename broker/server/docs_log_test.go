@@ -43,8 +43,8 @@ type logLines struct {
 	// levels maps the text of a log line to its level. It has only lines whose text and level stand
 	// next to each other in the code.
 	levels map[string]string
-	// texts has all string literals in the code. If the page lists a line that is not in levels,
-	// its text must at least be here.
+	// texts has all string literals in the code. A log line in docs/monitoring.md must match one of
+	// them; this also covers the lines whose level the scan cannot find.
 	texts map[string]bool
 }
 
@@ -71,8 +71,8 @@ func (l logLines) read(path string, _ fs.DirEntry, err error) error {
 	return nil
 }
 
-// addTraceLevels looks for a level of package trace that is followed by a text, and adds both to
-// levels.
+// addTraceLevels finds pairs such as (trace.Warn, "message") in a list of arguments or fields, and
+// records the level of each message.
 func (l logLines) addTraceLevels(list []ast.Expr) {
 	for i := range len(list) - 1 {
 		level, ok := valueOf(list[i]).(*ast.SelectorExpr)

@@ -145,7 +145,7 @@ func TestGroupMetrics(t *testing.T) {
 		`reprise_groups{state="empty"} 0`, `reprise_groups{state="stable"} 1`,
 		`reprise_group_members{group="billing"} 1`,
 		`reprise_group_generation{group="billing"} `,
-		`reprise_group_lag_records{group="billing"} 4`, // 4 of 7 records; the other partition is empty
+		`reprise_group_lag_records{group="billing"} 4`, // 7 records, committed offset 3
 		`reprise_group_lag_unknown_partitions{group="billing"} 0`,
 	)
 	if err := s.Close(t.Context()); err != nil {

@@ -23,8 +23,8 @@ type metrics struct {
 	events   *prometheus.CounterVec
 }
 
-// seconds has the limits of the histogram buckets, from 0.25 ms (a fast sync) to 8 s (a change of
-// leader).
+// seconds are the bucket bounds of the latency histograms: from 0.25 ms, for a fast sync, to 8 s,
+// for a request that waits through a leader election.
 var seconds = prometheus.ExponentialBuckets(0.00025, 2, 16)
 
 func newMetrics(s *Server) *metrics {

@@ -23,8 +23,8 @@ type answers struct {
 // Lives makes the monitor use the endpoints of a server that has started.
 func (m *Monitor) Lives(s *Server) { m.now.Store(&answers{life: s.Handler()}) }
 
-// Waits makes the monitor report that the node waits for something. This holds until the next call
-// of Lives.
+// Waits marks the node as down until the next call of Lives. The argument gives the reason, such as
+// a full disk, and is shown by /healthz and /readyz.
 func (m *Monitor) Waits(what string) {
 	next := answers{waits: what}
 	if last := m.now.Load(); last != nil {

@@ -161,20 +161,20 @@ func (s *Server) openDisk(cfg *Config) {
 }
 
 const (
-	// A node has dataFolders folders with many files: one for the journal, and one for the raft
-	// groups.
+	// dataFolders is the number of folders for which file descriptors are reserved: the journal's
+	// and the raft groups'.
 	dataFolders = 2
-	// A node has at most otherFiles open files besides its data files and the connections that
-	// clients and peers open to it. Among them are its own connections to peers.
+	// otherFiles is the number of file descriptors reserved for everything but data files and
+	// incoming connections from clients and peers, for example for outgoing connections.
 	otherFiles = 64
 	// MaxMonitors limits the connections to the monitoring endpoints. They count towards
 	// otherFiles.
 	MaxMonitors = 16
 )
 
-// limitConnections limits the connections, so that the disk can always open its files. Each
-// connection and each open file takes one of the process's file descriptors. Connections get the
-// spare descriptors except for otherFiles, but at least half of them.
+// limitConnections caps incoming connections, so that they cannot use up the file descriptors that
+// data files need. Of the descriptors that data files leave spare, otherFiles are held back for
+// other uses, or only half of the spare ones if that is fewer.
 func (s *Server) limitConnections() {
 	spare := osenv.SpareFiles(dataFolders)
 	connections := max(1, spare/2, spare-otherFiles)

@@ -29,8 +29,8 @@ type Event struct {
 	// Name is a fixed text, such as "became leader". All events of one kind share it.
 	Name  string
 	Group api.GroupID
-	// Partition is the name of the partition, such as orders/2. It is "" if the raft group has
-	// none, or if the node does not know it.
+	// Partition is the name of Group's partition, such as orders/2. It is "" for the meta group, or
+	// if the node does not know the name.
 	Partition string
 	Replica   api.ReplicaID
 	Term      api.Term

@@ -17,8 +17,8 @@ var levels = map[trace.Level]slog.Level{
 	trace.Fatal: slog.LevelError,
 }
 
-// levelOf returns the log level of an event. Elections of partitions are only debug lines, because
-// there can be thousands. The node also logs how many there were.
+// levelOf returns the log level of an event. "became leader" is lowered to debug for partitions,
+// because a node can have thousands of them. A separate log line gives the number of elections.
 func levelOf(e trace.Event) slog.Level {
 	if e.Name == "became leader" && e.Group != api.MetaGroup {
 		return slog.LevelDebug
