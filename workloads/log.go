@@ -83,7 +83,7 @@ type generator struct {
 	seed   uint64
 }
 
-// Purposes of random numbers. An operation has a separate random number for each purpose.
+// Values for the argument purpose of draw. Each gives an operation an independent random number.
 const (
 	drawAction uint64 = iota
 	drawPartition
@@ -111,7 +111,7 @@ type weighted struct {
 	weight int64
 }
 
-// Roles of clients: their actions by weight.
+// The mix of actions of the main producer, of the main reader, and of all other clients.
 var (
 	producing = []weighted{{Produce, 90}, {ProduceNone, 4}, {Latest, 4}, {Init, 2}}
 	reading   = []weighted{{Poll, 70}, {Reread, 10}, {Tail, 8}, {Beyond, 2}, {Latest, 5}, {Earliest, 5}}
@@ -146,8 +146,8 @@ func (g *generator) op(client, n int) Op {
 
 // stamp adds a time stamp to an operation that produces. Usually it is near the time of the
 // operation, but one in sixteen is more than a year off. Some reading operations become a search by
-// time stamp. Half of the searches are made to find no record, because that answer needs a quorum's
-// confirmation.
+// time stamp. Half of the searches are made to find no record, which tests that a leader confirms
+// its leadership before it answers "not found".
 func (g *generator) stamp(o *Op) {
 	const (
 		epoch   = 1_750_000_000_000
@@ -215,8 +215,8 @@ func (g *generator) pick(o *Op, from []weighted) Action {
 // one episode, this client uses either only its own topic or only the shared one.
 const episode = 24
 
-// isOnOwnTopic reports whether an operation is on the client's own topic. The answer is the same
-// for all operations of an episode. It is true for about half of the episodes.
+// isOnOwnTopic reports whether an operation is on the client's own topic. A coin toss decides this
+// once for each episode, a block of consecutive operations.
 func (g *generator) isOnOwnTopic(o *Op) bool {
 	first := *o
 	first.Number = o.Number / episode * episode

@@ -26,8 +26,8 @@ func (n *Node) newAddress() env.Endpoint {
 	return env.Endpoint(fmt.Sprintf("10.0.%d.%d:9092", n.moves, n.Number))
 }
 
-// Movable returns running members of the cluster, but no more than count. The list begins with the
-// given node, if that node is a running member.
+// Movable returns running members of the cluster, but no more than count. The list begins with
+// first, if first is a running member.
 func (c *Cluster) Movable(first *Node, count int) []*Node {
 	var list []*Node
 	at := max(slices.Index(c.Nodes, first), 0)
@@ -58,11 +58,10 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 	}
 }
 
-// BootJoiners restarts the nodes that have not joined the cluster yet, as an operator would after
-// other nodes have moved. Such a node knows only the addresses that it was started with. The
-// restart gives it the current addresses. BootJoiners also restarts a node that has joined, but
-// changed its address before it received the meta group's state, because no other node knows where
-// it is.
+// BootJoiners is called after nodes have changed their addresses. As an operator would, it restarts
+// every node that may now be unable to find the cluster, because Boot passes it current addresses.
+// These are the nodes that have not joined yet, and the nodes that have moved before they received
+// the meta group's state.
 func (c *Cluster) BootJoiners() {
 	for _, n := range c.Nodes {
 		if !n.Host.Up() || n.removed {
@@ -108,8 +107,8 @@ type revision struct {
 	number uint64
 }
 
-// namedBy is a key of addressRevisions.named. host and life say which node reported an address, and
-// in which of its lives. node is the node that has this address.
+// namedBy is a key of addressRevisions.named. host and life identify the process that reported an
+// address, and node is the owner of that address.
 type namedBy struct {
 	host env.Endpoint
 	life uint64
@@ -120,8 +119,9 @@ func newAddressRevisions(run *testbed.Run) addressRevisions {
 	return addressRevisions{run: run, addresses: make(map[revision]string), named: make(map[namedBy]uint64)}
 }
 
-// check checks a message of a node. At cluster level 0 it checks nothing, because the meta group
-// does not record revisions there.
+// check checks the address revisions in an UpdateNode request or response that a node sends. It
+// does nothing while the cluster's feature level (api.Level) is 0, because the meta group records
+// no revisions at that level.
 func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 	if a.run.Oracle.Level(api.MetaGroup) == 0 {
 		return

@@ -100,8 +100,8 @@ func (c *Cluster) Bootstrap() (names []env.Endpoint) {
 	return names
 }
 
-// presentNodes returns the nodes that have not left the cluster. If all have left, it returns all
-// nodes.
+// presentNodes returns the nodes that have not left the cluster. So that the list is never empty,
+// it returns all nodes if all have left.
 func (c *Cluster) presentNodes() []*Node {
 	left := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.retired || n.removed })
 	if len(left) == 0 {
@@ -190,7 +190,7 @@ func (c *Cluster) Heal() {
 	for _, n := range slices.Clone(c.Nodes) {
 		n.Host.Resume()
 		if n.retired {
-			n.Replace() // not replaced yet
+			n.Replace() // does nothing if the replacement has begun
 			continue
 		}
 		// A removed node has to hear from another node that it was removed. If all other nodes have

@@ -88,7 +88,8 @@ func (n *Node) MemberID() api.NodeID {
 	return 0
 }
 
-// Retire destroys a machine with its disk.
+// Retire takes the node out of service for good: it cuts the power and wipes the disk. It keeps the
+// disk's old contents for Revive.
 func (n *Node) Retire() {
 	if n.retired {
 		return
@@ -154,9 +155,9 @@ func (d *decommission) step() {
 	d.cluster.run.World.Agenda.After(StepPause, d.step)
 }
 
-// handleRemovedNode handles a node that the cluster has removed. If the node is down, its machine
-// is destroyed. If it is up, it must end by itself. But an earlier request to join may arrive late
-// and register the node again. Then the cluster must remove it again.
+// handleRemovedNode completes the decommission once the meta group has dropped the node's id. A
+// node that is down is retired; a running node is expected to stop by itself. If a delayed join
+// request has registered the node under a new id, the decommission starts over with that id.
 func (d *decommission) handleRemovedNode() {
 	if again := d.node.MemberID(); again != 0 {
 		d.id, d.done = again, false

@@ -39,7 +39,8 @@ type Node struct {
 	moves        int
 	// stopping: the node was asked to shut down.
 	stopping bool
-	// lowSpace: in this life the disk had less free space than the reserve, so the node may stop.
+	// lowSpace: in this life the disk had less free space than the reserve, so it is no bug if the
+	// node stops with ErrNoSpace.
 	lowSpace bool
 	// retired: the node does not start again, because its disk is lost or other nodes have taken
 	// over its data. lastDisk is a copy of its disk from that moment.
@@ -47,7 +48,8 @@ type Node struct {
 	lastDisk disk.Image
 	// decommission is the removal of the node from the cluster, nil if it has not begun.
 	decommission *decommission
-	// removed: the cluster has removed the node, but the node runs. It must end by itself.
+	// removed: the cluster has removed the node while its process still runs. The process is
+	// expected to notice that and exit.
 	removed bool
 	reports *reports
 }
@@ -189,8 +191,9 @@ func (n *Node) traced(e trace.Event) {
 	}
 }
 
-// Freeze stops the node's clock. After the given time the caller must thaw the host, and the clock
-// jumps to the right time.
+// Freeze stops the node's clock. The caller must call Host.Thaw after length, which makes the clock
+// jump forward. Until a second after that, checkCopyRate tolerates the burst of copying that the
+// jump allows.
 func (n *Node) Freeze(length env.Time) {
 	n.Host.Freeze()
 	n.reports.leapUntil = n.run.World.Agenda.Now() + length + env.Second

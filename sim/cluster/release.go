@@ -11,10 +11,10 @@ func (c *Cluster) firstLevel() api.Level {
 	return api.HighestLevel
 }
 
-// MayInstall reports whether a node may change to the release that supports a cluster level. A
-// newer release is always allowed. An older one is allowed only if the node is a member, and
-// another node still runs an older release. Otherwise the cluster could raise its level above what
-// the older release supports.
+// MayInstall reports whether the node may switch to the release whose highest cluster level is
+// level. An upgrade is always allowed. A downgrade is allowed only for a member, and only while
+// another node still runs an old release. That other node keeps the cluster from raising its level
+// above what the old release supports.
 func (n *Node) MayInstall(level api.Level) bool {
 	return n.level != level && (level > n.level || n.MemberID() != 0 && n.cluster.heldDown(n))
 }

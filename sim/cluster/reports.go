@@ -37,8 +37,8 @@ type reports struct {
 	// leapUntil: until this time the node may exceed its copy rate, because its clock jumps forward
 	// when a Freeze fault ends.
 	leapUntil env.Time
-	// alarms has the current alarms of this life. The key is the event that will end the alarm. The
-	// value is the event that raised the alarm.
+	// alarms holds the "no majority" warnings that the node has raised since its start and not yet
+	// cleared. It maps the trace event that will clear a warning to the one that raised it.
 	alarms map[string]string
 }
 

@@ -18,7 +18,8 @@ const NodeFailed oracle.Name = "node-failed"
 // restartPause is the time after which a node that stopped by itself is started again.
 const restartPause = env.Second
 
-// checkAfterStep runs after each Flush. The node may have failed, or finished its shutdown.
+// checkAfterStep runs after each Flush. It ends the node's process if the broker has failed or has
+// finished its shutdown.
 func (n *Node) checkAfterStep() {
 	_, n.id = n.broker.Identity()
 	if err := n.broker.Failed(); err != nil {

@@ -53,7 +53,8 @@ func (c *Check) Missing() string {
 	return ""
 }
 
-// Damage names a file that is damaged or missing, "" if there is none.
+// Damage describes a damaged or missing file that a node still has to repair, "" if there is none.
+// It ignores damage in journals, which nodes cannot repair.
 func (c *Check) Damage() string {
 	for _, n := range c.cluster.Nodes {
 		if name := n.Host.Disk.DamagedFile(); name != "" && !n.Expelled() && !strings.HasPrefix(name, cluster.JournalFolder) {
@@ -75,8 +76,8 @@ func (c *Check) absentNode() string {
 		switch b := n.Broker(); {
 		case !n.Host.Up() || b == nil:
 		case n.Expelled() && !b.Serves():
-			// A removed node may run on if it does not serve. Its log of the meta group may be
-			// damaged, so that it knows no other node and cannot learn that it was removed.
+			// A removed node that does not serve is tolerated. It may have no way to learn of its
+			// removal: if its meta log is damaged, it knows no other node to ask.
 		case n.Expelled():
 			return fmt.Sprintf("%s is out of the cluster, and runs on", n.Host.Name)
 		case !b.Serves():

@@ -10,10 +10,10 @@ import (
 // sector is the unit of atomic writes, in bytes: a sector is written whole or not at all.
 const sector = 512
 
-// Crash says what happens to unsynced changes when the power fails. Each file draws its own result:
-// all its changes are lost, some are, or none. So a later write to one file can survive while an
-// earlier write to another is lost. Each folder also draws a result, for the names that were
-// created or removed in it.
+// Crash says what happens to unsynced changes when the power fails. The outcome is chosen at random
+// for each file: all its changes are lost, some are, or none. So a later write to one file can
+// survive while an earlier write to another is lost. The creations and removals in each folder are
+// decided in the same way.
 type Crash struct {
 	// Lose is the chance in percent that all changes are lost, and Mix the chance that only some
 	// are.
@@ -30,8 +30,8 @@ type Loss struct {
 	Bytes, Writes, Torn, Names int
 }
 
-// Kill ends the process, but not the power. The next process finds all changes. Unsynced changes
-// stay unsynced, so a later crash may destroy them.
+// Kill simulates the death of the process while the machine keeps running. The next process finds
+// all changes. Unsynced changes stay unsynced, so a later crash may destroy them.
 func (d *Disk) Kill() {
 	d.life++
 	for _, name := range d.Names() {

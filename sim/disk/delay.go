@@ -24,7 +24,8 @@ var Normal = Speed{
 	TailIn: 200, TailTimes: 15,
 }
 
-// Purposes of random numbers.
+// Each random decision of the disk hashes one of these labels with the seed, so that the decisions
+// are independent of each other.
 const (
 	drawDelay = iota + 1
 	drawTail

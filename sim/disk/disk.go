@@ -6,7 +6,7 @@
 // Each random draw is a hash of the seed, the disk and the number of the operation or crash. So if
 // a fault is removed from a plan, the other faults still draw the same numbers.
 //
-// It owns the files of one node over all its lives. It does not know their formats.
+// A disk holds the files of one node, across restarts. It does not know their formats.
 package disk
 
 import (
@@ -57,7 +57,7 @@ type Watcher interface {
 	SyncFailed(name string, err error)
 }
 
-// Disk is the tree of files of one node, over all its lives.
+// Disk is the tree of files of one node. It outlasts restarts of the node.
 type Disk struct {
 	agenda  *eventqueue.Agenda
 	watcher Watcher
@@ -72,7 +72,7 @@ type Disk struct {
 	slow        int64 // factor of all delays, at least 1
 	limit       int64 // greatest sum of the sizes of all files; below 0 is unlimited
 	refused     bool  // a call failed because of the limit
-	hidden      bool  // the process does not see the limit
+	hidden      bool  // Handle.Free ignores the limit; see HideLimit
 	tree
 	faults
 }
@@ -95,8 +95,9 @@ func New(a *eventqueue.Agenda, seed uint64, speed Speed, watcher Watcher) *Disk 
 	}
 }
 
-// Open begins a new life of the process, and returns its handle of the disk. Calls on the handles
-// of earlier lives are ignored. To deliver a result, the disk calls the function answer.
+// Open returns the handle through which a newly started process uses the disk. Calls on earlier
+// handles are ignored from now on. When a sync, load or listing completes, the disk passes answer a
+// callback to run on the process.
 func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 	d.life++
 	d.failed = false

@@ -56,8 +56,8 @@ type model struct {
 	seen    map[string][]byte
 	history map[string][]image // the successive contents of each file
 	synced  map[string]int     // index in history of the last synced contents
-	named   map[string]bool    // the name certainly exists
-	unnamed map[string]bool    // the name certainly does not exist
+	named   map[string]bool    // the file's creation is durable
+	unnamed map[string]bool    // the file's absence is durable
 }
 
 type image []byte
@@ -106,7 +106,7 @@ func (m *model) check(t *rapid.T, d *Disk) {
 	}
 }
 
-// machine runs one life of a process on a disk, and makes the same calls on the model.
+// machine makes random calls on a disk between two crashes, and mirrors each call in the model.
 type machine struct {
 	t      *rapid.T
 	clock  *eventqueue.Agenda

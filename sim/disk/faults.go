@@ -16,7 +16,7 @@ type faults struct {
 	// fail, writes to segments that will go to a wrong place, and reads of segments that will miss
 	// an earlier write.
 	failWrite, failSync, misdirected, stale int
-	// failed: a write or sync failed in the current life.
+	// failed: a write or sync has failed since the process started.
 	failed bool
 	// hadFault: a fault of any kind has happened. hadDamage: data on stable storage was damaged.
 	hadFault, hadDamage bool
@@ -220,7 +220,8 @@ func (d *Disk) Incomplete() []string {
 // CancelFaults cancels the faults that have not happened yet. Existing damage stays.
 func (x *faults) CancelFaults() { x.failWrite, x.failSync, x.misdirected, x.stale = 0, 0, 0, 0 }
 
-// Failed reports whether a write or sync of this life failed because of a fault.
+// Failed reports whether a write or sync has failed because of an injected fault since the process
+// started.
 func (x *faults) Failed() bool { return x.failed }
 
 // HadFault reports whether the disk ever had a fault or refused a write because it was full.
@@ -366,13 +367,13 @@ func (x *faults) take(left *int) bool {
 	return true
 }
 
-// segments is the suffix of segment files. A node can repair them, because other nodes have the
-// same data.
+// segments is the suffix of segment files. Misdirect and ReadStale hit only these files, because a
+// node can repair them from other replicas.
 const segments = ".seg"
 
-// divert looks for a write to misdirect among the changes that a sync is about to make durable. It
-// removes this write from the changes, and returns it. The file still grows as if the data had been
-// written.
+// divert carries out the first half of a Misdirect fault, and misplace the second. divert takes the
+// first write out of the changes that a sync is about to make durable, and returns it. It leaves a
+// resize in the write's place, so the file still grows.
 func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 	if d.misdirected == 0 || !strings.HasSuffix(f.name, segments) || through <= f.settled {
 		return change{}, false
@@ -415,8 +416,8 @@ func (d *Disk) markDifferences(f *file, position int64, should []byte) {
 }
 
 // readStale zeroes a part of the data that a read returns, if a ReadStale fault is due. It zeroes
-// only the end of one sector, because logs grow by small appends, and the read is to miss one of
-// them.
+// from a random byte to the end of that sector, which looks as if the latest appends to the sector
+// had not happened.
 func (d *Disk) readStale(f *file, data []byte) {
 	if d.stale == 0 || !strings.HasSuffix(f.name, segments) || len(data) == 0 {
 		return

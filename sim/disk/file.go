@@ -24,7 +24,7 @@ type file struct {
 type change struct {
 	position int64
 	data     []byte
-	sum      uint32 // checksum of data at the call, to detect later changes
+	sum      uint32 // checksum of data at the call, to detect a reuse of the buffer
 }
 
 // changeCount counts the changes so far. This is also the number of the latest change.
@@ -93,7 +93,8 @@ type folder struct {
 	settled uint64
 }
 
-// rename gives a name to a file or a folder, or removes the name if both are nil.
+// rename is a change of a directory entry. It binds name to a file or a folder, or removes the
+// entry if both are nil.
 type rename struct {
 	name   string
 	file   *file

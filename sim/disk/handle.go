@@ -14,7 +14,7 @@ type Handle struct {
 	disk   *Disk
 	life   uint64
 	answer func(func(env.Process))
-	failed map[string]error // the first failed call since the name's last sync
+	failed map[string]error // by name, the first error since the last Sync; the next returns it
 	// broken holds the names of files that had a failed sync. Every later sync of such a file fails
 	// too.
 	broken map[string]bool
@@ -196,7 +196,8 @@ func (h *Handle) Free() int64 {
 
 func (h *Handle) dead() bool { return h.life != h.disk.life }
 
-// file finds a file by its name. If there is no such file, it returns nil and notes the error.
+// file finds a file by its name. If there is no such file, it returns nil and saves the error for
+// the next Sync of that name.
 func (h *Handle) file(name string) *file {
 	if h.dead() {
 		return nil

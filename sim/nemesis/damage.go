@@ -38,8 +38,8 @@ func (d damage) canDamage(n *cluster.Node) bool {
 	return damaged+1 <= (min(d.run.Plan.Nodes, cluster.Replicas)-1)/2
 }
 
-// randomSource returns a source of random numbers for one step of a fault. The label is the kind of
-// damage. Two kinds of damage get different numbers.
+// randomSource returns a source of random numbers for one step of a fault. The label names the kind
+// of damage, so that different kinds get different numbers.
 func (d damage) randomSource(label string, parts ...uint64) func(purpose uint64, below int64) int64 {
 	parts = append([]uint64{prng.HashString(label)}, parts...)
 	return func(purpose uint64, below int64) int64 {
@@ -56,7 +56,7 @@ func (d damage) damageSegments(f *plan.Fault) bool {
 	}
 	n, number := d.cluster.Nodes[f.Target.Node-1], uint64(f.Number)
 	if d.run.Plan.Unrestricted {
-		number = uint64(f.At) // the same place on every node
+		number = uint64(f.At) // so that simultaneous faults hit the same place on each node
 	}
 	segments := segmentsOn(n.Host.Disk)
 	hit := false
@@ -126,8 +126,8 @@ type truncation struct {
 	size    int64
 }
 
-// cutsBetweenEntries returns all places between two frames of a segment, if the fault asks for such
-// a place.
+// cutsBetweenEntries lists every way to truncate one of the disk's segments exactly between two
+// frames. It returns nil unless f.BetweenEntries is set.
 func cutsBetweenEntries(f *plan.Fault, d *disk.Disk) (cuts []truncation) {
 	if !f.BetweenEntries {
 		return nil

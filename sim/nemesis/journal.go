@@ -92,11 +92,11 @@ type batchPlace struct {
 	from, size int64
 }
 
-// journalBatches returns the valid batches of a node's journal. A batch is not valid if a later
-// life of the node has replaced it.
+// journalBatches returns the valid batches of a node's journal. It leaves out leftovers from before
+// a restart: batches whose numbers the restarted node uses anew.
 func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []batchPlace {
 	var batches []batchPlace
-	starts := map[uint64]uint64{} // the first batch number of each life, by the life's salt
+	starts := map[uint64]uint64{} // by salt (one per node start), the first batch number
 	for _, name := range d.Names() {
 		if !strings.HasPrefix(name, cluster.JournalFolder) {
 			continue

@@ -43,9 +43,8 @@ func (m *moments) trigger(i *injection, delay env.Time) {
 	m.run.BeforeHeal(delay, func() { m.inject(i) })
 }
 
-// reached is called at each moment that a fault can wait for, such as a sync. It triggers the
-// faults that wait for this moment, each after its own delay. The function match can skip a fault,
-// or set its target.
+// reached is called when a triggering event happens, such as a sync. It triggers each fault that
+// waits for this event and for which match returns true. match may also set the fault's target.
 func (m *moments) reached(moment plan.Moment, match func(*injection) bool) {
 	for _, i := range slices.Clone(m.waiting) {
 		if i.fault.Moment == moment && match(i) {
@@ -63,7 +62,7 @@ func (m *moments) synced(host env.Endpoint) {
 func (m *moments) copyBegun(n *cluster.Node) {
 	m.reached(plan.Copying, func(i *injection) bool {
 		if i.node = n; i.fault.Target.Role != "" {
-			i.node = nil // the node is chosen when the fault is injected
+			i.node = nil // inject will choose the node by its role
 		}
 		return true
 	})

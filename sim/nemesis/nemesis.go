@@ -193,7 +193,8 @@ type injection struct {
 	// client is the client that the fault hits; nil stands for the one that the plan names.
 	client *clients.Client
 	group  api.GroupID
-	// term is the term of the group's newest leader when the fault's time came.
+	// term is the group's raft term when the fault began to wait. A higher term shows that a new
+	// leader was elected.
 	term      api.Term
 	triggered bool
 }

@@ -43,8 +43,8 @@ func (w *network) disturb(i *injection) bool {
 	return true
 }
 
-// countCuts adds each active network cut to the run's statistics, once. A cut counts only while a
-// client's operation is under way.
+// countCuts is called when a network cut has dropped traffic. If a client's operation is under way,
+// it adds the active cuts to the run's statistics, each only once.
 func (w *network) countCuts() {
 	if w.run.Pending() > 0 {
 		w.run.Counts.Cuts += len(w.uncounted)

@@ -34,7 +34,8 @@ func (p *permission) rule() access.Rule {
 		Name: p.user, Pattern: api.Acl_PREFIXED, Permission: api.Acl_DENY}
 }
 
-// putRequest returns the request that sets the user's password. The argument password is 1 or 2.
+// putRequest returns the request that sets the user's password. The argument password is the byte
+// that fills the fake keys: 1 for the first password, 2 for the changed one.
 func (p *permission) putRequest(create bool, password byte) *api.PutUserRequest {
 	key := bytes.Repeat([]byte{password}, access.KeyBytes)
 	return &api.PutUserRequest{Name: p.user, Create: create, Decoy: key, Credential: &api.ScramCredential{

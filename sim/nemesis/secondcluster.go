@@ -38,17 +38,17 @@ type secondNode struct {
 	broker *broker.Node
 	// knowsFirst: a node of the first cluster has sent a message to this node.
 	knowsFirst bool
-	// isolation is the id of a network cut that lasts until knowsFirst is set. It cuts this node
-	// off from nodes that have not joined the first cluster yet, and from clients that have had no
-	// successful answer from it yet. Both could rightly take the second cluster for theirs.
+	// isolation is the id of a network cut that lasts until knowsFirst is set. The cut keeps away
+	// the nodes and clients that do not know the first cluster's id yet, because they could not
+	// tell that this node belongs to the wrong cluster.
 	isolation int
 	// named maps each unanswered request to the cluster that the request is meant for.
 	named map[testbed.RequestKey]string
 }
 
 // startSecondCluster starts a new cluster of one node, at the address of a node that has lost its
-// disk. With Inward, the nodes of the first cluster cannot reach the new node at first, but clients
-// can.
+// disk. If Fault.Inward is set, the first cluster's nodes cannot reach the new node for the first
+// half of the fault's length, but clients can.
 func (c *secondClusters) startSecondCluster(lost *cluster.Node, i *injection) {
 	s := &secondNode{named: make(map[testbed.RequestKey]string), isolation: len(c.run.Plan.Faults) + len(c.nodes)}
 	s.host = c.run.World.Host(env.Endpoint(fmt.Sprintf("second%d", len(c.nodes)+1)), world.Config{Disk: disk.Normal})
@@ -124,8 +124,8 @@ func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 	}
 }
 
-// Once a second cluster has received a message from the first cluster, a new client starts after
-// newClientPause.
+// newClientPause is the time from a second cluster's first contact with the first cluster to the
+// call of startNewClient.
 const newClientPause = 100 * env.Millisecond
 
 // startNewClient starts a client that belongs to no cluster yet. It knows an address of each

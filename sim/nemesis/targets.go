@@ -89,7 +89,7 @@ func (t targets) anyUp(f *plan.Fault) *cluster.Node {
 	return up[draw(t.run, f, drawTarget, int64(len(up)))]
 }
 
-// Purposes of random numbers. A fault has a separate random number for each purpose.
+// Values for the argument purpose of draw. Each gives a fault an independent random number.
 const (
 	drawTarget = iota + 1
 	drawReplica

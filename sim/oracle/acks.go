@@ -24,12 +24,12 @@ type ackTracker struct {
 	// calls are the produce requests that have no response yet.
 	calls map[callKey]*api.ProduceRequest
 	// acks are the acknowledgements that a process has sent while it handles the current event.
-	// early are acknowledgements that cannot be checked yet: the sender's disk had failed, and no
-	// replica has written the entry. They wait until a replica has written it.
+	// early are acknowledgements whose entry the oracle has not seen in any segment, because the
+	// sender's disk has failed. They are checked once a replica has written the entry.
 	acks  []ack
 	early []ack
-	// unwritten are early acknowledgements that can no longer be checked, because the topic was
-	// deleted before any replica had written the entry.
+	// unwritten are acknowledgements that can never be checked, because the topic was deleted
+	// before any replica had written the entry.
 	unwritten []ack
 }
 
@@ -78,8 +78,8 @@ func (t *ackTracker) returned() {
 	t.acks = t.acks[:0]
 }
 
-// ended is called at the end of the run. It checks the acknowledgements that still waited for their
-// entry.
+// ended is called at the end of the run. It checks the acknowledgements that were put off because
+// no replica had written their entry to a segment yet.
 func (t *ackTracker) ended() {
 	for _, a := range t.early {
 		if t.deleted(a.group) {
@@ -92,8 +92,8 @@ func (t *ackTracker) ended() {
 }
 
 // Unwritten calls f with each batch of a group that was acknowledged although no replica has
-// written it. There are such batches if the leader's disk failed and then the topic was deleted. f
-// gets each batch only once, even if a retry of the batch was acknowledged too.
+// written it to a segment. There are such batches if the leader's disk failed and then the topic
+// was deleted. f gets each batch only once, even if a retry of the batch was acknowledged too.
 func (o *Oracle) Unwritten(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	last := api.Offset(-1)
 	for _, a := range o.acks.unwritten {
@@ -122,7 +122,7 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	part := t.partition(q.GetTopic(), q.GetPartition())
 	switch {
 	case part == nil && t.topic(api.TopicID(q.GetTopic().GetId())) != nil:
-		return // deleted in the meantime, and the leader does not know yet
+		return // the topic has been deleted, and the leader does not know yet
 	case part == nil:
 		t.fail(AckNotCommitted, "%s acknowledges a produce to %v/%d, a partition that meta does not know",
 			from, q.GetTopic().GetName(), q.GetPartition())

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
-// bound is a size limit for a topic's batches. The meta group set the limit with one of its
-// entries: index is the index of this entry, and from is the time when it was committed.
+// bound is one value that a topic's max.message.bytes has had. index is the entry of the meta log
+// that set the value, and from is the time at which that entry was committed.
 type bound struct {
 	from  env.Time
 	index api.Index
@@ -27,9 +27,9 @@ func (l *logs) noteBound(t *Topic) {
 	}
 }
 
-// checkBound checks the size of a batch that a leader accepted. If the limit has changed, the
-// leader may not know the new one yet. So the batch may be as large as any limit that the leader
-// may still know.
+// checkBound checks the size of a batch that a leader accepted. The leader may not know of a change
+// of the limit yet. So an old limit still counts until the leader has applied the change and
+// boundGrace has passed.
 func (l *logs) checkBound(leader *host, g *group, index api.Index, data []byte) {
 	if g.id == api.MetaGroup {
 		return

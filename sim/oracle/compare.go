@@ -42,7 +42,7 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	case v.Applied == 0:
 		return // a new replica that has no snapshot yet
 	case v.Applied > g.last() && h.disk.HadFault():
-		return // the write of the last applied entries failed
+		return // a disk fault kept the last entries out of the segments that the oracle reads
 	case v.Applied > g.last():
 		o.fail(LogMismatch, "%s: replica %d of group %d has applied up to %d, and no disk has more than %d",
 			h.name, v.Replica, v.Group, v.Applied, g.last())

@@ -27,7 +27,7 @@ type view struct {
 	// number and salt come from the last batch's header. The node picks a new salt each time it
 	// opens its journal, so the salt tells batches from before and after a restart apart.
 	number, salt uint64
-	// stale: the images must be rebuilt from the files.
+	// stale: the field images is out of date, and refresh must rebuild it from the journal's files.
 	stale bool
 }
 
@@ -35,7 +35,7 @@ func newView(h *host, read func(*disk.Disk, string) []byte) view {
 	return view{host: h, read: read, stale: true}
 }
 
-// image gives a group's image, nil if the journal has none.
+// image returns a raft group's state according to the journal, nil if the journal has none.
 func (t *view) image(group api.GroupID) *image {
 	t.refresh()
 	return t.images[group]
@@ -89,8 +89,8 @@ func (t *view) refresh() {
 	}
 }
 
-// batches finds every complete batch in the files, sorted by number. Two lives of the node may have
-// used the same number. Then the batch of the newer life comes first.
+// batches finds every complete batch in the files, sorted by number. A number may occur twice, from
+// before and after a restart. Then the newer batch comes first.
 func (t *view) batches() []journal.Batch {
 	var all []journal.Batch
 	for _, name := range t.host.disk.Names() {
@@ -114,10 +114,12 @@ func (t *view) batches() []journal.Batch {
 	return all
 }
 
-// chain returns the valid batches, up to the first gap. A batch is void if a newer life of the node
-// has replaced it. Gaps among old batches do not count, because their files are being overwritten.
+// chain picks the journal's current contents from all, which is sorted by number. It skips batches
+// whose numbers the node uses anew since a restart. A gap in the numbers is either a torn write,
+// which ends the journal, or the trace of a recycled file, in which case the batches before the gap
+// are obsolete.
 func chain(all []journal.Batch) []journal.Batch {
-	starts := make(map[uint64]uint64) // the first batch number of each life, by its salt
+	starts := make(map[uint64]uint64) // by salt (one per node start), the first batch number
 	for _, b := range all {
 		starts[b.Salt] = b.Start
 	}
@@ -157,7 +159,7 @@ func (im *image) apply(u *journal.Update) {
 	if in := u.Install; in != nil {
 		hard := im.hard
 		if in.Replica != im.replica {
-			hard = journal.HardState{} // another incarnation has not voted yet
+			hard = journal.HardState{} // a new replica does not inherit the old one's vote
 		}
 		*im = image{
 			replica: in.Replica, folder: in.Folder, hard: hard,

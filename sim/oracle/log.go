@@ -47,7 +47,8 @@ type entry struct {
 	inner bool
 }
 
-// stateFrame is a state frame. Its bytes are equal on all replicas.
+// stateFrame is the saved state with which a segment begins, and the first host that wrote it. All
+// replicas must write the same bytes.
 type stateFrame struct {
 	data []byte
 	host string
@@ -105,8 +106,8 @@ func (g *group) state(index api.Index) string {
 	return g.at(index).state
 }
 
-// stateAfter applies the log up to an entry once more, and returns the saved state. The group
-// itself has only fingerprints of earlier states.
+// stateAfter applies the log up to an entry once more, and returns the saved state. The replay is
+// needed because the oracle keeps only hashes of earlier states.
 func (g *group) stateAfter(index api.Index) []byte {
 	var m machine
 	if err := m.begin(g.id, &segment.Frame{Data: g.stateFrames[firstIndex].data}); err != nil {
@@ -137,8 +138,8 @@ func (g *group) find(offset api.Offset) (api.Index, bool) {
 	return g.records[i].index, true
 }
 
-// readSegment reads the new frames of a file. If live is set, a running process has just written
-// them. Otherwise a crash left them.
+// readSegment checks the frames of a segment file that the oracle has not read yet. live is true if
+// the node has just written them, and false if they were found on disk at a restart.
 func (l *logs) readSegment(h *host, name string, live bool) {
 	id, _ := segmentOf(name)
 	g := l.group(id)
@@ -192,9 +193,9 @@ func (l *logs) noteSameSegment(h *host, g *group, index api.Index) {
 	}
 }
 
-// checkFrame compares a frame that a replica has written with the log. A frame after the log's last
-// entry is added to the log. After a crash there cannot be such a frame, because the oracle saw
-// every frame when it was written.
+// checkFrame compares a frame that a replica has written with the reference log, or appends it if
+// it is the next entry. Only a newly written frame (live) may extend the log. Frames that are read
+// at a restart or rewritten by a repair must be known already.
 func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 	l.stats.Frames++
 	if f.Kind == segment.KindState {
@@ -291,7 +292,7 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		}
 	}
 	if f.Index > g.last() && h.disk.HadFault() {
-		return // the write of the preceding entry failed
+		return // a disk fault has kept the oracle from seeing the preceding entry
 	}
 	if f.Index > g.last() {
 		l.fail(LogMismatch, "%s: a state frame of group %d at index %d, whose log ends at %d", h.name, g.id, f.Index, g.last())

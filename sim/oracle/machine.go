@@ -75,7 +75,7 @@ func (m *machine) apply(data []byte) int32 {
 	return m.partition.Apply(data).Count
 }
 
-// level is the level of the group's log.
+// level returns the format version (api.Level) that the group's log has reached.
 func (m *machine) level() api.Level {
 	switch {
 	case m.meta != nil:

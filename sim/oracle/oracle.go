@@ -153,7 +153,7 @@ type host struct {
 	lost map[api.GroupID]*image
 	// parsed is the part of each segment file that the oracle has read.
 	parsed map[string]extent
-	// seen is the last observed state of each replica on the host, in the host's current life.
+	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
 }
 
@@ -217,7 +217,8 @@ func (o *Oracle) Restarting(name env.Endpoint) {
 }
 
 // Lost must be called before a node loses its disk or journal. The oracle then remembers what the
-// node had, because acknowledgements may still depend on it.
+// node had, because the node's copy still counts toward the majority of a batch that is
+// acknowledged later.
 func (o *Oracle) Lost(name env.Endpoint) {
 	h := o.hosts.byName[name]
 	h.durable.refresh()

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// retained stores the times and sizes of a group's records. The times are true: they come from the
-// simulation's clock, which no node sees.
+// retained stores the times and sizes of a group's records. The times come from the simulator's
+// clock, so faults of the nodes' clocks do not affect them.
 type retained struct {
 	began env.Time // when the group was first seen
 	// batches are the batches that are still in the log, oldest first. bytes is the sum of their
@@ -38,8 +38,8 @@ const (
 	// ageSlack is how much a log's recorded age may exceed its true age. Ages are rounded, and each
 	// time a frozen clock jumps, the age may grow by up to a second too much.
 	ageSlack api.Milliseconds = 3000
-	// Retention deletes a log in pieces called spans. A span may be larger than a segment, but by
-	// less than spanSlack.
+	// spanSlack is how far a span, the piece of a log that retention deletes at once, may exceed
+	// the segment size, in bytes.
 	spanSlack = 64 << 10
 )
 

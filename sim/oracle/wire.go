@@ -16,7 +16,7 @@ type leadership struct {
 	term    api.Term
 	replica api.ReplicaID
 	host    env.Endpoint
-	life    int // the life of the host in which the replica led
+	life    int // the host's start count at that time
 	// last is the last entry that the leader sent. commit is the highest commit index that it sent.
 	last, commit api.Index
 	// terms of the entries that the leader sent.

@@ -33,9 +33,8 @@ type Membership struct {
 	// it.
 	keptIn map[int32]uint64
 	// givenIn maps each partition that the member gave up to the epoch of the heartbeat that said
-	// so. The coordinator takes the partition away when this heartbeat arrives, which may be very
-	// late. The heartbeat has no effect if the coordinator has told the member in a later epoch to
-	// keep the partition.
+	// so. The partition is removed from the map when an answer of a later epoch tells the member to
+	// keep it, because the coordinator then ignores that heartbeat, however late it arrives.
 	givenIn map[int32]uint64
 	// reading are the partitions that the member reads now, according to the history.
 	reading map[int32]bool
@@ -128,12 +127,15 @@ func (m *Membership) owned() []int32 {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// Owned returns the partitions that the member must keep and surely owns.
+// Owned returns the partitions that the coordinator has told the member to keep, and for which Owns
+// is true.
 func (m *Membership) Owned() []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Keeps)), func(p int32) bool { return !m.Owns(p) })
 }
 
-// Owns reports whether the member surely owns a partition.
+// Owns reports whether the member is certain to be the only owner of a partition: the partition is
+// assigned to it and not given up, and its session cannot have expired. A member that has replaced
+// a static member is never certain, because the replaced one may still read.
 func (m *Membership) Owns(p int32) bool {
 	_, given := m.givenIn[p]
 	return !m.replaces && m.judge.run.World.Agenda.Now() < m.ownsUntil && (m.Keeps[p] || m.Gives[p]) && !given
@@ -161,7 +163,8 @@ func (m *Membership) isSessionOpen() bool {
 	return now < m.ownsUntil && now < m.rebalanceUntil
 }
 
-// Unknown handles the answer that the member does not exist.
+// Unknown handles the coordinator's answer that it does not know the member. This fails the run if
+// neither the session timeout nor the rebalance timeout can have expired yet.
 func (m *Membership) Unknown(what *api.Error) {
 	if m.isSessionOpen() {
 		m.judge.run.Fail(LeaseBroken, "member %d beats in time, and %d ms before its session can be over it is told %v",
@@ -170,7 +173,8 @@ func (m *Membership) Unknown(what *api.Error) {
 }
 
 // Fenced handles the answer that another client has joined with the member's instance name. That is
-// legitimate if members restart in this run. Otherwise it is judged like Unknown.
+// legitimate if members restart in this run. Otherwise it fails the run, unless the member may have
+// timed out.
 func (m *Membership) Fenced(what *api.Error) {
 	if !restartsMembers(m.judge.run.Plan) {
 		m.Unknown(what)
@@ -178,6 +182,8 @@ func (m *Membership) Fenced(what *api.Error) {
 }
 
 // JoinedAnew handles a repeated join that was answered with a new member id instead of the old one.
+// This fails the run, unless the old membership may have timed out, or a restarted static member
+// may have taken its place.
 func (m *Membership) JoinedAnew(id uint64) {
 	retaken := m.replaces && restartsMembers(m.judge.run.Plan)
 	if m.isSessionOpen() && !retaken {

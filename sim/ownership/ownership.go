@@ -44,9 +44,9 @@ type Judge struct {
 	latest map[int32]uint64
 	// owners maps each partition, of any topic, to its last owner and that owner's epoch.
 	owners map[core.TopicPartition]owner
-	// newestAtStart is the id of the newest raft group at the time when a member first read the
-	// shared topic. It is 0 before that. Each partition has its own raft group. If the id of that
-	// raft group is higher, the partition is newer than the consumer group.
+	// newestAtStart is the highest raft group id at the time when the consumer group began to read
+	// the shared topic, 0 before that. Ids only grow, so a partition with a higher raft group id is
+	// newer than the consumer group.
 	newestAtStart api.GroupID
 }
 
@@ -95,7 +95,7 @@ func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 // Assigned checks the epoch and the offset at which a member starts to read a partition.
 func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 	j.checkEpoch(member, p)
-	if p.Epoch != 0 { // 0 means cluster level 0, where groups do not track which partitions are new
+	if p.Epoch != 0 { // the oldest release sends no epoch, and does not track new partitions
 		j.checkStart(member, p)
 	}
 }

@@ -40,9 +40,8 @@ type events struct {
 	Kind  []int   `json:"kind"`
 	Host  []int   `json:"host"`
 	Peer  []int   `json:"peer"`
-	// Begun links the end of something to its beginning: the arrival of a message to its sending,
-	// and the end of an operation to its start. The number says how many events earlier the
-	// beginning is. The number is 0 if the event ends nothing, or if the beginning is unknown.
+	// Begun is, for the arrival of a message or the end of an operation, how many events earlier
+	// the message was sent or the operation began. It is 0 for other events, and if unknown.
 	Begun []int `json:"begun"`
 	Text  []int `json:"text"`
 	// Parts says how many parts the event has. The parts themselves are in data.Parts, in the order of
@@ -57,8 +56,8 @@ type parts struct {
 	First     []int64 `json:"first"`
 	Last      []int64 `json:"last"`
 	Offset    []int64 `json:"offset"`
-	// Runs says how many runs of consecutive records the part has. For each run, Records has two
-	// numbers: the first record, and how many records there are.
+	// Runs and Records hold each part's records as ranges of indexes into data.Records. Runs is the
+	// number of ranges of each part. Records has two numbers per range: its start and its length.
 	Runs    []int `json:"runs"`
 	Records []int `json:"records"`
 }

@@ -63,8 +63,8 @@ func electionEvents(r *recording.Recording, leaders map[api.GroupID]string, e *r
 	return all
 }
 
-// group returns the number of a partition, which stands for its raft group. A new partition gets
-// the next free number.
+// group returns a made-up raft group id for a partition, because a history has no such ids. A new
+// partition gets the next free id.
 func group(r *recording.Recording, partition string) api.GroupID {
 	if r.Names == nil {
 		r.Names = make(map[api.GroupID]string)

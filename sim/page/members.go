@@ -35,8 +35,8 @@ func (t *told) findMembers(r *recording.Recording) {
 	}
 }
 
-// memberNote turns an event of the kind Owned into a note, because the page's JavaScript knows no
-// such kind.
+// memberNote turns a consumer group member's event (recording.Owned) into a plain text event
+// (recording.Noted), because the page's scripts cannot draw the former.
 func (t *told) memberNote(r *recording.Recording, e *recording.Event) *recording.Event {
 	note := &recording.Event{Kind: recording.Noted, Host: e.Host}
 	if int(e.Index) < len(t.events) {
@@ -52,8 +52,9 @@ func (t *told) memberName(member uint64) string {
 	return cmp.Or(t.members[member], fmt.Sprintf("member %d", member))
 }
 
-// membersUntil returns the changes in the states of members that came before event e of the
-// recording. It leaves out those that an earlier call has returned.
+// membersUntil advances through the clients' history up to e, an event of the recording whose time
+// is at. It returns the state changes of consumer group members that it passes. The next call
+// continues from there.
 func (t *told) membersUntil(e *recording.Event, at histories.Time) (changes []memberEvent) {
 	for ; t.next < len(t.events); t.next++ {
 		h := &t.events[t.next]

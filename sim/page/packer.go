@@ -92,8 +92,8 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	return moved
 }
 
-// noteOperation handles the beginning or the end of an operation, at position n. At the beginning,
-// it remembers n. At the end, it sets Begun.
+// noteOperation links the end of a client's operation to its beginning, in the column Events.Begun.
+// e is one of the two events, and n its position in the columns.
 func (p *packer) noteOperation(history *told, e *recording.Event, n int) {
 	if int(e.Index) >= len(history.events) {
 		return

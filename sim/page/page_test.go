@@ -87,8 +87,8 @@ func twoNodes() *recording.Recording {
 	}}
 }
 
-// The page shows the times, messages, records and states of a recording. In the data they are
-// columns.
+// A recording of five events is packed into the page's columns. Times become differences, an
+// arrival points back to its sending, and records become ranges in a table of names.
 func TestColumns(t *testing.T) {
 	_, d := writePage(t, Page{Recording: twoNodes()})
 	e := &d.Events

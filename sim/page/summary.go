@@ -36,7 +36,7 @@ func summary(r *checker.Report, events *recording.Recording, history *told) *sto
 
 // witness returns the operations that show an anomaly, as the lines of a story.
 func (t *told) witness(r *recording.Recording, a *checker.Anomaly) (lines []story.Line) {
-	operations := make(map[histories.Process]bool) // is its current operation in a.Witness?
+	operations := make(map[histories.Process]bool) // true: its current operation is evidence
 	for i := range r.Events {
 		e := &r.Events[i]
 		if e.Kind != recording.Asked && e.Kind != recording.Told || int(e.Index) >= len(t.calls) {

@@ -5,7 +5,8 @@ import "github.com/reprise-mq/reprise/broker/prng"
 // Faults that change the addresses of nodes.
 const (
 	// Readdress: some nodes are killed, the target first, and restart at new addresses after
-	// Length. Strength says how many nodes. With Inward, they exchange their addresses.
+	// Length. Strength says how many nodes. If Fault.Inward is set, they swap addresses with each
+	// other instead.
 	Readdress Kind = "new-address"
 	// SecondCluster: a node loses its disk, and founds a new cluster at its old address. In the old
 	// cluster another node replaces it, as for LostDisk. With Inward, the nodes of the old cluster

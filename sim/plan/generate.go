@@ -255,8 +255,8 @@ func (g *generator) addProcessFaults() {
 	if !g.plan.Families.Process {
 		return
 	}
-	// Leaders lose power and unsynced data while they replicate. A run passes only if this has
-	// happened.
+	// Leaders lose power and unsynced data while they replicate. These crashes are always added,
+	// because a run with process faults needs some to count as a pass.
 	s := g.seed.Split("leaders")
 	g.addFaults(s, Crash, s.Between(5, 8), func(s *prng.Stream, f *Fault) {
 		drawCrash(s, f)
@@ -265,7 +265,8 @@ func (g *generator) addProcessFaults() {
 		f.Lose, f.Mix = max(f.Lose, 60), min(f.Mix, 40)
 		f.Length = max(f.Length, 1_500)
 	})
-	// A leader that was paused does not know that there is a new leader.
+	// Pause leaders for long enough that another is elected. They wake up believing that they still
+	// lead.
 	s = g.seed.Split("sleeping leaders")
 	g.addFaults(s, Pause, s.Between(1, 3), func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length = g.partition(s), between(s, 900, 2_600)
@@ -327,7 +328,7 @@ func (g *generator) addDiskFaults() {
 	g.addSegmentDamage()
 }
 
-// damagedNode is the number of the only node whose segments may be damaged, counted from 0.
+// damagedNode returns the index, from 0, of the only node whose segments may be damaged.
 func (g *generator) damagedNode() int64 { return g.seed.Split("rot").Below(int64(g.plan.Nodes)) }
 
 // addSegmentDamage damages the segments of only one node. Each partition keeps two undamaged
@@ -394,7 +395,7 @@ func (g *generator) addNetworkFaults() {
 		cut(s, f)
 		f.OneWay = s.Chance(1, 3)
 	})
-	if s := g.seed.Split(string(Ring)); g.plan.Nodes > 3 { // a ring of three cuts no link
+	if s := g.seed.Split(string(Ring)); g.plan.Nodes > 3 { // in a ring of 3, all are neighbours
 		g.addFaults(s, Ring, s.Between(1, 3), func(s *prng.Stream, f *Fault) {
 			cut(s, f)
 			f.OneWay = s.Chance(1, 3)

@@ -21,7 +21,8 @@ func Coordinator() Target {
 	return Target{Topic: api.GroupsTopic, Partition: int32(api.GroupShard(GroupName, GroupShards))}
 }
 
-// addGroup adds a consumer group to the workload. In two of three seeds it also adds rogue members.
+// addGroup adds a consumer group to the workload. In two of three seeds it also adds members that
+// break the group protocol; see RogueMember.
 func (g *generator) addGroup() {
 	w := &g.plan.Workload
 	w.Members = int(g.seed.Split("group").Between(2, 4))
@@ -54,8 +55,8 @@ func (g *generator) addCoordinatorFaults() {
 	s := g.seed.Split("coordinators")
 	for _, rogue := range g.plan.Faults {
 		if rogue.Kind == RogueMember && g.plan.Families.Disk && s.Chance(1, 2) {
-			// The coordinator must commit an entry before it removes an expired member. A slow disk
-			// delays this.
+			// Slow the coordinator's disk while a member misbehaves. This widens the window between
+			// the expiry of the member's session and the commit of its removal.
 			g.schedule(Fault{Kind: SlowDisk, At: rogue.At, Length: rogue.Length, Target: leader, Strength: s.Between(20, 100)})
 		}
 	}

@@ -48,7 +48,7 @@ const (
 	maxMillis = 60_000
 	maxCount  = 1_000_000
 	maxSize   = 1 << 20
-	minRate   = 500 // of a clock that drifts
+	minRate   = 500 // of a drifting clock, in thousandths of the true rate
 	maxRate   = 2_000
 	maxLoop   = 100
 )

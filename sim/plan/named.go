@@ -22,15 +22,14 @@ type Scenario struct {
 	play     func(script, *prng.Stream, Milliseconds)
 }
 
-// Staged names the scenario that a plan plays, and the kinds of faults in the plan. If one of these
-// kinds does not occur in a run, the run proves nothing.
+// Staged names the scenario of a plan, and lists the kinds of faults in it. A run tests the
+// scenario only if it really injects a fault of each kind.
 type Staged struct {
 	Name  string `json:"name"`
 	Kinds []Kind `json:"kinds"`
 }
 
-// A plan can play its scenario several times. The first time is at firstStage, and nextStage is the
-// time from one beginning to the next.
+// A plan repeats its scenario: first at about firstStage, and then at intervals of about nextStage.
 const (
 	firstStage Milliseconds = 8_000
 	nextStage  Milliseconds = 16_000
@@ -186,7 +185,8 @@ func (g script) lostSource(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: Kill, At: at + 10_000, Length: between(s, 2_000, 5_000), Target: target})
 }
 
-// nodeLeaves makes a node leave, but only once in a plan, because a cluster has one node to spare.
+// nodeLeaves makes a node leave, but only once in a plan, because joinNode adds only one node to
+// take its place.
 func (g script) nodeLeaves(s *prng.Stream, at Milliseconds) {
 	g.joinNode()
 	if !g.hasFault(Leave) {

@@ -35,8 +35,8 @@ type Plan struct {
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.
 	Unrestricted bool `json:"unrestricted,omitempty"`
-	// Small: the run may pass with few operations, faults and leader changes. A standard plan needs
-	// more.
+	// Small waives the minimum numbers of operations, faults and leader changes that a run
+	// otherwise needs to count as a pass.
 	Small bool `json:"small,omitempty"`
 	// Minimal: package shrink reduced this plan as far as it could. Removing any single fault makes
 	// the failure disappear. The field does not change the run.
@@ -58,8 +58,8 @@ type Kept struct {
 	// Was is the verdict of the failed run. Cause says in one line why the run failed.
 	Was   string `json:"was"`
 	Cause string `json:"cause,omitempty"`
-	// Faults lists kinds of faults, and Marks lists trace events. All of them must still occur in a
-	// run of the plan, or a pass proves nothing.
+	// Faults lists kinds of faults, and Marks lists trace events. A run of the plan must still
+	// produce each of them. Otherwise it no longer reaches the situation that once failed.
 	Faults []string `json:"faults"`
 	Marks  []string `json:"marks"`
 }
@@ -83,7 +83,7 @@ type Config struct {
 	HoldCommits bool `json:"hold_commits,omitempty"`
 	// Mixed: the nodes have different ticks and sizes, such as the size of their journals.
 	Mixed bool `json:"mixed,omitempty"`
-	// Older: the initial nodes run a release without cluster levels.
+	// Older: the initial nodes run the oldest release, which supports only api.Level 0.
 	Older bool `json:"older,omitempty"`
 	// DiskFactor multiplies the delays of a good disk.
 	DiskFactor int64          `json:"disk_factor"`
@@ -168,7 +168,7 @@ const (
 	// FailSync: a sync of a node's disk fails, and the data that it should make durable is lost.
 	FailSync Kind = "fail-sync"
 
-	// Weather: all links get the conditions in Worse, in addition to their own.
+	// Weather: all network links degrade, by the extra loss, delay and so on in Fault.Worse.
 	Weather Kind = "weather"
 	// Isolate: a node is cut off from the other nodes, but not from clients.
 	Isolate Kind = "isolate"
@@ -189,8 +189,8 @@ const (
 	// Bridge: the other nodes are cut into two halves, and only the target reaches both. With
 	// OneWay, messages still pass from the second half to the first.
 	Bridge Kind = "bridge"
-	// Ring: each node reaches only its neighbours. With OneWay, the nodes have an order, and only
-	// messages to later nodes are lost.
+	// Ring: the nodes form a ring, and each reaches only its two neighbours. With OneWay, the other
+	// links are cut in one direction only, toward the node that comes later in the ring.
 	Ring Kind = "ring"
 
 	// Drift: a node's monotonic clock runs at Strength thousandths of the true rate.
@@ -207,10 +207,10 @@ const (
 
 	// Malformed: a node gets invalid requests. Strength says how many.
 	Malformed Kind = "malformed"
-	// RogueProducer: a producer breaks the rules in Strength steps. It leaves gaps, repeats old
-	// batches, and writes in a replaced epoch.
+	// RogueProducer: a producer violates the protocol. It skips sequence numbers, repeats old
+	// batches, and writes with a fenced epoch. Strength is the number of its actions.
 	RogueProducer Kind = "rogue-producer"
-	// RogueMember: a member of the consumer group breaks the rules in Strength steps. Its
+	// RogueMember: a member of the consumer group violates the protocol, for Strength actions. Its
 	// heartbeats come late or never, it keeps partitions too long, and it commits offsets in
 	// partitions of other members.
 	RogueMember Kind = "rogue-member"
@@ -350,6 +350,6 @@ type Fault struct {
 	Lose int64 `json:"lose,omitempty"`
 	Mix  int64 `json:"mix,omitempty"`
 	Tear int64 `json:"tear,omitempty"`
-	// Worse are the conditions of a Weather fault.
+	// Worse is the loss, delay and so on that a Weather fault adds to all network links.
 	Worse netsim.Profile `json:"worse,omitzero"`
 }

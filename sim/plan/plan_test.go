@@ -51,13 +51,13 @@ func TestSwarm(t *testing.T) {
 		case Ring:
 			least /= 4 // a ring needs five nodes
 		case JournalRot, LostJournal:
-			least = least * 2 / 3 // a plan draws only one of three ways to lose a node
+			least = least * 2 / 3 // each is one of three alternative ways to lose a node
 		case LostDisk, SecondCluster:
-			least /= 3 // these two kinds share the third way
+			least /= 3 // these two split the third alternative between them
 		case RogueMember:
 			least /= 2 // a rogue member needs a consumer group
 		case CutClient:
-			least /= 3 // the cut also needs the network family
+			least /= 3 // needs both a consumer group and network faults
 		}
 		if planned[kind] < least {
 			t.Errorf("%s is planned in %d of %d seeds", kind, planned[kind], seeds)

@@ -4,15 +4,15 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// Retention times are shorter than the time that a run may take to recover. So a run can check that
-// all expired records are deleted.
+// Bounds of a topic's retention time, in milliseconds. They are below Plan.Liveness, the time
+// allowed for recovery, so that a run can wait for records to expire and check that they go.
 const (
 	shortestRetention = 10_000
 	longestRetention  = 16_000
 )
 
-// setRetention sets the retention limits of the workload's topic. It also adds acts that change
-// these limits, other configs and the number of partitions.
+// setRetention sets the retention limits of the workload's topic. It also schedules admin requests
+// that change these limits, other configs and the number of partitions.
 func (g *generator) setRetention() {
 	s := g.seed.Split("retention")
 	w := &g.plan.Workload

@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-mq/reprise/netsim"
 )
 
-// script plays the scenarios. Each scenario is a method, which gets the time at which the scenario
-// begins.
+// script adds scenarios, which are fixed sequences of faults, to a plan. Each scenario is a method
+// that takes its start time.
 type script struct{ *generator }
 
 // addScenarios adds sequences of faults that have found bugs in other systems. Faults drawn one by
@@ -22,8 +22,8 @@ func (g *generator) addScenarios() {
 	g.maybeAddScenario("dirty pages", f.Process, play.dirtyPages)
 	g.maybeAddScenario("rotten absence", f.Process && f.Disk, play.rottenAbsence)
 	g.maybeAddScenario("interrupted copy", f.Membership && f.Process && f.Network, play.interruptedCopy)
-	// This scenario works only if the paused leader has a read under way. That is rare, so it gets
-	// three chances.
+	// This scenario works only if the paused leader has a read under way. That is rare, so it is
+	// drawn three times. Each name seeds its own random numbers.
 	for _, name := range []string{"deaf sleeper", "deaf sleeper again", "deaf sleeper once more"} {
 		g.maybeAddScenario(name, f.Process && f.Network, play.deafSleeper)
 	}
@@ -175,7 +175,8 @@ func (g script) staleSource(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	victim := g.damagedNode()
-	// BitFlip damages only synced data, so it comes late, and the nodes sync their segments often.
+	// BitFlip damages only synced segment data. So that there is some, start no earlier than at 20
+	// s, and make checkpoints frequent.
 	at, g.plan.Config.CheckpointBytes = max(at, 20_000), min(g.plan.Config.CheckpointBytes, 24*kibi)
 	for node := range int64(g.plan.Nodes) {
 		f := Fault{Kind: StaleRead, At: at, Target: Target{Node: int(node) + 1}, Moment: Mending, Strength: s.Between(2, 12)}
@@ -208,9 +209,10 @@ func (g script) voterInTheDark(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: Pause, At: at + 1, Length: between(s, 800, 1_800), Target: target, Moment: Elected})
 }
 
-// heirBehind moves replicas while two nodes cannot reach the leader of the meta group. Then the
-// leaders of the partitions lose power. A new leader may know of a move only from its own log. The
-// node whose replica was moved away may not know of the move at all.
+// heirBehind gives partitions new leaders whose metadata is stale. It moves replicas while up to
+// two nodes are cut off from the meta group's leader, and then crashes the partitions' leaders. A
+// new leader may know of a move only from the partition's log, and the node that lost the replica
+// may not know of it at all.
 func (g script) heirBehind(s *prng.Stream, at Milliseconds) {
 	g.joinNode()
 	if g.plan.Nodes == 3 {

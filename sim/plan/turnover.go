@@ -28,7 +28,7 @@ func (g *generator) addClusterChange(s *prng.Stream, at Milliseconds) {
 	switch n := s.Below(20); {
 	case n < 2:
 		g.schedule(Fault{Kind: Join, At: at})
-	case n < 8: // another node leaves, perhaps before the new one has joined
+	case n < 8: // one node joins and another leaves, perhaps before the join is complete
 		g.schedule(Fault{Kind: Join, At: at})
 		g.schedule(Fault{Kind: Leave, At: min(at+between(s, 0, 3_000), last), Target: anyNode})
 	case n < 14:

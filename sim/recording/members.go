@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Texts of the parts of messages between a member of a consumer group and its coordinator.
+// Values of Part.Text in messages between a member of a consumer group and its coordinator.
 const (
 	// Keeps: the coordinator says that the member may read the partition.
 	Keeps = "may read it"
@@ -15,7 +15,8 @@ const (
 	Given = "has given it up"
 )
 
-// membership returns a part for each partition that a member owns. m may be nil.
+// membership describes a coordinator's answer, with one Part for each partition that the member
+// keeps or has to give up. m may be nil.
 func (r *reader) membership(m *api.MembershipResponse) []Part {
 	return append(r.memberParts(m.GetKeeps(), Keeps), r.memberParts(m.GetGives(), Gives)...)
 }

@@ -304,7 +304,7 @@ func RecordName(v histories.Value) string {
 
 // Records returns the names of several records, such as "records c5.30 to c5.30+2, c1.7".
 func Records(values []histories.Value) string {
-	const most = 4 // runs of consecutive numbers
+	const most = 4 // how many ranges of records are named
 	if len(values) == 0 {
 		return "no record"
 	}

@@ -222,8 +222,8 @@ func (r *Recorder) Operation(e *histories.Event) {
 	}
 }
 
-// Returned tells the recorder that code of the given host has returned. This host becomes the host
-// of all events that have none yet.
+// Returned is called when a host's process has finished handling a call. The events that Operation
+// has added during the call have no host yet, and are attributed to this one.
 func (r *Recorder) Returned(host env.Endpoint) {
 	if r == nil {
 		return

@@ -22,7 +22,8 @@ var closure = regexp.MustCompile(`\.(func)?\d+`)
 func Functions(stack string) (list []string) {
 	for _, found := range frame.FindAllStringSubmatch(stack, maxFrames+2) {
 		function, folder, place := closure.ReplaceAllString(found[1], ""), found[2], found[3]
-		// The name of a closure in an inlined method begins with the method's callers.
+		// Inlining prefixes a closure's name with the names of callers. Keep only the last method,
+		// which begins at the "(" of its receiver.
 		function = function[max(strings.LastIndex(function, "("), 0):]
 		passesOn := folder == "broker/files" || folder == "broker/env" || function == "(*handlers).reply"
 		if !passesOn && len(list) < maxFrames {

@@ -63,8 +63,8 @@ type shrinker struct {
 }
 
 // Shrink returns the smallest failing plan that it finds. The given plan must fail. The parameter
-// at is the time of its failure, or 0 if unknown. The result is marked as small, so it may have
-// fewer operations and faults than a standard plan.
+// at is the time of its failure, or 0 if unknown. The result has Plan.Small set, so that its run
+// needs no minimum number of operations and faults.
 func Shrink(p *plan.Plan, at plan.Milliseconds, o Options) *plan.Plan {
 	s := &shrinker{Options: o, best: clone(p), at: at, tried: make(map[string]bool)}
 	s.best.Small, s.best.Minimal, s.best.Scenario = true, false, nil
@@ -139,9 +139,9 @@ func (s *shrinker) cutAfterFailure() {
 	if cut(early, late) || cut(s.best.Safety, late) {
 		return
 	}
-	// Try again, but keep the late operations on the clients' own topics. Removing them changes the
-	// run before the failure too, because one client reads all topics that they name from the start
-	// of the run; see clients/onlooker.go.
+	// Try again, but keep the late operations on topics that a client creates itself (Op.Own). One
+	// client polls every such topic in the plan from the start of the run (see
+	// clients/onlooker.go), so removing them can change the run even before the failure.
 	cut(s.best.Safety, func(o workloads.Op) bool { return late(o) && !o.Own })
 }
 

@@ -9,7 +9,7 @@ import (
 
 // Times of a shortened plan.
 const (
-	// gap is the time that remains between two consecutive events.
+	// gap is the length to which a pause between two faults or operations is shortened.
 	gap plan.Milliseconds = 100
 	// rest is how long the phase with faults goes on after its last event.
 	rest plan.Milliseconds = 1_000

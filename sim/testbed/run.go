@@ -53,9 +53,9 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	return r
 }
 
-// Fail records the run's first failure. In black-box mode a panic replaces an earlier failure,
-// because that mode ignores the other kinds. Failures from StopAt on are ignored, because the early
-// stop cuts waits short and would make them look like timeouts.
+// Fail records the run's first failure. With BlackBox set, a panic replaces an earlier failure,
+// because only panics end such a run. Failures from StopAt on are ignored, because the early stop
+// cuts waits short and would make them look like timeouts.
 func (r *Run) Fail(name oracle.Name, format string, args ...any) {
 	if r.Stopped() {
 		return

@@ -2,11 +2,11 @@ package world
 
 import "github.com/reprise-mq/reprise/broker/env"
 
-// hand is a host's monotonic clock, which never goes back. The fields since and shows describe one
-// moment: since is its virtual time, and shows is the time that this clock showed then.
+// hand is a host's monotonic clock, which never goes back. At the virtual time since, the clock
+// read shows; it has advanced at rate from there.
 type hand struct {
 	since, shows env.Time
-	rate         int64 // thousandths of true time; 0 before the first life
+	rate         int64 // thousandths of true time; 0 until the host first starts
 	frozen       bool
 	stopped      env.Time // the time shown while frozen
 }
@@ -14,7 +14,8 @@ type hand struct {
 // TrueRate is the rate of a correct clock, in thousandths.
 const TrueRate = 1000
 
-// horizon is the longest timer that a drifting clock can set: ten days.
+// horizon caps the timers of a drifting clock at ten days, so that scaling them by the clock's rate
+// cannot overflow.
 const horizon = 10 * 24 * 3600 * env.Second
 
 // shownTime returns the time that the clock shows at a virtual time, if the clock is not frozen.

@@ -14,9 +14,8 @@ type Config struct {
 	Disk disk.Speed
 	// Client: the host is a client. Its connections deliver messages in order until they break.
 	Client bool
-	// On average one in LateIn calls of Flush is late, by at most LateMax; 0 means none. Any other
-	// Flush comes at the same virtual time as the calls before it, after all other events of that
-	// time.
+	// On average one in LateIn calls of Flush is late, by at most LateMax; 0 means none. A Flush
+	// that is not late runs without any delay, after the events that are already due.
 	LateIn  int64
 	LateMax env.Time
 }
@@ -52,7 +51,7 @@ type Place struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
-	// Life counts the processes of the host, from 1.
+	// Life is 1 for the host's first process, and rises with each restart.
 	Life uint64
 	// Random is a stream of random numbers that is new in each life.
 	Random *prng.Stream
@@ -76,10 +75,11 @@ func (h *Host) Up() bool { return h.process != nil }
 // Paused reports whether the process is paused.
 func (h *Host) Paused() bool { return h.paused }
 
-// Life counts the processes of the host so far.
+// Life returns how often the host has started a process.
 func (h *Host) Life() uint64 { return h.life }
 
-// Start begins a new life with the process that the given function makes.
+// Start starts a new process on the host; boot creates it. The process's monotonic clock begins at
+// a random value.
 func (h *Host) Start(boot func(Place) env.Process) {
 	if h.Up() {
 		panic("world: a host can have one process only")
@@ -154,7 +154,7 @@ func (h *Host) stop() {
 	w.network.breakConnections(h)
 }
 
-// alive reports whether the process of a life is still running.
+// alive reports whether the host still runs the process with the given start count (see Life).
 func (h *Host) alive(life uint64) bool { return h.life == life && h.Up() }
 
 // call runs one call on the process, or keeps the call until a pause ends.

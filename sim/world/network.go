@@ -18,14 +18,14 @@ type network struct {
 	world   *World
 	watcher NetworkWatcher
 	links   *netsim.Network
-	// live are the working connections, by the client's name and the node's address. named are the
-	// connections that the node's end still considers open, by their name at the node.
+	// live holds the connections that their client considers open, by client name and node address.
+	// named holds those that their node considers open, by connection name, such as c1#7.
 	live  map[pair]*connection
 	named map[env.Endpoint]*connection
 	made  uint64
 	// sent is the number of the last message that was sent.
 	sent uint64
-	// flap is the next time at which a flapping fault changes, if there is one.
+	// flap is the next time at which a flapping link goes down or comes up, if there is one.
 	flap netsim.Time
 }
 
@@ -35,7 +35,7 @@ type pair struct{ client, node env.Endpoint }
 type connection struct {
 	client, node         *Host
 	clientLife, nodeLife uint64
-	name                 env.Endpoint // of the client, at the node
+	name                 env.Endpoint // by which the node knows the client, such as c1#7
 	address              env.Endpoint // at which the client reached the node
 	broken               bool
 }
@@ -47,7 +47,7 @@ func newNetwork(w *World, profile netsim.Profile, watcher NetworkWatcher) *netwo
 	}
 }
 
-// Links gives the counts of all links so far.
+// Links returns the network's message statistics, summed over all links.
 func (w *World) Links() netsim.Counts { return w.network.links.Counts() }
 
 // StartFault begins a network fault. If the fault cuts links, their connections break.
@@ -86,7 +86,8 @@ func (n *network) send(h *Host, to env.Endpoint, m *api.Message) {
 	}
 }
 
-// toPeer sends a frame from node to node. Each copy arrives at its own time.
+// toPeer sends a frame from node to node. The network may drop, damage or duplicate the frame, and
+// delays each copy separately.
 func (n *network) toPeer(h, target *Host, frame []byte) {
 	number := n.sent
 	copies := n.links.Send(n.now(), string(h.Name), string(target.Name), len(frame), netsim.Peer)
@@ -157,7 +158,7 @@ func (n *network) reportUnreachable(h *Host, to env.Endpoint) {
 // onConnection sends a frame from one end of a connection to the other, or breaks the connection.
 func (n *network) onConnection(c *connection, from, to *Host, frame []byte) {
 	if c.broken {
-		return // this end has not noticed yet
+		return // the sender has not noticed the break yet, and the frame is lost
 	}
 	arrivals := n.links.Send(n.now(), string(from.Name), string(to.Name), len(frame), netsim.Client)
 	if len(arrivals) == 0 {
@@ -253,7 +254,8 @@ func (n *network) breakCut() {
 	}
 }
 
-// watchFlaps checks the connections at each change of a flapping fault.
+// watchFlaps calls breakCut whenever a flapping link goes down or comes up, so that connections
+// that were made while it was up break.
 func (n *network) watchFlaps() {
 	at, ok := n.links.NextFlap(n.now())
 	if !ok || n.flap > n.now() && n.flap <= at {

@@ -34,8 +34,8 @@ type NetworkWatcher interface {
 
 // ProcessWatcher sees the processes of all hosts.
 type ProcessWatcher interface {
-	// Returned: a call of a process has ended. Checks of sent messages have to wait for this,
-	// because within one call a process may send before it writes.
+	// Returned: a process has finished handling an event. Checks that compare its messages with its
+	// disk wait for this, because a handler may send a message before it does the matching write.
 	Returned(host env.Endpoint)
 	// Started: a host's process begins.
 	Started(host env.Endpoint)

@@ -97,7 +97,8 @@ func (w *World) guard(h *Host) {
 	}
 }
 
-// Purposes of random numbers. Different purposes get different numbers.
+// Each random decision of the world hashes one of these labels with the seed, so that the decisions
+// are independent of each other.
 const (
 	drawDisk = iota + 1
 	drawClock

@@ -157,7 +157,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// A flapping cut breaks the connections that were made while the cut was off.
+// A link goes down and up every 10 ms. A client connects while the link is up, and the connection
+// must break when the link next goes down.
 func TestFlap(t *testing.T) {
 	w, hosts, p := startTalkers(t, "n1", "c1")
 	w.StartFault(1, netsim.Fault{Sides: [][]string{{"n1"}, {"c1"}}, Cut: true, Flap: netsim.Time(10 * env.Millisecond)})

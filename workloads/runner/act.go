@@ -120,8 +120,8 @@ func GivesUp(op workloads.Op) bool { return giveUpHash(&op)%giveUpOneIn == 0 }
 
 func giveUpHash(op *workloads.Op) uint64 { return prng.Hash(uint64(op.Client), uint64(op.Number)) }
 
-// mayGiveUp gives the current operation up after a random time, if GivesUp selects it. If the
-// operation has ended by then, nothing happens.
+// mayGiveUp cancels the operation that has just begun after a random time, if GivesUp selects it.
+// If the operation has ended by then, nothing happens.
 func (r *Runner) mayGiveUp(op *workloads.Op) {
 	o := r.client.Latest()
 	if o == nil || !GivesUp(*op) {

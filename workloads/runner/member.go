@@ -15,9 +15,9 @@ type MemberConfig struct {
 	Log Log
 	// Options of the consumer. With AutoCommit the consumer commits by itself.
 	Options core.ConsumerOptions
-	// A poll returns up to Max records, and processing them takes the time Work. After every
-	// StallEvery-th poll (0 means never), processing takes the time Stall instead. Once the run's
-	// clock reaches Until, processing is instant.
+	// Max is the most records that a poll returns. Work is how long the member takes to process
+	// them. Every StallEvery-th poll takes Stall instead, to simulate a stuck consumer (0: never).
+	// From the time Until on, processing takes no time.
 	Max        int
 	Work       env.Time
 	StallEvery int
@@ -25,12 +25,12 @@ type MemberConfig struct {
 	Until      histories.Time
 	// If AutoCommit is off, the member commits at every CommitEvery-th poll.
 	CommitEvery int
-	// At every FailEvery-th poll, the member fails halfway through processing the records. It then
-	// closes its consumer, and starts a new one. 0 means never. From the time Until on, it does not
-	// fail.
+	// FailEvery simulates application errors: at every FailEvery-th poll (0: never), the member
+	// processes half of the records, closes its consumer, and starts a new one. These errors stop
+	// at the time Until.
 	FailEvery int
-	// Name returns the name that a partition's topic has in the history. If Name is nil, the topic
-	// has the same name there.
+	// Name returns the name under which the history records a partition's topic. It tells apart
+	// topics that were deleted and created again. If Name is nil, the real name is used.
 	Name func(core.TopicPartition) string
 	// Begins is called when the member starts to read a partition, with the member's id. It may be
 	// nil.
@@ -57,8 +57,8 @@ type Member struct {
 	// life changes with every new core.Client. Callbacks from an earlier client are ignored.
 	life  int
 	polls int
-	// record is the member's part of the history. spells has an entry for each partition that the
-	// member reads now. Both begin anew at each start.
+	// record writes the member's events to the history. spells holds the member's progress in each
+	// partition that it owns now. Start resets both.
 	record *histories.Member
 	spells map[core.TopicPartition]*spell
 	// open are the commits under way.
@@ -73,8 +73,8 @@ type spell struct {
 	of     core.TopicPartition
 	record *histories.Spell
 	// Offsets in the partition. The member has received all records below next, and processed all
-	// below done. committed is the highest offset of a successful commit, or the offset at
-	// which the spell began.
+	// below done. committed is the highest offset of a successful commit, or else the offset at
+	// which the member began to read.
 	next, done, committed api.Offset
 }
 

@@ -42,8 +42,8 @@ type Place struct {
 type position struct {
 	id   api.TopicID
 	next api.Offset
-	// given: the onlooker has received the record before next, so its next fetch is recorded with
-	// Call.Continue.
+	// given: the onlooker has received the record at next-1. Its next fetch then sets
+	// Call.Continue, which tells the checker to expect no gap.
 	given bool
 }
 

@@ -21,8 +21,8 @@ type Reader struct {
 	topic     int
 	partition api.Partition
 	next, end api.Offset
-	// given: the reader has received the record before next, so its next fetch is recorded with
-	// Call.Continue.
+	// given: the reader has received the record at next-1. Its next fetch then sets Call.Continue,
+	// which tells the checker to expect no gap.
 	given bool
 	// failures counts failed reads of the partition. At maxFailures the reader skips the partition.
 	failures int

@@ -58,8 +58,9 @@ type Runner struct {
 	epoch    api.Epoch
 }
 
-// slot runs one operation at a time; a client has Config.Window slots. In the history, a slot is a
-// process. If the outcome of an operation is unknown, the slot continues as a new process.
+// slot runs one operation at a time; a client has Config.Window slots. The history records a slot
+// as one process, in Jepsen's sense. After an operation with an unknown outcome, the slot takes a
+// new process id.
 type slot struct {
 	process histories.Process
 	// acted: the slot has a process in the history, so the fields process and stood are valid.

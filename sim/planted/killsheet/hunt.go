@@ -82,7 +82,7 @@ func (h *hunt) seedsFrom(ctx context.Context, from, to uint64) ([]outcome, error
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	text, err := cmd.Output()
-	// Exit code 1 is a failed verdict, which is the hoped-for result.
+	// Ignore a non-zero exit code: the simulator exits with 1 when a seed finds the bug.
 	if failed := (*exec.ExitError)(nil); ctx.Err() != nil || err != nil && !errors.As(err, &failed) {
 		return nil, errors.Join(ctx.Err(), err)
 	}

@@ -59,8 +59,8 @@ type sheet struct {
 	budget      time.Duration
 	keep        string
 	root        string
-	// hunts are the seed searches that found their bug, except those in black-box mode. reduced are
-	// the plans that found the bugs, after shrinking.
+	// hunts are the successful seed searches, one per bug, and reduced has the sizes of their plans
+	// after shrinking. The summary prints the medians of both.
 	hunts   []*hunt
 	reduced []*reduction
 }
