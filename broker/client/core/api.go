@@ -254,5 +254,5 @@ func (c *Client) DescribeNode(node env.Endpoint, timeout env.Time, done func(Res
 // wake-up time.
 func (c *Client) After(pause env.Time, then func()) {
 	t := &timers.Timer{Do: func() { c.callInNextFlush(then) }}
-	c.timers.Set(t, c.clock.Now()+max(0, pause))
+	c.timers.Set(t, c.clock.Now()+maxTime(pause))
 }

@@ -105,7 +105,7 @@ func (c *Client) ListGroups(timeout env.Time, done func(Result)) {
 	if timeout <= 0 {
 		timeout = c.config.OperationTimeout
 	}
-	l := &groupListing{client: c, deadline: c.clock.Now() + timeout, all: &api.ListGroupsResponse{}, done: done}
+	l := &groupListing{client: c, deadline: c.clock.Now() + maxTime(timeout), all: &api.ListGroupsResponse{}, done: done}
 	l.listShard(0)
 	c.latest = l
 }
