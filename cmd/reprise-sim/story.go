@@ -124,7 +124,8 @@ func (f *failures) add(t task, o *outcome) {
 		f.seen[name] = s
 	}
 	s.count++
-	if o.FailedMs < s.quickest.outcome.FailedMs {
+	// FailedMs is 0 if the time of the failure is unknown.
+	if best := s.quickest.outcome.FailedMs; o.FailedMs > 0 && (best == 0 || o.FailedMs < best) {
 		s.quickest = failure{t, o}
 	}
 }
