@@ -162,6 +162,13 @@ func (t *tree) Platter(name string) []byte {
 	return nil
 }
 
+// SyncedParts returns the synced bytes of a file that exists, and whether its name in its folder is
+// synced too.
+func (t *tree) SyncedParts(name string) (data []byte, named bool) {
+	f := t.files[name]
+	return f.durable, t.folders[parent(name)].durable[name] == f
+}
+
 // isValidName reports whether env.Disk allows a name for a file. For a folder, pass the name
 // without the slash at its end.
 func isValidName(name string) bool {

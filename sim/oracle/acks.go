@@ -163,8 +163,8 @@ func (t *ackTracker) checkAck(a *ack) {
 			break
 		}
 	}
-	t.fail(AckNotDurable, "%s acknowledges offset %d of group %d, entry %d of term %d, which is synced on %v only; %s",
-		a.from, a.offset, g.id, index, g.term(index), t.holders(g, index), confText(g.conf(g.last())))
+	t.fail(AckNotDurable, "%s acknowledges offset %d of group %d, entry %d of term %d, before a majority has synced it: it is synced on %v only, and there are %s",
+		a.from, a.offset, g.id, index, g.term(index), t.holders(g, index), g.confNames(g.conf(g.last())))
 }
 
 // sameBatch reports whether an entry holds a batch exactly as the client sent it.

@@ -44,14 +44,15 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	case v.Applied > g.last() && h.disk.HadFault():
 		return // a disk fault kept the last entries out of the segments that the oracle reads
 	case v.Applied > g.last():
-		o.fail(LogMismatch, "%s: replica %d of group %d has applied up to %d, and no disk has more than %d",
+		o.fail(LogMismatch, "%s: replica %d of group %d has applied entry %d, but no segment on any node goes beyond entry %d",
 			h.name, v.Replica, v.Group, v.Applied, g.last())
 	case fingerprint(v.State) != g.state(v.Applied):
-		o.fail(LiveReplay, "%s: the state of replica %d of group %d after entry %d is not what the log amounts to: %s",
-			h.name, v.Replica, v.Group, v.Applied, firstFact("in memory", v.State, "by the log", g.stateAfter(v.Applied)))
+		o.fail(LiveReplay, "%s: the state of replica %d of group %d after entry %d does not follow from the log: %s. %s",
+			h.name, v.Replica, v.Group, v.Applied,
+			stateDifference(g.id, labelled{"in memory", v.State}, labelled{"by the log", g.stateAfter(v.Applied)}), o.origin(h, g.id))
 	case !sameConf(v.Conf, g.conf(v.Applied)):
-		o.fail(ConfMismatch, "%s: replica %d of group %d after entry %d has configuration %s, and by the log it is %s",
-			h.name, v.Replica, v.Group, v.Applied, confText(v.Conf), confText(g.conf(v.Applied)))
+		o.fail(ConfMismatch, "%s: replica %d of group %d after entry %d has %s, but by the log it has %s. %s",
+			h.name, v.Replica, v.Group, v.Applied, g.confNames(v.Conf), g.confNames(g.conf(v.Applied)), o.origin(h, g.id))
 	default:
 		o.checkFirstFile(h, g, v)
 	}
@@ -72,7 +73,7 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 		}
 		f, _, err := segment.DecodeFrame(v.Group, h.disk.Contents(name))
 		if err == nil && f.Base > start {
-			o.fail(RecordsMissing, "%s: the files of replica %d of group %d begin at offset %d, and the log start is %d",
+			o.fail(RecordsMissing, "%s: the files of replica %d of group %d begin at offset %d, but must reach back to the log start, offset %d",
 				h.name, v.Replica, v.Group, f.Base, start)
 		}
 		return // the first file is the oldest

@@ -3,75 +3,93 @@ package oracle
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/consumergroup"
-	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// fact is one value in a saved state. Its name says which one.
-type fact struct{ name, value string }
+// mostDifferences limits the fields that a finding names.
+const mostDifferences = 3
 
-// firstFact describes the first difference between a and b, two saved states of a group's state
-// machine. here and there label a and b in the text, for example "in memory".
-func firstFact(here string, a []byte, there string, b []byte) string {
-	x, y := facts(a), facts(b)
+// labelled is a saved state of a state machine. Its label says whose it is, such as "in memory".
+type labelled struct {
+	label string
+	data  []byte
+}
+
+// stateDifference names the fields in which two saved states of a group differ, with both values.
+func stateDifference(id api.GroupID, a, b labelled) string {
+	x, errX := fields(id, a.data)
+	y, errY := fields(id, b.data)
+	var all []string
 	for _, f := range x {
-		switch i := slices.IndexFunc(y, func(g fact) bool { return g.name == f.name }); {
-		case i < 0:
-			return fmt.Sprintf("%s is %s %s, and missing %s", f.name, f.value, here, there)
-		case y[i].value != f.value:
-			return fmt.Sprintf("%s is %s %s, and %s %s", f.name, f.value, here, y[i].value, there)
+		switch other, ok := valueOf(y, f.name); {
+		case !ok:
+			all = append(all, fmt.Sprintf("%s is %s %s, and missing %s", f.name, f.value, a.label, b.label))
+		case other != f.value:
+			all = append(all, fmt.Sprintf("%s is %s %s, and %s %s", f.name, f.value, a.label, other, b.label))
 		}
 	}
-	for _, g := range y {
-		if !slices.ContainsFunc(x, func(f fact) bool { return f.name == g.name }) {
-			return fmt.Sprintf("%s is %s %s, and missing %s", g.name, g.value, there, here)
+	for _, f := range y {
+		if _, ok := valueOf(x, f.name); !ok {
+			all = append(all, fmt.Sprintf("%s is missing %s, and %s %s", f.name, a.label, f.value, b.label))
 		}
 	}
-	return fmt.Sprintf("%d bytes %s, and %d %s", len(a), here, len(b), there)
+	switch {
+	case errX != nil || errY != nil:
+		return fmt.Sprintf("a state does not decode: it has %d bytes %s and %d %s, which first differ at byte %d",
+			len(a.data), a.label, len(b.data), b.label, firstDifference(a.data, b.data))
+	case len(all) == 0:
+		return orderDifference(a.label, x, b.label, y)
+	case len(all) > mostDifferences:
+		all = append(all[:mostDifferences], fmt.Sprintf("%d fields differ in all", len(all)))
+	}
+	return strings.Join(all, "; ")
 }
 
-// mostProducers limits the producers of a partition that facts lists.
-const mostProducers = 1000
-
-// facts lists the values of a saved state, by name. It returns nothing for the state of the meta
-// group.
-func facts(data []byte) (list []fact) {
-	add := func(value any, name string, args ...any) {
-		list = append(list, fact{fmt.Sprintf(name, args...), fmt.Sprint(value)})
+func valueOf(list []field, name string) (string, bool) {
+	if i := slices.IndexFunc(list, func(f field) bool { return f.name == name }); i >= 0 {
+		return list[i].value, true
 	}
-	if consumergroup.IsState(data) {
-		s := consumergroup.New(0, 0)
-		if s.Restore(data) == nil {
-			addGroups(s, add)
-		}
-	} else if s := partition.New(0, 0); s.Restore(data) == nil {
-		add(s.LogStart(), "the log start")
-		add(s.End(), "the next offset")
-		add(s.Age(), "the log's age in ms")
-		add(fmt.Sprintf("%+v", s.Settings()), "the list of settings")
-		for _, p := range s.Producers(mostProducers, 0) {
-			add(p.Epoch, "the epoch of producer %d", p.ID)
-			add(p.LastSequence, "the last sequence of producer %d", p.ID)
-			add(p.LastOffset, "the last offset of producer %d", p.ID)
-		}
-	}
-	return list
+	return "", false
 }
 
-func addGroups(s *consumergroup.State, add func(value any, name string, args ...any)) {
-	for _, g := range s.Groups() {
-		d, _ := s.Describe(g.Name)
-		add(d.Generation, "the generation of group %q", g.Name)
-		for _, m := range d.Members {
-			add(m.Epoch%api.FencingEpochs, "the epoch of member %d", m.ID)
-			add(m.Beats, "the number of heartbeats of member %d", m.ID)
-			add(fmt.Sprint(m.Keeps), "the list of partitions that member %d keeps", m.ID)
-			add(fmt.Sprint(m.Gives), "the list of partitions that member %d gives up", m.ID)
-		}
-		for _, o := range d.Offsets {
-			add(o.Offset, "the committed offset of group %q in partition %d of topic %d", g.Name, o.Partition.Number, o.Partition.Topic)
+// orderDifference describes two states whose fields have equal values.
+func orderDifference(here string, x []field, there string, y []field) string {
+	for i := range min(len(x), len(y)) {
+		if x[i] != y[i] {
+			return fmt.Sprintf("only the order differs: %s comes first %s, and %s %s", x[i].name, here, y[i].name, there)
 		}
 	}
+	return "the bytes differ, but no field does"
+}
+
+// frameDifference describes the part in which two state frames of the group differ.
+func (g *group) frameDifference(a, b labelled) string {
+	x, errX := decodeState(a.data)
+	y, errY := decodeState(b.data)
+	switch {
+	case errX != nil:
+		return "it does not decode " + a.label
+	case errY != nil:
+		return "it does not decode " + b.label
+	case !slices.Equal(x.machine, y.machine):
+		return stateDifference(g.id, labelled{a.label, x.machine}, labelled{b.label, y.machine})
+	case !sameConf(x.conf, y.conf):
+		return fmt.Sprintf("%s it has %s; %s it has %s", a.label, g.confNames(x.conf), b.label, g.confNames(y.conf))
+	}
+	return fmt.Sprintf("the list of where each term begins is %v %s, and %v %s", x.starts, a.label, y.starts, b.label)
+}
+
+// entryDifference describes how an entry differs from the known entry at its index.
+func entryDifference(f, known *segment.Frame) string {
+	switch {
+	case f.Term != known.Term:
+		return fmt.Sprintf("its term is %d instead of %d", f.Term, known.Term)
+	case f.Type != known.Type:
+		return fmt.Sprintf("its type is %s instead of %s", f.Type, known.Type)
+	}
+	return fmt.Sprintf("both are of term %d, but their data (%d and %d bytes) differ at byte %d",
+		f.Term, len(f.Data), len(known.Data), firstDifference(f.Data, known.Data))
 }

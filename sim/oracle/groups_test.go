@@ -51,6 +51,7 @@ func TestShardIsReplayed(t *testing.T) {
 			l.run(2 * env.Second)
 		}
 	}
+	l.produce(3)
 	l.run(2 * env.Second)
 	var places []oracle.Place
 	first, _, id := l.shard(names[0])
@@ -64,8 +65,27 @@ func TestShardIsReplayed(t *testing.T) {
 	}
 	l.oracle.CompareFiles(id, places)
 	l.want("")
+	l.wantEveryByteNamed()
 	s := consumergroup.New(0, 0)
 	if err := s.Restore(first); err != nil || len(s.Groups()) != 3 || s.End() < 300 {
 		t.Errorf("%v: %d groups after %d commands", err, len(s.Groups()), s.End())
+	}
+}
+
+// wantEveryByteNamed checks that the oracle can read all saved states of a node, and that it names a
+// difference in any of their bytes. It fails if a format has changed and fields.go has not.
+func (l *lab) wantEveryByteNamed() {
+	for _, v := range l.Nodes[names[0]].Inspect() {
+		same := oracle.StateDifference(v.Group, v.State, v.State)
+		if !strings.Contains(same, "no field") {
+			l.t.Fatalf("fields.go does not know the format of group %d: %s", v.Group, same)
+		}
+		for i := 2; i < len(v.State); i++ { // the version of the format is no field
+			other := bytes.Clone(v.State)
+			other[i] ^= 1
+			if oracle.StateDifference(v.Group, v.State, other) == same {
+				l.t.Errorf("group %d: byte %d is in no field", v.Group, i)
+			}
+		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -35,6 +37,8 @@ type group struct {
 	// records lists the entries that have records, by base offset in ascending order.
 	records []located
 	kept    retained
+	// homes has the host of every replica that the group has had.
+	homes map[api.ReplicaID]env.Endpoint
 }
 
 // entry is one committed entry, with the state after it.
@@ -51,7 +55,7 @@ type entry struct {
 // replicas must write the same bytes.
 type stateFrame struct {
 	data []byte
-	host string
+	host *host
 }
 
 type located struct {
@@ -67,6 +71,7 @@ func (l *logs) group(id api.GroupID) *group {
 	g := l.groups[id]
 	if g == nil {
 		g = &group{id: id, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame)}
+		g.homes = make(map[api.ReplicaID]env.Endpoint)
 		l.groups[id] = g
 	}
 	return g
@@ -188,8 +193,8 @@ func (l *logs) rewrite(h *host, op disk.Operation) {
 func (l *logs) noteSameSegment(h *host, g *group, index api.Index) {
 	g.at(index).inner = true
 	if known, ok := g.stateFrames[index-1]; ok {
-		l.fail(ReplicaMismatch, "%s: group %d goes on from entry %d to %d in one segment, and %s began one there",
-			h.name, g.id, index-1, index, known.host)
+		l.fail(ReplicaMismatch, "%s: group %d has entry %d and entry %d in one segment, but %s began a new segment between them",
+			h.name, g.id, index-1, index, known.host.name)
 	}
 }
 
@@ -204,14 +209,14 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 	}
 	switch last := g.last(); {
 	case last == 0:
-		l.fail(LogMismatch, "%s: entry %d of group %d, of which no first state frame is known", h.name, f.Index, g.id)
+		l.fail(LogMismatch, "%s has entry %d of group %d in a segment, but no replica has written the first state frame", h.name, f.Index, g.id)
 	case f.Index <= last:
 		l.compareEntry(h, g, f)
 	case f.Index > last+1 && h.disk.HadFault():
 		// The previous frame is missing because the disk failed to store it. This is no bug of the
 		// node, which learns of the failure at its next sync.
 	case f.Index > last+1 || !live:
-		l.fail(LogMismatch, "%s: entry %d of group %d, whose log ends at %d", h.name, f.Index, g.id, last)
+		l.fail(LogMismatch, "%s has entry %d of group %d in a segment, but the committed log ends at entry %d", h.name, f.Index, g.id, last)
 	default:
 		l.appendEntry(h, g, f)
 	}
@@ -220,17 +225,17 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 // compareEntry compares a frame with the entry that the reference log has at the same index.
 func (l *logs) compareEntry(h *host, g *group, f *segment.Frame) {
 	if f.Index <= firstIndex {
-		l.fail(LogMismatch, "%s: an entry of group %d at index %d, where the first state stands", h.name, g.id, f.Index)
+		l.fail(LogMismatch, "%s has an entry of group %d at index %d, but entries begin at index 2", h.name, g.id, f.Index)
 		return
 	}
 	known := &g.at(f.Index).frame
 	if known.Term != f.Term || known.Type != f.Type || !bytes.Equal(known.Data, f.Data) {
-		l.fail(LogMismatch, "%s: entry %d of group %d is of term %d with %d bytes (%s), another replica's or life's of term %d with %d bytes (%s)",
-			h.name, f.Index, g.id, f.Term, len(f.Data), fingerprint(f.Data), known.Term, len(known.Data), fingerprint(known.Data))
+		l.fail(LogMismatch, "%s: entry %d of group %d differs from the entry that was committed there before: %s",
+			h.name, f.Index, g.id, entryDifference(f, known))
 		return
 	}
 	if known.Kind != f.Kind || known.Base != f.Base || known.Count != f.Count {
-		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, on another replica or in another life %d from %d",
+		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but when it was first applied it held %d from offset %d",
 			h.name, f.Index, g.id, f.Count, f.Base, known.Count, known.Base)
 	}
 }
@@ -261,7 +266,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		conf = next
 	}
 	if f.Base != base || f.Count != count || (f.Kind == segment.KindRecords) != (count > 0) {
-		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d; by the log before it, it has %d from %d",
+		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d",
 			h.name, f.Index, g.id, f.Count, f.Base, count, base)
 	}
 	if count > 0 {
@@ -282,12 +287,12 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 	if g.machine.isNew() {
 		if f.Index != firstIndex || f.Term != 1 {
-			l.fail(LogMismatch, "%s: group %d begins with a state frame at index %d of term %d", h.name, g.id, f.Index, f.Term)
+			l.fail(LogMismatch, "%s: group %d begins with a state frame at index %d of term %d, but both must be 1", h.name, g.id, f.Index, f.Term)
 			return
 		}
 		g.kept.began = l.world.Now()
 		if err := g.machine.begin(g.id, f); err != nil {
-			l.fail(LiveReplay, "%s: the first state frame of group %d: %v", h.name, g.id, err)
+			l.fail(LiveReplay, "%s: the first state frame of group %d cannot be restored: %v", h.name, g.id, err)
 			return
 		}
 	}
@@ -295,19 +300,21 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		return // a disk fault has kept the oracle from seeing the preceding entry
 	}
 	if f.Index > g.last() {
-		l.fail(LogMismatch, "%s: a state frame of group %d at index %d, whose log ends at %d", h.name, g.id, f.Index, g.last())
+		l.fail(LogMismatch, "%s has a state frame of group %d at index %d, but the committed log ends at entry %d", h.name, g.id, f.Index, g.last())
 		return
 	}
 	if known, ok := g.stateFrames[f.Index]; ok {
 		if !bytes.Equal(known.data, f.Data) {
-			l.fail(ReplicaMismatch, "%s: the state frame of group %d at index %d is another than on %s: %s",
-				h.name, g.id, f.Index, known.host, describeDifference(f.Data, known.data))
+			l.fail(ReplicaMismatch, "%s: the state frame of group %d at index %d differs from that on %s: %s. %s; %s",
+				h.name, g.id, f.Index, known.host.name,
+				g.frameDifference(labelled{"on " + string(h.name), f.Data}, labelled{"on " + string(known.host.name), known.data}),
+				l.origin(h, g.id), l.origin(known.host, g.id))
 		}
 		return
 	}
-	g.stateFrames[f.Index] = stateFrame{data: bytes.Clone(f.Data), host: string(h.name)}
+	g.stateFrames[f.Index] = stateFrame{data: bytes.Clone(f.Data), host: h}
 	if f.Index < g.last() && g.at(f.Index+1).inner {
-		l.fail(ReplicaMismatch, "%s: group %d begins a segment after entry %d, and another replica goes on in one",
+		l.fail(ReplicaMismatch, "%s: group %d begins a segment after entry %d, but another replica continues its old segment there",
 			h.name, g.id, f.Index)
 		return
 	}
@@ -316,29 +323,15 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 	case err != nil:
 		l.fail(LiveReplay, "%s: the state frame of group %d at index %d does not decode", h.name, g.id, f.Index)
 	case f.Term != g.term(f.Index) || f.Base != g.nextAfter(f.Index):
-		l.fail(OffsetMismatch, "%s: the state frame of group %d at index %d says term %d, next offset %d; the log term %d, offset %d",
+		l.fail(OffsetMismatch, "%s: the state frame of group %d at index %d has term %d and next offset %d, but the log has term %d and next offset %d",
 			h.name, g.id, f.Index, f.Term, f.Base, g.term(f.Index), g.nextAfter(f.Index))
 	case fingerprint(st.machine) != g.state(f.Index):
-		l.fail(LiveReplay, "%s: the state frame of group %d at index %d is not what the log up to there amounts to", h.name, g.id, f.Index)
+		l.fail(LiveReplay, "%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
+			stateDifference(g.id, labelled{"in the frame", st.machine}, labelled{"by the log", g.stateAfter(f.Index)}), l.origin(h, g.id))
 	case !sameConf(st.conf, g.conf(f.Index)):
-		l.fail(ConfMismatch, "%s: the state frame of group %d at index %d has configuration %s, the log %s",
-			h.name, g.id, f.Index, confText(st.conf), confText(g.conf(f.Index)))
+		l.fail(ConfMismatch, "%s: the state frame of group %d at index %d has %s, but by the log it has %s",
+			h.name, g.id, f.Index, g.confNames(st.conf), g.confNames(g.conf(f.Index)))
 	}
-}
-
-// describeDifference describes the part in which two state frames differ.
-func describeDifference(a, b []byte) string {
-	x, errX := decodeState(a)
-	y, errY := decodeState(b)
-	switch {
-	case errX != nil || errY != nil:
-		return "one does not decode"
-	case !bytes.Equal(x.machine, y.machine):
-		return firstFact("here", x.machine, "there", y.machine)
-	case !sameConf(x.conf, y.conf):
-		return fmt.Sprintf("%s; %s", confText(x.conf), confText(y.conf))
-	}
-	return fmt.Sprintf("the terms that began before: %v and %v", x.starts, y.starts)
 }
 
 // nextAfter is the offset of the next record after an entry.
@@ -367,6 +360,18 @@ func (l *logs) LogStart(id api.GroupID) api.Offset {
 	return 0
 }
 
+// Members returns the members of a consumer group, according to the committed log of its shard.
+func (l *logs) Members(name string) []consumergroup.MemberInfo {
+	for _, id := range l.Groups() {
+		if shard := l.groups[id].machine.groups; shard != nil {
+			if d, ok := shard.Describe(name); ok {
+				return d.Members
+			}
+		}
+	}
+	return nil
+}
+
 // Batches calls a function with every committed batch of records of a group.
 func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	g := l.groups[id]
@@ -382,7 +387,7 @@ func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	}
 }
 
-// fingerprint returns a short hash of bytes, for comparisons and for error messages.
+// fingerprint returns a short hash of bytes, for comparisons.
 func fingerprint(b []byte) string {
 	d := tracehash.New(nil)
 	d.Note(0, "", "", 0, b)

@@ -180,7 +180,7 @@ func applyConfChange(before *raftpb.ConfState, f *segment.Frame) (*raftpb.ConfSt
 // sameConf compares two configurations.
 func sameConf(a, b *raftpb.ConfState) bool { return confText(a) == confText(b) }
 
-// confText formats a configuration for people.
+// confText formats a configuration so that equal ones have equal texts.
 func confText(c *raftpb.ConfState) string {
 	return fmt.Sprintf("voters %v, outgoing %v, learners %v, next learners %v",
 		sorted(c.GetVoters()), sorted(c.GetVotersOutgoing()), sorted(c.GetLearners()), sorted(c.GetLearnersNext()))

@@ -2,12 +2,16 @@ package oracle
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/disk"
 )
 
 // checkMarks checks a durable update of the journal. If the update says that segments are synced,
@@ -16,8 +20,8 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if in := u.Install; in != nil && in.Index > 0 && !h.disk.HadDamage() {
 		folder := folderName(u.Group, in.Replica, in.Folder)
 		if last := lastOnPlatter(h, u.Group, folder); last < in.Index {
-			o.fail(MarkNotDurable, "%s: the journal says that group %d stands in %s up to index %d, and the synced segments have it up to %d",
-				h.name, u.Group, folder, in.Index, last)
+			o.fail(MarkNotDurable, "%s: the journal says that group %d is durable in its segments up to index %d, but %s",
+				h.name, u.Group, in.Index, unsyncedInFolder(h, folder, last))
 		}
 	}
 	im := h.durable.image(u.Group)
@@ -40,8 +44,38 @@ func (o *Oracle) checkSynced(h *host, name string, length int64) {
 	}
 	seen, platter := h.disk.Contents(name), h.disk.Platter(name)
 	if int64(len(platter)) < length || int64(len(seen)) < length || !bytes.Equal(seen[:length], platter[:length]) {
-		o.fail(MarkNotDurable, "%s: the journal says that %s is synced up to byte %d, and it is not", h.name, name, length)
+		id, _ := segmentOf(name)
+		o.fail(MarkNotDurable, "%s: the journal says that a segment of group %d is durable up to byte %d, but %s",
+			h.name, id, length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(seen))))
 	}
+}
+
+// unsyncedInFolder says why the durable segments in a folder end at the index last.
+func unsyncedInFolder(h *host, folder string, last api.Index) string {
+	for _, name := range h.disk.Names() {
+		if what := unsynced(h.disk, name); what != "" && strings.HasPrefix(name, folder) {
+			return what
+		}
+	}
+	return fmt.Sprintf("the segments in %s end at index %d", folder, last)
+}
+
+// unsynced says what of a file is not durable: its name, its bytes, or both. It returns "" if the
+// whole file is durable.
+func unsynced(d *disk.Disk, name string) string {
+	if !slices.Contains(d.Names(), name) {
+		return name + " does not exist"
+	}
+	data, named := d.SyncedParts(name)
+	synced, size := firstDifference(data, d.Contents(name)), len(d.Contents(name))
+	switch {
+	case !named:
+		return fmt.Sprintf("the name of the file %s is not durable, because its folder %s/ is not synced (%d of the file's %d bytes are)",
+			path.Base(name), path.Dir(name), synced, size)
+	case synced < size:
+		return fmt.Sprintf("only %d of the %d bytes of %s are synced (its name in the folder is durable)", synced, size, name)
+	}
+	return ""
 }
 
 // folderName is the folder of a replica's segments.

@@ -16,8 +16,8 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 		return
 	}
 	if founders := g.machine.firstConf.GetVoters(); len(after.GetVoters()) < len(founders) {
-		l.fail(TooFewVoters, "entry %d of group %d makes voters %v of %v: it began with %d, and nobody asked for fewer",
-			at, g.id, after.GetVoters(), before.GetVoters(), len(founders))
+		l.fail(TooFewVoters, "entry %d of group %d changes the voters from %s to %s, but there must always be at least %d",
+			at, g.id, g.replicaNames(before.GetVoters()), g.replicaNames(after.GetVoters()), len(founders))
 	}
 	p := l.Meta().PartitionOf(g.id)
 	if p == nil {
@@ -26,7 +26,8 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 	old := members(before)
 	for _, id := range members(after) {
 		if r := api.ReplicaID(id); !slices.Contains(old, id) && r <= p.LastReplica() && p.NodeOf(r) == 0 {
-			l.fail(BroughtBack, "entry %d of group %d brings replica %d back, which meta has recorded to be out; replicas were %v", at, g.id, id, old)
+			l.fail(BroughtBack, "entry %d of group %d adds %s again, although meta has recorded its removal; the replicas were %s",
+				at, g.id, g.replicaName(r), g.replicaNames(old))
 		}
 	}
 }

@@ -155,6 +155,11 @@ type host struct {
 	parsed map[string]extent
 	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
+	// started is the time of the node's last start. restarted: the node found files then.
+	started   env.Time
+	restarted bool
+	// installed is when the node last installed a snapshot of each group, since its last start.
+	installed map[api.GroupID]env.Time
 }
 
 // extent says how much of a segment file the oracle has read, and whether there was an entry in it.
@@ -205,11 +210,13 @@ func (f *findings) fail(name Name, format string, args ...any) {
 func (o *Oracle) Restarting(name env.Endpoint) {
 	h := o.hosts.byName[name]
 	h.life++
+	files := h.disk.Names()
+	h.started, h.restarted, h.installed = o.world.Now(), len(files) > 0, make(map[api.GroupID]env.Time)
 	h.written = newView(h, (*disk.Disk).Contents)
 	h.durable = newView(h, (*disk.Disk).Platter)
 	h.seen = make(map[api.GroupID]replicaState)
 	h.parsed = make(map[string]extent)
-	for _, file := range h.disk.Names() {
+	for _, file := range files {
 		if _, ok := segmentOf(file); ok {
 			o.readSegment(h, file, false)
 		}
@@ -258,6 +265,9 @@ func (o *Oracle) Durable(name env.Endpoint, op disk.Operation) {
 	for _, u := range h.durable.take(op.Data) {
 		if im := h.durable.image(u.Group); im != nil && im.forgot {
 			o.fail(PromiseBroken, "%s: the journal takes back a vote or a term of group %d: it has %s now", h.name, u.Group, voteText(im.hard))
+		}
+		if u.Install != nil {
+			o.noteInstall(h, u.Group, u.Install)
 		}
 		o.checkMarks(h, u)
 	}

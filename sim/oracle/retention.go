@@ -58,7 +58,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
-		l.fail(AgeLeapt, "entry %d of group %d makes its log %d ms old, and it was founded %d ms ago",
+		l.fail(AgeLeapt, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago",
 			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond)
 	}
 	trimmed := isTrim(f.Data)
@@ -66,7 +66,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		b := k.batches[0]
 		k.batches, k.bytes = k.batches[1:], k.bytes-b.bytes
 		if what := k.tooEarly(b, p.Settings(), now); what != "" && !trimmed {
-			l.fail(GivenUp, "entry %d of group %d gives up the records below offset %d: %s", f.Index, g.id, b.end, what)
+			l.fail(GivenUp, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
 		}
 	}
 	k.start = p.LogStart()
@@ -92,8 +92,19 @@ func (k *retained) tooEarly(b retainedBatch, want partition.Settings, now env.Ti
 	if want.RetentionBytes != partition.NoLimit && k.bytes >= want.RetentionBytes && len(k.batches) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("the last came %d ms ago and %d bytes follow; %d ms and %d bytes are to be kept",
-		(now-b.taken)/env.Millisecond, k.bytes, want.RetentionTime, want.RetentionBytes)
+	byTime, bySize := "retention.ms sets no limit", "retention.bytes sets no limit"
+	if want.RetentionTime != partition.NoLimit {
+		byTime = fmt.Sprintf("retention.ms keeps records for %d ms, but the newest of these is only %d ms old", want.RetentionTime, millis(now-b.taken))
+	}
+	switch {
+	case want.RetentionBytes == partition.NoLimit:
+		return byTime + "; " + bySize
+	case k.bytes < want.RetentionBytes:
+		bySize = fmt.Sprintf("retention.bytes keeps at least %d bytes, but only %d are left after them", want.RetentionBytes, k.bytes)
+	default:
+		bySize = "retention.bytes always keeps the newest batch, but none is left"
+	}
+	return bySize + "; " + byTime
 }
 
 // isTrim reports whether an entry deletes records because a client asked for it.
@@ -112,18 +123,18 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	}
 	want, k, now := g.machine.partition.Settings(), &g.kept, l.world.Now()
 	if want.Version != p.Topic.ConfigVersion {
-		return fmt.Sprintf("group %d has settings of version %d, its topic of %d", id, want.Version, p.Topic.ConfigVersion)
+		return fmt.Sprintf("group %d has version %d of its topic's configs, but meta has version %d", id, want.Version, p.Topic.ConfigVersion)
 	}
 	if len(k.batches) == 0 {
 		return ""
 	}
 	spare := int64(want.SegmentBytes) + spanSlack
 	if want.RetentionBytes != partition.NoLimit && k.bytes-spare > want.RetentionBytes {
-		return fmt.Sprintf("group %d keeps %d bytes, and is to keep %d", id, k.bytes, want.RetentionBytes)
+		return fmt.Sprintf("group %d still has %d bytes, although retention.bytes is %d", id, k.bytes, want.RetentionBytes)
 	}
 	age := api.Milliseconds((now - k.batches[0].at) / env.Millisecond)
 	if most := want.RetentionTime + want.RetentionTime/8 + ageSlack; want.RetentionTime != partition.NoLimit && age > most {
-		return fmt.Sprintf("group %d keeps what came %d ms ago, and is to keep %d ms", id, age, want.RetentionTime)
+		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.RetentionTime)
 	}
 	return ""
 }

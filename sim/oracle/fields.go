@@ -1,0 +1,260 @@
+package oracle
+
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// field is one value in a saved state. No two fields of a state have the same name.
+type field struct{ name, value string }
+
+// fields lists all values of a group's saved state. Only the texts of findings depend on them.
+//
+// It does not use the broker's Restore, because a Restore that loses a field would lose it in both
+// of two states, and so hide their difference. The formats are drawn in packages partition, meta and
+// consumergroup.
+func fields(id api.GroupID, data []byte) ([]field, error) {
+	r := &fieldReader{in: codec.NewReader(data)}
+	switch {
+	case id == api.MetaGroup:
+		r.meta()
+	case consumergroup.IsState(data):
+		r.shard()
+	default:
+		r.partition()
+	}
+	return r.list, r.in.Close()
+}
+
+// fieldReader reads a saved state. Its methods append the argument "of" to the names of fields, as
+// in "the epoch" and " of producer 3".
+type fieldReader struct {
+	in   *codec.Reader
+	list []field
+	// hasLevel: the state has the format of level 1 and above.
+	hasLevel bool
+}
+
+func (r *fieldReader) add(name string, value any) {
+	r.list = append(r.list, field{"the " + name, fmt.Sprint(value)})
+}
+
+func (r *fieldReader) numbers(of string, names ...string) {
+	for _, name := range names {
+		r.add(name+of, r.in.Uvarint())
+	}
+}
+
+func (r *fieldReader) texts(of string, names ...string) {
+	for _, name := range names {
+		r.add(name+of, fmt.Sprintf("%q", r.in.Bytes()))
+	}
+}
+
+// millis reads times. The unit follows without a space, because a story takes a long bare number
+// for a record.
+func (r *fieldReader) millis(of string, names ...string) {
+	for _, name := range names {
+		r.add(name+of, fmt.Sprintf("%dms", int64(r.in.Uvarint())))
+	}
+}
+
+// flags reads a byte with one bit for each name, the lowest bit first.
+func (r *fieldReader) flags(of string, names ...string) {
+	bits := r.in.Byte()
+	for i, name := range names {
+		r.add("flag "+name+of, bits>>i&1 == 1)
+	}
+}
+
+// limit reads a number that is stored plus 1, so that 0 can mean "no limit".
+func (r *fieldReader) limit(name string) {
+	if n := r.in.Uvarint(); n > 0 {
+		r.add(name, n-1)
+	} else {
+		r.add(name, "unlimited")
+	}
+}
+
+// count reads the length of a list.
+func (r *fieldReader) count(things string) int {
+	n := r.in.Count(1)
+	r.add("number of "+things, n)
+	return n
+}
+
+// level reads the version of the format. From version since on, the level follows.
+func (r *fieldReader) level(since byte) {
+	level := uint64(0)
+	if r.hasLevel = r.in.Byte() >= since; r.hasLevel {
+		level = r.in.Uvarint()
+	}
+	r.add("level", level)
+}
+
+func (r *fieldReader) clock() { r.millis(" of the log's clock", "last reading", "elapsed time") }
+
+func (r *fieldReader) partition() {
+	r.level(3)
+	r.numbers("", "version of the settings", "segment size")
+	r.limit("setting retention.ms")
+	r.limit("setting retention.bytes")
+	end := r.in.Uvarint()
+	r.add("log start", end)
+	r.numbers("", "next offset")
+	r.clock()
+	r.millis("", "log's age")
+	for i := range r.count("retention spans") {
+		of := fmt.Sprintf(" of retention span %d", i+1)
+		end += r.in.Uvarint()
+		r.add("end offset"+of, end)
+		r.millis(of, "first age", "last age")
+		r.numbers(of, "size")
+		r.millis(of, "latest timestamp")
+	}
+	for range r.count("producers") {
+		of := fmt.Sprintf(" of producer %d", r.in.Uvarint())
+		r.millis(of, "last use")
+		r.numbers(of, "epoch", "oldest remembered sequence")
+		for i := range r.count("remembered batches" + of) {
+			r.numbers(fmt.Sprintf(" of remembered batch %d%s", i+1, of), "record count", "offset")
+		}
+	}
+}
+
+func (r *fieldReader) meta() {
+	r.level(4)
+	r.texts("", "cluster id")
+	r.numbers("", "segment size")
+	r.clock()
+	r.numbers("", "last node id", "last topic id", "last raft group id", "last producer id",
+		"node id of meta's preferred leader", "index of meta's last configuration")
+	for range r.count("nodes") {
+		of := fmt.Sprintf(" of node %d", r.in.Uvarint())
+		r.texts(of, "address", "token")
+		if r.hasLevel {
+			r.numbers(of, "address revision")
+		}
+		r.flags(of, "Voter", "Removing")
+	}
+	for range r.count("topics") {
+		r.topic()
+	}
+	r.numbers("", "highest epoch of forgotten producers")
+	for range r.count("producers") {
+		of := fmt.Sprintf(" of producer %d", r.in.Uvarint())
+		r.millis(of, "last use")
+		r.numbers(of, "epoch")
+	}
+	r.access()
+}
+
+// configNames are the configs of a topic, by their numbers in a saved state.
+var configNames = map[byte]string{0: "max.message.bytes", 1: "retention.bytes", 2: "retention.ms", 3: "segment.bytes"}
+
+func (r *fieldReader) topic() {
+	id, name := r.in.Uvarint(), r.in.String()
+	of := " of topic " + name
+	r.add("id"+of, id)
+	if r.hasLevel {
+		r.numbers(of, "level")
+	}
+	r.numbers(of, "first segment size", "config version")
+	for range r.count("configs" + of) {
+		r.limit("config " + configNames[r.in.Byte()] + of)
+	}
+	for p := range r.count("partitions" + of) {
+		of := fmt.Sprintf(" of %s/%d", name, p)
+		r.numbers(of, "raft group id", "last replica id", "index of the last configuration")
+		for i := range r.count("founders" + of) {
+			r.numbers(of, fmt.Sprint("node id of founder ", i+1))
+		}
+		for range r.count("replicas" + of) {
+			of := fmt.Sprintf("%s on node %d", of, r.in.Uvarint())
+			r.numbers(of, "replica id")
+			r.flags(of, "Adding", "Removing", "Elected")
+		}
+	}
+}
+
+func (r *fieldReader) access() {
+	r.numbers("", "version of users and ACLs")
+	r.texts("", "decoy key")
+	for range r.count("users") {
+		of := " of user " + r.in.String()
+		r.texts(of, "salt")
+		r.numbers(of, "iteration count")
+		r.texts(of, "stored key", "server key")
+	}
+	for i := range r.count("ACLs") {
+		of := fmt.Sprintf(" of ACL %d", i+1)
+		r.texts(of, "principal")
+		r.numbers(of, "operation", "resource type")
+		r.texts(of, "resource name")
+		r.numbers(of, "pattern", "permission")
+	}
+}
+
+func (r *fieldReader) shard() {
+	r.in.Byte() // the mark that consumergroup.IsState looks for
+	r.level(4)
+	r.numbers("", "segment size", "next offset", "log start", "next log start", "size of the log's tail")
+	r.clock()
+	r.numbers("", "last member id")
+	if r.hasLevel {
+		r.numbers("", "last member epoch")
+	}
+	for range r.count("consumer groups") {
+		r.consumerGroup(fmt.Sprintf(" of group %q", r.in.String()))
+	}
+}
+
+func (r *fieldReader) consumerGroup(of string) {
+	r.numbers(of, "generation")
+	r.flags(of, `"an assignment is due"`)
+	r.millis(of, "time of the last member's leaving")
+	r.numbers(of, "catalogue version")
+	topics := make([]string, r.count("topics"+of))
+	for i := range topics {
+		topics[i] = " of topic " + r.in.String() + of
+		r.numbers(topics[i], "id", "partition count")
+	}
+	for range r.count("members" + of) {
+		r.member(fmt.Sprintf(" of member %d", r.in.Uvarint()))
+	}
+	for range r.count("owned partitions" + of) {
+		r.numbers(of+" in "+r.partitionName(), "owning member", "owner's first epoch", "owner's last confirmed epoch")
+	}
+	for range r.count("committed offsets" + of) {
+		of := of + " in " + r.partitionName()
+		r.numbers(of, "committed offset")
+		r.texts(of, "commit metadata")
+	}
+	if r.hasLevel {
+		r.numbers(of, "last raft group id at the beginning")
+		for _, topic := range topics {
+			r.numbers(topic, "number of added partitions")
+		}
+	}
+}
+
+func (r *fieldReader) member(of string) {
+	r.texts(of, "token", "instance name")
+	r.millis(of, "session timeout", "rebalance timeout")
+	r.numbers(of, "assignor")
+	for i := range r.count("subscriptions" + of) {
+		r.texts(of, fmt.Sprint("subscription ", i+1))
+	}
+	r.numbers(of, "epoch", "number of heartbeats", "last commit sequence")
+	for i := range r.count("assigned partitions" + of) {
+		r.add(fmt.Sprintf("assignment %d%s", i+1, of), r.partitionName())
+	}
+}
+
+func (r *fieldReader) partitionName() string {
+	topic, number := r.in.Uvarint(), r.in.Uvarint()
+	return fmt.Sprintf("partition %d of topic %d", number, topic)
+}
