@@ -1,9 +1,11 @@
 package adversary
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -12,6 +14,9 @@ import (
 // futureEpoch is a member epoch that no run reaches, so the coordinator must refuse it. Real epochs
 // can start as high as api.FencingEpochs, hence the large multiple.
 const futureEpoch = 1000 * api.FencingEpochs
+
+// neverHad says what is wrong with a commit in epoch 0 or in futureEpoch.
+const neverHad = "the member never had that epoch"
 
 // commitment is a rogue's commit for one partition.
 type commitment struct {
@@ -45,13 +50,36 @@ func (m *rogueMember) commit(c commitment, what string, allowed ...api.Code) {
 		switch {
 		case answer == nil || code.Retriable() || slices.Contains(allowed, code):
 		case code == api.Code_OK:
-			r.Fail(BadInputTaken, "member %d in epoch %d commits offset %d of partition %d, %s, and that is taken",
-				c.member, c.epoch, c.offset, c.partition, what)
+			r.Fail(BadInputTaken, "%s. The commit must be refused, but is accepted. %s", c.describe(topic, what), m.standing(c))
 		default:
-			r.Fail(GoodInputRefused, "member %d in epoch %d commits offset %d of partition %d, %s, and the answer is %v",
-				c.member, c.epoch, c.offset, c.partition, what, answer.GetError())
+			r.Fail(GoodInputRefused, "%s. The answer must be one of %v, but is %v. %s", c.describe(topic, what), allowed, answer.GetError(), m.standing(c))
 		}
 	})
+}
+
+// describe names a commit in a finding. what says what is special about the commit.
+func (c commitment) describe(topic, what string) string {
+	epoch := fmt.Sprint("epoch ", c.epoch)
+	if c.epoch == futureEpoch {
+		epoch = "an epoch far in the future"
+	}
+	return fmt.Sprintf("the client raw commits offset %d of partition %d of %s as member %d with %s (%s)", c.offset, c.partition, topic, c.member, epoch, what)
+}
+
+// standing says what the coordinator's log has about the member and the partition of a commit.
+func (m *rogueMember) standing(c commitment) string {
+	p := consumergroup.Partition{Topic: m.run.SharedTopic(), Number: api.Partition(c.partition)}
+	for _, known := range m.run.Oracle.Members(plan.GroupName) {
+		if uint64(known.ID) != c.member {
+			continue
+		}
+		owns := "does not own"
+		if slices.Contains(known.Keeps, p) || slices.Contains(known.Gives, p) {
+			owns = "owns"
+		}
+		return fmt.Sprintf("At the coordinator, the member now has epoch %d and %s the partition", known.Epoch, owns)
+	}
+	return "The coordinator has no such member now"
 }
 
 // commitOwn sends a valid but harmless commit: it repeats the committed offset of a partition that
@@ -71,7 +99,7 @@ func (m *rogueMember) commitOwn() {
 		return
 	}
 	m.commits++
-	m.commit(commitment{s.ID, s.Epoch, m.commits, p, at}, "which is its own", api.Code_OK, api.Code_UNKNOWN_MEMBER)
+	m.commit(commitment{s.ID, s.Epoch, m.commits, p, at}, "the member owns the partition", api.Code_OK, api.Code_UNKNOWN_MEMBER)
 }
 
 // locate fetches the consumer group's committed offset of partition p, and records it as the
@@ -105,17 +133,17 @@ func (m *rogueMember) locate(p int32) {
 // member ids, with an invalid epoch, or for a partition that the rogue does not own.
 func (m *rogueMember) commitLost() {
 	s := m.membership
-	id, epoch, what := s.ID, s.Epoch, "which it does not own"
+	id, epoch, what := s.ID, s.Epoch, "the member does not own the partition"
 	p := int32(m.draw(drawValue, int64(m.run.Plan.Workload.Partitions)))
 	refusals := []api.Code{api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER}
 	switch kind := m.draw(drawVariant, 6); {
 	case kind == 0 && len(m.former) > 0:
-		id, what = m.former[m.draw(drawDetail, int64(len(m.former)))], "though it was ended"
+		id, what = m.former[m.draw(drawDetail, int64(len(m.former)))], "that membership has ended"
 		epoch = 0 // the coordinator may still know the former member, but not in epoch 0
 	case kind == 1:
-		epoch, what = futureEpoch, "in an epoch that is to come"
+		epoch, what = futureEpoch, neverHad
 	case kind == 2:
-		epoch, what = 0, "in no epoch"
+		epoch, what = 0, neverHad
 	case s.Keeps[p] || s.Gives[p]:
 		m.beat()
 		return
@@ -135,10 +163,11 @@ func (m *rogueMember) commitAs() {
 	o := m.others[m.draw(drawVariant, int64(len(m.others)))]
 	p := int32(m.draw(drawValue, int64(m.run.Plan.Workload.Partitions)))
 	owned, epoch := ownership.SharedPartitions(m.run, slices.Concat(o.GetKeeps(), o.GetGives())), o.GetEpoch()
+	what := "the member does not own the partition in that epoch"
 	if owned[p] {
-		epoch = []uint64{0, futureEpoch}[m.draw(drawDetail, 2)]
+		epoch, what = []uint64{0, futureEpoch}[m.draw(drawDetail, 2)], neverHad
 	}
-	m.commit(commitment{o.GetMember(), epoch, 0, p, 0}, "which it does not own in that epoch", api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER)
+	m.commit(commitment{o.GetMember(), epoch, 0, p, 0}, what, api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER)
 }
 
 // commitOlder sends an earlier commit again, with the same sequence number but another offset. The
@@ -155,9 +184,9 @@ func (m *rogueMember) commitOlder() {
 	c := commitment{s.ID, s.Epoch, m.acknowledged, p, 0}
 	refusals := []api.Code{api.Code_STALE_COMMIT, api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER}
 	if m.draw(drawVariant, 2) == 0 {
-		m.commit(c, "in its last commit again", append(refusals, api.Code_OK)...)
+		m.commit(c, "with the sequence of the member's last commit", append(refusals, api.Code_OK)...)
 		return
 	}
 	c.sequence--
-	m.commit(c, "in a commit older than its last", refusals...)
+	m.commit(c, "with a sequence below that of the member's last commit", refusals...)
 }

@@ -30,7 +30,7 @@ func (a *Adversary) SendMalformed(node env.Endpoint, f *plan.Fault) {
 		q, what := makeBad(draw, &api.TopicRef{Name: topic}, f.Target.Partition)
 		client.ask(node, q, func(answer *api.Response) {
 			if answer != nil && answer.GetError() == nil {
-				a.run.Fail(BadInputTaken, "%s gets %s from the client raw, and answers %v", node, what, answer)
+				a.run.Fail(BadInputTaken, "%s gets %s from the client raw and must refuse it, but answers without an error: %v", node, what, answer)
 			}
 		})
 	}

@@ -221,7 +221,7 @@ func (m *rogueMember) joinAs(s *ownership.Membership, joined func(env.Time, *api
 // expect checks that an answer is a success, a retriable error, or one of the errors in may.
 func (m *rogueMember) expect(answer *api.Response, what string, may ...api.Code) {
 	if code := answer.GetError().GetCode(); code != api.Code_OK && !code.Retriable() && !slices.Contains(may, code) {
-		m.run.Fail(GoodInputRefused, "a member of group %s %s, and the answer is %v", plan.GroupName, what, answer.GetError())
+		m.run.Fail(GoodInputRefused, "the client raw, a member of group %q, %s, and gets an error that this request must not get: %v", plan.GroupName, what, answer.GetError())
 	}
 }
 
@@ -286,7 +286,7 @@ func (m *rogueMember) send(q *api.BeatRequest) {
 			s.Unknown(e)
 			m.end()
 		case e != nil:
-			m.expect(answer, "beats")
+			m.expect(answer, "sends a heartbeat")
 		default:
 			s.Answered(sent, answer.GetMembership())
 		}
@@ -305,7 +305,7 @@ func (m *rogueMember) leave() {
 func (m *rogueMember) describe() {
 	m.ask(api.NewRequest(&api.DescribeGroupRequest{Shard: shard(), Group: plan.GroupName}),
 		func(answer *api.Response) {
-			m.expect(answer, "describes it", api.Code_UNKNOWN_GROUP)
+			m.expect(answer, "asks for the list of members", api.Code_UNKNOWN_GROUP)
 			if all := answer.GetDescribeGroup(); all != nil {
 				m.others = all.GetMembers()
 			}

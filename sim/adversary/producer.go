@@ -146,21 +146,41 @@ func (p *rogueProducer) produce(producer batch.Producer, wrong string, sequence 
 		} else {
 			p.adversary.recordError(process, answer)
 		}
-		what := fmt.Sprintf("a batch of producer %d epoch %d sequence %d for %s/%d",
-			producer.ID, producer.Epoch, sequence, p.topic.GetName(), p.fault.Target.Partition)
 		switch {
 		case done != nil && code == api.Code_OK && wrong != "":
-			p.run.Fail(BadInputTaken, "%s %s, and is appended at offset %d", what, wrong, done.GetBaseOffset())
+			p.run.Fail(BadInputTaken, "%s %s (expected: %s), but is appended at offset %d",
+				p.describe(producer), wrong, p.expected(producer), done.GetBaseOffset())
 		case wrong != "":
 		case done != nil && code == api.Code_OK:
 			p.sent = append(p.sent, sent{data, done.GetBaseOffset()})
 			p.identity.Sequence += api.Sequence(len(values))
 		case answer != nil && code.Definite() && !code.Retriable():
-			p.run.Fail(GoodInputRefused, "%s is the next one, and the answer is %v", what, answer.GetError())
+			p.run.Fail(GoodInputRefused, "%s has the expected epoch and sequence, but is refused with %v", p.describe(producer), answer.GetError())
 		case !code.Definite():
 			p.identity = batch.Producer{} // it is unknown whether the batch was appended
 		}
 	})
+}
+
+// describe names a batch in a finding.
+func (p *rogueProducer) describe(producer batch.Producer) string {
+	who := fmt.Sprint("producer ", producer.ID)
+	if producer.ID >= unassignedID {
+		who = "an unknown producer"
+	}
+	return fmt.Sprintf("a batch of %s with epoch %d and sequence %d for %s/%d",
+		who, producer.Epoch, producer.Sequence, p.topic.GetName(), p.fault.Target.Partition)
+}
+
+// expected names the value that a wrong batch of a producer should have had.
+func (p *rogueProducer) expected(producer batch.Producer) string {
+	switch {
+	case producer.ID != p.identity.ID:
+		return "sequence 0"
+	case producer.Epoch != p.identity.Epoch:
+		return fmt.Sprint("epoch ", p.identity.Epoch)
+	}
+	return fmt.Sprint("sequence ", p.identity.Sequence)
 }
 
 // repeat sends an acknowledged batch again. The answer must have the same offset as the first time.
@@ -171,11 +191,11 @@ func (p *rogueProducer) repeat(nth int) {
 		done, e := answer.GetProduce(), answer.GetError()
 		switch {
 		case done != nil && e == nil && done.GetBaseOffset() != old.base:
-			p.run.Fail(BadInputTaken, "a batch that stands at offset %d of %s/%d is sent again, and is said to stand at %d",
+			p.run.Fail(BadInputTaken, "a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset, but gets offset %d",
 				old.base, p.topic.GetName(), p.fault.Target.Partition, done.GetBaseOffset())
 		case e != nil && !(e.GetCode() == api.Code_DUPLICATE_SEQUENCE && nth < len(p.sent)-remembered) && !e.GetCode().Retriable():
-			p.run.Fail(GoodInputRefused, "a batch that stands at offset %d of %s/%d is sent again, and the answer is %v",
-				old.base, p.topic.GetName(), p.fault.Target.Partition, e)
+			p.run.Fail(GoodInputRefused, "a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset (later batches: %d), but is refused with %v",
+				old.base, p.topic.GetName(), p.fault.Target.Partition, len(p.sent)-1-nth, e)
 		}
 	})
 }

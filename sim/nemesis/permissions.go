@@ -95,12 +95,26 @@ func (all *permissions) check(n *cluster.Node) {
 		i, there := slices.BinarySearchFunc(view.Users, p.user, func(u access.User, name string) int { return bytes.Compare([]byte(u.Name), []byte(name)) })
 		_, allowed := slices.BinarySearchFunc(view.Rules, p.rule(), access.Rule.Compare)
 		second := there && view.Users[i].StoredKey[0] == 2
-		switch {
-		case p.made && !p.deleted && !p.uncertain && !there, p.deleted && there, p.changed && !second,
-			p.allowed && !p.revoked && !p.uncertain && !allowed, p.revoked && allowed:
-			all.run.Fail(AccessLost, "of %s was acknowledged: made %v, allowed %v, deleted %v, other password %v, ACL deleted %v; "+
-				"and at the end, on %s, the user is there: %v, with the other password: %v, and its ACL: %v",
-				p.user, p.made, p.allowed, p.deleted, p.changed, p.revoked, n.Host.Name, there, second, allowed)
+		if what := p.contradiction(there, second, allowed); what != "" {
+			all.run.Fail(AccessLost, "%s on %s, after the restart at the end of the run", what, n.Host.Name)
 		}
 	}
+}
+
+// contradiction names an acknowledged change that a node lacks, "" if there is none. The arguments
+// say whether the node has the user, the second password, and the ACL.
+func (p *permission) contradiction(there, second, allowed bool) string {
+	switch {
+	case !there && (p.changed || p.made && !p.deleted && !p.uncertain):
+		return "the creation of " + p.user + " was acknowledged, but the user is missing"
+	case p.deleted && there:
+		return "the deletion of " + p.user + " was acknowledged, but the user still exists"
+	case p.changed && !second:
+		return "a new password of " + p.user + " was acknowledged, but the user does not have it"
+	case p.allowed && !p.revoked && !p.uncertain && !allowed:
+		return "the creation of the ACL of " + p.user + " was acknowledged, but the ACL is missing"
+	case p.revoked && allowed:
+		return "the deletion of the ACL of " + p.user + " was acknowledged, but the ACL still exists"
+	}
+	return ""
 }

@@ -101,8 +101,13 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 	if answer.GetError() != nil {
 		return
 	}
-	if own, _ := s.broker.Identity(); s.knowsFirst || named != "" && named != own {
-		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a request for cluster %q; it has heard of the first: %v", s.host.Name, s.host.Address, named, s.knowsFirst)
+	switch own, _ := s.broker.Identity(); {
+	case named != "" && named != own:
+		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a request for cluster %s, but belongs to cluster %s",
+			s.host.Name, s.host.Address, named, own)
+	case s.knowsFirst:
+		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a client's request, but must refuse it, because it has heard from the first cluster",
+			s.host.Name, s.host.Address)
 	}
 }
 
