@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -63,7 +65,7 @@ func (r *run) awaitBalance() {
 	}
 	for restless := true; restless && !r.Over(); {
 		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && r.convergence.Unbalanced() == "" }) {
-			r.Fail(Unbalanced, "%d ms after all was well: %s", r.Plan.Liveness, r.convergence.Unbalanced())
+			r.Fail(Unbalanced, "%d ms after all was well: %s", r.Plan.Liveness, cmp.Or(r.convergence.Unbalanced(), r.convergence.Explain()))
 			return
 		}
 		r.LogEvent("", "leaders are balanced")
@@ -73,7 +75,8 @@ func (r *run) awaitBalance() {
 		// sync of the file reports the error. An election after such a stop is expected, so the
 		// loop starts over.
 		if restless && r.Counts.Marks[testbed.NodeStopped] == failures {
-			r.Fail(Restless, "leadership changed hands, in a cluster that is well and whose leaders were balanced")
+			r.Fail(Restless, "%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced",
+				r.elected, r.election.Group, r.election.Term)
 		}
 	}
 }
@@ -121,7 +124,7 @@ func (r *run) endRetention() {
 	done := false
 	r.clients.Admin.EndRetention(func() { done = true })
 	if !r.Until(r.Liveness(), func() bool { return done && r.convergence.Converged() }) {
-		r.Fail(testbed.Stuck, "%d ms after it was asked for, retention does not end: %s", r.Plan.Liveness, r.missing())
+		r.Fail(testbed.Stuck, "%d ms after the request to turn retention off: %s", r.Plan.Liveness, r.missing())
 	}
 }
 
@@ -136,7 +139,7 @@ func (r *run) readAll() {
 	case reads.Missing() != "":
 		r.Fail(testbed.Stuck, "%d ms after the heal %s", r.Plan.Liveness, reads.Missing())
 	default:
-		r.Fail(testbed.Stuck, "the final reads are not done %d ms after the heal", r.Plan.Liveness)
+		r.Fail(testbed.Stuck, "the final reads are not done %d ms after the heal: %s", r.Plan.Liveness, r.missing())
 	}
 }
 

@@ -11,6 +11,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -59,6 +60,9 @@ type run struct {
 	adversary   *adversary.Adversary
 	nemesis     *nemesis.Nemesis
 	convergence *convergence.Check
+	// election is the trace event with which a node last became a leader, and elected is that node.
+	election trace.Event
+	elected  env.Endpoint
 }
 
 // Run runs a plan to its end or to the first failure.
@@ -121,7 +125,7 @@ func (r *run) foundCluster() {
 	}
 	r.clients.StartAdmin()
 	if !r.Until(foundingLimit, r.cluster.Joined) {
-		r.Fail(testbed.Stuck, "a new cluster of %d nodes is not ready after %d s: %s", r.Plan.Nodes, foundingLimit/env.Second, r.missing())
+		r.Fail(testbed.Stuck, "a new cluster of %s is not ready after %d s: %s", nodeCount(r.Plan.Nodes), foundingLimit/env.Second, r.missing())
 		return
 	}
 	created := false
@@ -132,12 +136,19 @@ func (r *run) foundCluster() {
 	}
 	r.clients.Add()
 	r.BeginFaults()
-	r.LogEvent("", "the cluster of %d nodes is ready", r.Plan.Nodes)
+	r.LogEvent("", "the cluster of %s is ready", nodeCount(r.Plan.Nodes))
 	if r.asked.Until > 0 {
 		last := r.ReadyAt() + r.asked.Until
 		r.World.Agenda.At(last, Moment)
 		r.StopAt = last + env.Microsecond - 1
 	}
+}
+
+func nodeCount(n int) string {
+	if n == 1 {
+		return "1 node"
+	}
+	return fmt.Sprint(n, " nodes")
 }
 
 // injectFaults runs the phase in which clients work and faults happen.
@@ -160,12 +171,9 @@ func (r *run) inspectRegularly() {
 
 // missing describes what the run still waits for.
 func (r *run) missing() string {
-	what := r.convergence.Missing()
-	if clients := r.clients.Missing(); clients != "" {
-		return clients + "; " + what
+	nodes, clients := r.convergence.Explain(), r.clients.Missing()
+	if nodes != "" && clients != "" {
+		return nodes + ". Also, " + clients
 	}
-	if what != "" {
-		return what
-	}
-	return fmt.Sprintf("%d operations are not answered", r.Pending())
+	return cmp.Or(nodes, clients, r.clients.Unanswered())
 }

@@ -120,6 +120,7 @@ func (r *run) traced(n *cluster.Node, e trace.Event) {
 		r.asked.Traced(r.World.Agenda.Now(), recording.Name(n.Host.Name), e)
 	}
 	if e.Name == testbed.BecameLeader {
+		r.election, r.elected = e, n.Host.Name
 		r.recordLeader(n, e)
 	}
 	r.nemesis.Traced(n, e)

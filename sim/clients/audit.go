@@ -1,8 +1,6 @@
 package clients
 
 import (
-	"fmt"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -15,10 +13,12 @@ import (
 // records are committed, it stops the members.
 type audit struct {
 	clients *Clients
-	// lag is the number of records that the group has not committed. It is valid only if known is
-	// set, which happens after all producers are done.
-	lag   api.Offset
-	known bool
+	// committed has the committed offset of each partition. It is valid only if known is set, which
+	// happens after all producers are done.
+	committed []api.Offset
+	known     bool
+	// lastError is the error of the last read, nil if it succeeded.
+	lastError *api.Error
 	// stopping: all records are committed, and the members are leaving.
 	stopping bool
 }
@@ -61,6 +61,7 @@ func (a *audit) read() {
 // records.
 func (a *audit) recordOffsets(processes []histories.Process, final bool, result core.Result) {
 	run := a.clients.run
+	a.lastError = result.Err
 	if result.Err != nil {
 		for _, process := range processes {
 			run.Recorder.Fail(run.Now(), process, result.Err.Code)
@@ -85,7 +86,7 @@ func (a *audit) recordOffsets(processes []histories.Process, final bool, result 
 	if !final {
 		return
 	}
-	a.lag, a.known = lag, true
+	a.committed, a.known = committed, true
 	if lag == 0 && !a.stopping {
 		a.stopping = true
 		a.clients.stopMembers()
@@ -98,15 +99,4 @@ func (c *Clients) stopMembers() {
 			one.Host.Do(func(env.Process) { one.member.Stop(func() { one.done = true }) })
 		}
 	}
-}
-
-// missing describes what the group still has to do.
-func (a *audit) missing() string {
-	switch {
-	case !a.known:
-		return "nobody has heard yet how far the consumer group has come"
-	case !a.stopping:
-		return fmt.Sprintf("the consumer group has not committed %d offsets", a.lag)
-	}
-	return "the members of the consumer group have not all left"
 }

@@ -67,6 +67,8 @@ type Client struct {
 	member *runner.Member
 	// attempt is how long the core waits for the answer to an attempt.
 	attempt env.Time
+	// started is when the current core began.
+	started env.Time
 	done    bool
 }
 
@@ -147,11 +149,12 @@ func (c *Clients) Heal() {
 }
 
 // Sent is called for every message between clients and nodes. It checks that each client stays with
-// one cluster, and learns the ids of created topics.
+// one cluster, and learns the ids of created topics and the heartbeats of members.
 func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 	c.Homes.check(from, to, m.GetRequest())
 	if c.Group != nil {
 		c.topics.sent(from, to, m)
+		c.Group.Contacts.Sent(from, to, m)
 	}
 }
 
@@ -160,6 +163,7 @@ func (c *Client) Done() bool { return c.done }
 
 // start gives the client a new core and continues its part of the workload.
 func (c *Client) start() {
+	c.started = c.clients.run.World.Agenda.Now()
 	c.clients.startCore(c.Host, c.attempt)
 	c.Host.Do(func(p env.Process) {
 		if c.member != nil {

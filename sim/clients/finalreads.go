@@ -54,7 +54,7 @@ func (f *FinalReads) Done() bool {
 func (f *FinalReads) Missing() string {
 	for _, s := range f.searches {
 		if !s.found {
-			return fmt.Sprintf("client %s does not find %s-%d: %v", s.client.Host.Name, s.topic.Recorded, s.partition, s.lastError)
+			return fmt.Sprintf("client %s finds no leader of %s/%d; its last error: %v", s.client.Host.Name, s.topic.Recorded, s.partition, s.lastError)
 		}
 	}
 	return ""

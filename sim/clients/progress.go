@@ -3,6 +3,9 @@ package clients
 import (
 	"fmt"
 	"slices"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
 )
 
 // Answered reports whether all clients are done, and no operation is under way.
@@ -22,10 +25,30 @@ func (c *Clients) Missing() string {
 	}
 	for _, one := range c.All {
 		if !one.done && one.runner != nil {
-			return fmt.Sprintf("client %s has %d operations to begin, and %d are under way in all", one.Host.Name, one.runner.Left(), c.run.Pending())
+			return fmt.Sprintf("client %s is not done (operations not begun: %d); %s", one.Host.Name, one.runner.Left(), c.Unanswered())
 		}
 	}
 	return ""
+}
+
+// Unanswered describes the operation that has waited longest for its answer.
+func (c *Clients) Unanswered() string {
+	text, later := "no operation waits for an answer", make(map[histories.Process]bool)
+	for _, e := range slices.Backward(c.run.Recorded.Events) {
+		if e.Kind == histories.Noted {
+			continue
+		}
+		if e.Kind == histories.Invoke && !later[e.Process] {
+			what := fmt.Sprint(e.Op)
+			if e.Op == histories.Produce || e.Op == histories.Fetch {
+				what += fmt.Sprintf(" in partition %d of %s", e.Call.Partition, e.Call.Topic)
+			}
+			text = fmt.Sprintf("the oldest operation without an answer (of %d) began %d ms ago: %s",
+				c.run.Pending(), env.Time(c.run.Now()-e.Time)/env.Millisecond, what)
+		}
+		later[e.Process] = true
+	}
+	return text
 }
 
 // GiveUp ends the operations that are not done.

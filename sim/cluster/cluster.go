@@ -86,6 +86,16 @@ func (c *Cluster) Named(host env.Endpoint) *Node {
 	return nil
 }
 
+// NameOf returns the name of the machine whose node has an id, or "node 7" if there is none.
+func (c *Cluster) NameOf(id api.NodeID) string {
+	for _, n := range c.Nodes {
+		if n.id == id {
+			return string(n.Host.Name)
+		}
+	}
+	return fmt.Sprint("node ", id)
+}
+
 // Joined reports whether all initial nodes have joined.
 func (c *Cluster) Joined() bool {
 	m := c.run.Oracle.Meta()

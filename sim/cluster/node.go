@@ -174,7 +174,7 @@ func (n *Node) Inspect() {
 
 // inspectAfter lists trace events. After each of them, the oracle immediately compares the
 // replica's state with its log.
-var inspectAfter = map[string]bool{testbed.BecameLeader: true, testbed.NodeServes: true, "snapshot installed": true}
+var inspectAfter = map[string]bool{testbed.BecameLeader: true, testbed.NodeServes: true, testbed.Installed: true}
 
 // traced handles a trace event of the node.
 func (n *Node) traced(e trace.Event) {
@@ -182,7 +182,10 @@ func (n *Node) traced(e trace.Event) {
 	n.run.LogTrace(n.Host.Name, e)
 	n.reports.traced(e)
 	if e.Name == testbed.NodeServes && n.JournalDamaged {
-		n.run.Fail(DamageIgnored, "%s serves, though it cannot read all that it has promised", n.Host.Name)
+		n.run.Fail(DamageIgnored, "%s serves, but must refuse to start, because a synced part of its journal is damaged or missing", n.Host.Name)
+	}
+	if e.Name == testbed.Installed {
+		n.run.Oracle.Installed(n.Host.Name, e.Group)
 	}
 	n.cluster.observe(n, e)
 	if inspectAfter[e.Name] {

@@ -1,6 +1,11 @@
 package cluster
 
-import "github.com/reprise-mq/reprise/broker/api"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
 
 // firstLevel is the highest cluster level that a new node supports. If the plan begins with an
 // older release, it is 0 for the initial nodes.
@@ -47,4 +52,20 @@ func (c *Cluster) Level() api.Level {
 		}
 	}
 	return max(level, c.run.Oracle.Level(api.MetaGroup))
+}
+
+// describeReleases says which level the cluster has, and which nodes run the old release.
+func (c *Cluster) describeReleases() string {
+	var old []string
+	for _, n := range c.Nodes {
+		if !n.Expelled() && n.level < api.HighestLevel {
+			old = append(old, fmt.Sprintf("%s (up to level %d)", n.Host.Name, n.level))
+		}
+	}
+	level := c.run.Oracle.Level(api.MetaGroup)
+	if len(old) == 0 {
+		return fmt.Sprintf("the cluster has level %d, and no node of it runs the old release", level)
+	}
+	return fmt.Sprintf("the cluster has level %d while the old release still runs on %s; the level may rise only when all nodes support it",
+		level, strings.Join(old, ", "))
 }

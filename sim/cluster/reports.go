@@ -93,7 +93,7 @@ func (r *reports) checkProgress(views []broker.GroupView) {
 			continue
 		}
 		if before := r.copied[v.Group]; v.Copied < before || v.Copied > v.CopyBytes {
-			r.run.Fail(CopyWentBack, "%s has copied %d of %d bytes of group %d, and had %d before", r.host.Name, v.Copied, v.CopyBytes, v.Group, before)
+			r.run.Fail(CopyWentBack, "%s reports %d of %d bytes of group %d as copied, and reported %d of the same copy before", r.host.Name, v.Copied, v.CopyBytes, v.Group, before)
 		}
 		r.copied[v.Group] = v.Copied
 	}
@@ -112,7 +112,7 @@ func (r *reports) checkLag(b *broker.Node) {
 	}
 	for _, g := range b.ConsumerGroups() {
 		if g.Lag > there {
-			r.run.Fail(PhantomLag, "%s says that group %s is behind by %d records, and has %d of all partitions", r.host.Name, g.Group, g.Lag, there)
+			r.run.Fail(PhantomLag, "%s says that group %q is behind by %d records, but all its partitions hold only %d", r.host.Name, g.Group, g.Lag, there)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (r *reports) checkCopyRate(length, piece int64) {
 		most += rate / 4
 	}
 	if ahead := r.requested.bytes; ahead > most {
-		r.run.Fail(CopiedTooFast, "%s is %d bytes ahead of the %d a second that it may copy", r.host.Name, ahead, limit)
+		r.run.Fail(CopiedTooFast, "%s may copy %d bytes a second, and has asked for %d bytes beyond that rate; %d are tolerated", r.host.Name, limit, ahead, most)
 	}
 }
 

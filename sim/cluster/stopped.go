@@ -35,7 +35,7 @@ func (n *Node) checkAfterStep() {
 func (n *Node) handleStop(err error) {
 	switch {
 	case errors.Is(err, command.ErrNewer):
-		n.run.Fail(oracle.AboveLevel, "%s: %v", n.Host.Name, err)
+		n.run.Fail(oracle.AboveLevel, "%s stops: %s. Its error: %v", n.Host.Name, n.cluster.describeReleases(), err)
 		n.Kill()
 	case n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO):
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
@@ -53,7 +53,7 @@ func (n *Node) handleStop(err error) {
 		n.Kill()
 		n.run.World.Agenda.After(restartPause, n.Boot)
 	default:
-		n.run.Fail(NodeFailed, "%s: %v", n.Host.Name, err)
+		n.run.Fail(NodeFailed, "%s stops with an error that no fault justifies: %v", n.Host.Name, err)
 		n.Kill()
 		if n.run.BlackBox {
 			n.run.World.Agenda.After(restartPause, n.Boot)

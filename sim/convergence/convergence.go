@@ -58,11 +58,11 @@ func (c *Check) Missing() string {
 func (c *Check) Damage() string {
 	for _, n := range c.cluster.Nodes {
 		if name := n.Host.Disk.DamagedFile(); name != "" && !n.Expelled() && !strings.HasPrefix(name, cluster.JournalFolder) {
-			return fmt.Sprintf("%s: %s is damaged still", n.Host.Name, name)
+			return fmt.Sprintf("%s has not repaired its damaged file %s", n.Host.Name, name)
 		}
 		for _, name := range n.Host.Disk.Incomplete() {
 			if !n.Expelled() && c.run.Oracle.Needed(n.Host.Name, name) {
-				return fmt.Sprintf("%s: %s is missing still, or its end", n.Host.Name, name)
+				return fmt.Sprintf("%s has not restored %s, which a fault deleted or cut short", n.Host.Name, name)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (c *Check) absentNode() string {
 			// A removed node that does not serve is tolerated. It may have no way to learn of its
 			// removal: if its meta log is damaged, it knows no other node to ask.
 		case n.Expelled():
-			return fmt.Sprintf("%s is out of the cluster, and runs on", n.Host.Name)
+			return fmt.Sprintf("%s was removed from the cluster, but still serves", n.Host.Name)
 		case !b.Serves():
 			return fmt.Sprintf("%s has not joined yet, or does not serve again", n.Host.Name)
 		}

@@ -46,7 +46,7 @@ func (c *Check) missingInGroup(id api.GroupID, replicas []replica) string {
 		return fmt.Sprintf("group %d: %s", id, what)
 	}
 	if have, want := c.run.Oracle.Level(id), c.cluster.Level(); have != want {
-		return fmt.Sprintf("group %d has level %d, and all nodes know %d", id, have, want)
+		return fmt.Sprintf("group %d has level %d, although all nodes support level %d", id, have, want)
 	}
 	hasLeader := false
 	for _, member := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
@@ -69,7 +69,7 @@ func (c *Check) missingInGroup(id api.GroupID, replicas []replica) string {
 // difference, and returns "" if they are equal.
 func (c *Check) wrongConf(id api.GroupID, conf *raftpb.ConfState) string {
 	if len(conf.GetVotersOutgoing()) > 0 {
-		return "its configuration is joint"
+		return "a change of its voters has begun and not ended (a joint configuration)"
 	}
 	m := c.run.Oracle.Meta()
 	var voters, learners []api.ReplicaID
@@ -85,7 +85,7 @@ func (c *Check) wrongConf(id api.GroupID, conf *raftpb.ConfState) string {
 	}{{"voters", conf.GetVoters(), voters}, {"learners", conf.GetLearners(), learners}} {
 		have, want := slices.Sorted(slices.Values(kind.have)), numbers(kind.want)
 		if !slices.Equal(have, want) {
-			return fmt.Sprintf("%s %v, and %v are wanted", kind.name, have, want)
+			return "its " + kind.name + " are not those that meta wants"
 		}
 	}
 	if id != api.MetaGroup && m.PartitionOf(id).Changing() {
@@ -121,15 +121,15 @@ func (c *Check) Unbalanced() string {
 				continue // a sole replica sends no raft messages, so the oracle sees no leader
 			}
 			if !ok || c.cluster.Named(host).MemberID() != first {
-				return fmt.Sprintf("%s is led by %s, and node %d is its preferred leader", p, cmp.Or(host, "nobody"), first)
+				return fmt.Sprintf("%s is led by %s, but its preferred leader is %s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first))
 			}
 			if p.Replicas[0].Elected {
 				continue
 			}
 			for _, other := range p.Replicas {
 				if preferred[first] > preferred[other.Node]+1 {
-					return fmt.Sprintf("node %d is to lead %d partitions, %s among them, and node %d is to lead %d",
-						first, preferred[first], p, other.Node, preferred[other.Node])
+					return fmt.Sprintf("%s is the preferred leader of %d partitions, %s among them, and %s of only %d; they may differ by 1",
+						c.cluster.NameOf(first), preferred[first], p, c.cluster.NameOf(other.Node), preferred[other.Node])
 				}
 			}
 		}

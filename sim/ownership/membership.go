@@ -75,8 +75,8 @@ func (m *Membership) Answered(sent env.Time, answer *api.MembershipResponse) {
 	keeps, gives := SharedPartitions(run, answer.GetKeeps()), SharedPartitions(run, answer.GetGives())
 	for _, p := range m.owned() {
 		if _, given := m.givenIn[p]; !given && !keeps[p] && !gives[p] {
-			run.Fail(LeaseBroken, "member %d owns partition %d in epoch %d, has not given it up, and in epoch %d does not own it",
-				m.ID, p, m.Epoch, answer.GetEpoch())
+			run.Fail(LeaseBroken, "member %d loses partition %d of %s without having given it up: the coordinator lists it in epoch %d, and not in epoch %d",
+				m.ID, p, run.Plan.Workload.Topic, m.Epoch, answer.GetEpoch())
 		}
 	}
 	m.Epoch, m.Keeps, m.Gives = answer.GetEpoch(), keeps, gives
@@ -167,8 +167,8 @@ func (m *Membership) isSessionOpen() bool {
 // neither the session timeout nor the rebalance timeout can have expired yet.
 func (m *Membership) Unknown(what *api.Error) {
 	if m.isSessionOpen() {
-		m.judge.run.Fail(LeaseBroken, "member %d beats in time, and %d ms before its session can be over it is told %v",
-			m.ID, (m.ownsUntil-m.judge.run.World.Agenda.Now())/env.Millisecond, what)
+		m.judge.run.Fail(LeaseBroken, "member %d is removed only %d ms after a confirmed heartbeat, although its session timeout is %d ms: it is told %v",
+			m.ID, (m.judge.run.World.Agenda.Now()-m.LastAnswered)/env.Millisecond, m.Session/env.Millisecond, what)
 	}
 }
 
@@ -187,7 +187,7 @@ func (m *Membership) Fenced(what *api.Error) {
 func (m *Membership) JoinedAnew(id uint64) {
 	retaken := m.replaces && restartsMembers(m.judge.run.Plan)
 	if m.isSessionOpen() && !retaken {
-		m.judge.run.Fail(LeaseBroken, "member %d joins again by its token, and is member %d", m.ID, id)
+		m.judge.run.Fail(LeaseBroken, "member %d repeats its join with the same token and must keep its id, but becomes member %d", m.ID, id)
 	}
 }
 

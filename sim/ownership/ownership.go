@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -34,6 +33,8 @@ type Judge struct {
 	// Replaceable is the instance name of a member that another client may replace for good. It is
 	// "" if the group needs all its members.
 	Replaceable string
+	// Contacts has the last heartbeat of each member.
+	Contacts *Contacts
 
 	run *testbed.Run
 	// isStatic reports whether a member has an instance name.
@@ -55,7 +56,10 @@ type owner struct{ member, epoch uint64 }
 
 // New makes the judge of a run's consumer group.
 func New(run *testbed.Run, isStatic func(member uint64) bool) *Judge {
-	return &Judge{run: run, isStatic: isStatic, latest: make(map[int32]uint64), owners: make(map[core.TopicPartition]owner)}
+	return &Judge{
+		Contacts: newContacts(run), run: run, isStatic: isStatic,
+		latest: make(map[int32]uint64), owners: make(map[core.TopicPartition]owner),
+	}
 }
 
 // Observe checks an event of the clients' history.
@@ -75,8 +79,8 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 	j.latest[p] = member
 	for _, m := range j.memberships {
 		if m.ID != member && m.Owns(p) {
-			j.run.Fail(LeaseBroken, "member %d begins to read partition %d of %s, which is member %d's for %d ms more at least",
-				member, p, j.run.Plan.Workload.Topic, m.ID, (m.ownsUntil-j.run.World.Agenda.Now())/env.Millisecond)
+			j.run.Fail(LeaseBroken, "member %d begins to read partition %d of %s, which member %d still owns and has not given up: %s",
+				member, p, j.run.Plan.Workload.Topic, m.ID, j.Contacts.Describe(m.ID))
 		}
 	}
 }
@@ -87,8 +91,8 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 	latest, known := j.latest[p]
 	if known && latest != member && !j.isStatic(member) {
-		j.run.Fail(LeaseBroken, "member %d is handed records of partition %d of %s, which member %d has begun to read",
-			member, p, j.run.Plan.Workload.Topic, latest)
+		j.run.Fail(LeaseBroken, "member %d is still handed records of partition %d of %s, which member %d has begun to read: %s",
+			member, p, j.run.Plan.Workload.Topic, latest, j.Contacts.Describe(member))
 	}
 }
 
@@ -104,7 +108,7 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	before := j.owners[p.TopicPartition]
 	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && equalClocks(j.run.Plan) {
-		j.run.Fail(Unfenced, "member %d begins to read partition %d of %s in epoch %d, and member %d did in epoch %d before",
+		j.run.Fail(Unfenced, "member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)
 	}
 	j.owners[p.TopicPartition] = owner{member, p.Epoch}

@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -135,4 +136,24 @@ func TestEpochs(t *testing.T) {
 		g.judge.checkEpoch(uint64(member), p)
 	}
 	g.want(t, Unfenced)
+}
+
+// A member that reads on after its session is reported with its timeout and its last contact.
+func TestLastContactIsNamed(t *testing.T) {
+	g := newGroup(t)
+	send := func(q *api.Request) {
+		g.judge.Contacts.Sent("m1#1", "n1", &api.Message{Body: &api.Message_Request{Request: q}})
+	}
+	send(api.NewRequest(&api.JoinGroupRequest{SessionMs: 10_000}))
+	joined := &api.Response{Body: &api.Response_Membership{Membership: &api.MembershipResponse{Member: 1}}}
+	g.judge.Contacts.Sent("n1", "m1#1", &api.Message{Body: &api.Message_Response{Response: joined}})
+	g.pass(11 * env.Second)
+	send(api.NewRequest(&api.BeatRequest{Member: 1}))
+	g.pass(env.Second)
+	g.beginReading()
+	g.judge.checkRecordReceiver(1, 0)
+	want := "heartbeat 1000 ms ago, and the coordinator last confirmed one 12000 ms ago, longer than the session timeout of 10000 ms"
+	if v := g.Violation(); v == nil || !strings.HasSuffix(v.Message, want) {
+		t.Errorf("%+v", v)
+	}
 }

@@ -15,6 +15,7 @@ const (
 	BecameLeader = "became leader"
 	CopyBegun    = "snapshot copy begun"
 	DamageFound  = "damaged segment found"
+	Installed    = "snapshot installed"
 	NodeServes   = "node serves"
 	NodeStopped  = "node failed" // by itself, because of an error
 )

@@ -96,7 +96,7 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 	}
 	r.World.Run(end, func() bool {
 		if r.World.Agenda.Taken() >= maxEvents {
-			r.Fail(Stuck, "%d events, and no end", maxEvents)
+			r.Fail(Stuck, "the run has not ended after %d events, so something probably repeats without end", maxEvents)
 			return true
 		}
 		came = came || done()

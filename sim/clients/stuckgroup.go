@@ -1,0 +1,88 @@
+package clients
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// missing describes what the group still has to do.
+func (a *audit) missing() string {
+	switch {
+	case !a.stopping && a.lastError != nil:
+		return fmt.Sprintf("the committed offsets of group %q cannot be read: %v", plan.GroupName, a.lastError)
+	case !a.known:
+		return fmt.Sprintf("the committed offsets of group %q have not been read since the last produce", plan.GroupName)
+	case !a.stopping:
+		return a.describeLag()
+	}
+	var open []string
+	for _, one := range a.clients.All {
+		if !one.done {
+			open = append(open, string(one.Host.Name))
+		}
+	}
+	if len(open) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("group %q has committed all records, but closing the consumer does not end on %s", plan.GroupName, strings.Join(open, ", "))
+}
+
+// describeLag names the partitions that are not committed to their ends, and describes their owners.
+func (a *audit) describeLag() string {
+	c, run := a.clients, a.clients.run
+	members := run.Oracle.Members(plan.GroupName)
+	var partitions, owners []string
+	for p, committed := range a.committed {
+		start, end := c.cluster.LogBounds(api.Partition(p))
+		if max(committed, start) == end {
+			continue
+		}
+		progress := fmt.Sprintf("is committed up to %d", committed)
+		if committed == histories.NoOffset {
+			progress = "has no commit"
+		}
+		member, state := ownerOf(members, consumergroup.Partition{Topic: run.SharedTopic(), Number: api.Partition(p)})
+		partitions = append(partitions, fmt.Sprintf("partition %d of %s ends at offset %d, %s, and %s", p, run.Plan.Workload.Topic, end, progress, state))
+		if text := c.describeMember(member); member != 0 && !slices.Contains(owners, text) {
+			owners = append(owners, text)
+		}
+	}
+	return fmt.Sprintf("group %q is not done. At the coordinator, %s%s", plan.GroupName, strings.Join(partitions, "; "), strings.Join(owners, ""))
+}
+
+// ownerOf returns the member that owns a partition, 0 if none does, and the same in words.
+func ownerOf(members []consumergroup.MemberInfo, p consumergroup.Partition) (uint64, string) {
+	for _, m := range members {
+		switch {
+		case slices.Contains(m.Keeps, p):
+			return uint64(m.ID), fmt.Sprintf("belongs to member %d", m.ID)
+		case slices.Contains(m.Gives, p):
+			return uint64(m.ID), fmt.Sprintf("belongs to member %d, which has to give it up", m.ID)
+		}
+	}
+	return 0, fmt.Sprintf("belongs to nobody (members: %d)", len(members))
+}
+
+// describeMember says whether an owner is alive, in a sentence to append to another.
+func (c *Clients) describeMember(member uint64) string {
+	text := ". The owner " + c.Group.Contacts.Describe(member)
+	name, beat := c.Group.Contacts.LastBeat(member)
+	state := "is running"
+	switch i := slices.IndexFunc(c.All, func(one *Client) bool { return one.Host.Name == name }); {
+	case name == "":
+		return text
+	case i < 0:
+		state = "is a rogue, and has stopped"
+	case !c.All[i].Host.Up():
+		state = "is down"
+	case c.All[i].started > beat:
+		state = "has restarted since"
+	}
+	return fmt.Sprintf("%s; its client %s %s", text, name, state)
+}

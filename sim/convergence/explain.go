@@ -1,0 +1,73 @@
+package convergence
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// Explain returns what Missing does, and adds the state of the first raft group that has not
+// recovered. It is slower than Missing, so it is meant for a run that has failed.
+func (c *Check) Explain() string {
+	text, all := c.Missing(), c.replicas()
+	for _, id := range c.wantedGroups() {
+		what := c.missingInGroup(id, all[id])
+		if _, _, known := c.run.Oracle.Conf(id); what == "" || !known {
+			continue
+		}
+		if what != text {
+			text += "; " + what
+		}
+		return fmt.Sprintf("%s. It has %s. %s. %s", text, c.run.Oracle.DescribeConf(id), c.wanted(id), progress(all[id]))
+	}
+	return text
+}
+
+// wanted describes what meta wants of a group's replicas.
+func (c *Check) wanted(id api.GroupID) string {
+	m := c.run.Oracle.Meta()
+	var wishes []string
+	if id == api.MetaGroup {
+		voters, learners := m.MetaConfig()
+		for _, r := range voters {
+			wishes = append(wishes, c.cluster.NameOf(api.NodeID(r))+" as a voter")
+		}
+		for _, r := range learners {
+			wishes = append(wishes, c.cluster.NameOf(api.NodeID(r))+" as a learner")
+		}
+		return "Meta wants " + strings.Join(wishes, ", ")
+	}
+	for _, r := range m.PartitionOf(id).Replicas {
+		switch name := c.cluster.NameOf(r.Node); {
+		case r.Removing:
+			wishes = append(wishes, fmt.Sprintf("remove %s (replica %d)", name, r.ID))
+		case r.Adding:
+			wishes = append(wishes, fmt.Sprintf("add %s (replica %d)", name, r.ID))
+		default:
+			wishes = append(wishes, "keep "+name)
+		}
+	}
+	return "Meta wants to " + strings.Join(wishes, ", ")
+}
+
+// progress says which of a group's running replicas is the leader, and how far each has come.
+func progress(replicas []replica) string {
+	if len(replicas) == 0 {
+		return "No replica runs"
+	}
+	var all []string
+	for _, r := range replicas {
+		text := fmt.Sprintf("%d on %s", r.Applied, r.node.Host.Name)
+		switch {
+		case r.Leads:
+			text += fmt.Sprintf(" (the leader in term %d)", r.Term)
+		case r.CopyBytes > 0:
+			text += fmt.Sprintf(" (has copied %d of a snapshot's %d bytes)", r.Copied, r.CopyBytes)
+		case r.Folder == "":
+			text += " (waits for a snapshot)"
+		}
+		all = append(all, text)
+	}
+	return "Entries applied: " + strings.Join(all, ", ")
+}

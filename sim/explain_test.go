@@ -1,0 +1,47 @@
+package sim
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/tracehash"
+	"github.com/reprise-mq/reprise/sim/world"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// All members of the consumer group die, and later a node. What the run waits for names first the
+// owners of partitions, and then the replicas.
+func TestMissingIsExplained(t *testing.T) {
+	p, err := plan.GenerateWorkload(workloads.Group, 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Nodes, p.Faults, p.Safety = 3, nil, 2000
+	r := &run{}
+	w := world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r})
+	defer w.Close()
+	r.setUp(p, w, Options{})
+	want := func(pattern string) {
+		t.Helper()
+		if got := r.missing(); !regexp.MustCompile(pattern).MatchString(got) {
+			t.Errorf("%q does not match %q", got, pattern)
+		}
+	}
+	r.foundCluster()
+	r.injectFaults()
+	for _, member := range r.clients.All[p.Workload.Clients:] {
+		member.Crash()
+	}
+	r.Until(500*env.Millisecond, func() bool { return false })
+	all := r.clients.All
+	r.clients.All = all[:p.Workload.Clients]
+	r.clients.GiveUp() // of the producers only
+	r.clients.All = all
+	r.EndFaults()
+	r.Until(700*env.Millisecond, func() bool { return false })
+	want(`partition \d+ of log ends at .* belongs to member \d+.* session timeout of \d+ ms; its client m\d is down`)
+	r.cluster.Nodes[2].Kill()
+	want(`runs nowhere. It has voters .*n3:9092 \(replica \d\).* Meta wants .* Entries applied: \d+ on n1`)
+}

@@ -1,0 +1,91 @@
+package ownership
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// Contacts remembers the last heartbeat of each member, and the last answer. A join counts as a
+// heartbeat. Only the texts of findings depend on Contacts.
+type Contacts struct {
+	run     *testbed.Run
+	members map[uint64]*contact
+	// pending are the heartbeats without an answer.
+	pending map[testbed.RequestKey]*contact
+}
+
+// contact is what passed between one member and the coordinator. Its times are times of sending, so
+// the messages may have been lost.
+type contact struct {
+	connection             env.Endpoint
+	session, beat, renewed env.Time
+	// refusal is the code of the last answer.
+	refusal api.Code
+}
+
+func newContacts(run *testbed.Run) *Contacts {
+	return &Contacts{run: run, members: make(map[uint64]*contact), pending: make(map[testbed.RequestKey]*contact)}
+}
+
+// Sent is called for every message between clients and nodes.
+func (all *Contacts) Sent(from, to env.Endpoint, m *api.Message) {
+	var c *contact
+	switch q := m.GetRequest(); {
+	case q.GetJoinGroup() != nil:
+		c = &contact{session: env.Time(q.GetJoinGroup().GetSessionMs()) * env.Millisecond}
+	case q.GetBeat() != nil:
+		c = all.members[q.GetBeat().GetMember()]
+	case m.GetResponse().GetMembership() != nil || m.GetResponse().GetError() != nil:
+		all.answered(to, m.GetResponse())
+	}
+	if c != nil {
+		c.connection, c.beat = from, all.run.World.Agenda.Now()
+		all.pending[testbed.RequestKey{Client: from, ID: m.GetRequest().GetId()}] = c
+	}
+}
+
+func (all *Contacts) answered(to env.Endpoint, answer *api.Response) {
+	key := testbed.RequestKey{Client: to, ID: answer.GetId()}
+	c := all.pending[key]
+	if c == nil {
+		return
+	}
+	delete(all.pending, key)
+	if c.refusal = answer.GetError().GetCode(); c.refusal == api.Code_OK {
+		c.renewed = all.run.World.Agenda.Now()
+		all.members[answer.GetMembership().GetMember()] = c
+	}
+}
+
+// LastBeat returns the client that sent a member's last heartbeat, and when. The client is "" if no
+// join of the member was answered.
+func (all *Contacts) LastBeat(member uint64) (client env.Endpoint, at env.Time) {
+	c := all.members[member]
+	if c == nil {
+		return "", 0
+	}
+	host, _, _ := strings.Cut(string(c.connection), "#")
+	return env.Endpoint(host), c.beat
+}
+
+// Describe compares a member's session timeout with its last contact with the coordinator.
+func (all *Contacts) Describe(member uint64) string {
+	c, now := all.members[member], all.run.World.Agenda.Now()
+	if c == nil {
+		return fmt.Sprintf("no join of member %d was answered", member)
+	}
+	relation := "within"
+	if now-c.renewed > c.session {
+		relation = "longer than"
+	}
+	text := fmt.Sprintf("member %d sent its last heartbeat %d ms ago, and the coordinator last confirmed one %d ms ago, %s the session timeout of %d ms",
+		member, (now-c.beat)/env.Millisecond, (now-c.renewed)/env.Millisecond, relation, c.session/env.Millisecond)
+	if c.refusal != api.Code_OK {
+		text += fmt.Sprintf(" (the last answer was %s)", c.refusal)
+	}
+	return text
+}
