@@ -29,6 +29,11 @@ var causes = map[string][]string{
 		"leader in term 2", "but n3 leads in term 3", "fetch.(*Partition).Fetch",
 	},
 	"lost-topic":        {"WRONG_CLUSTER", "c1 sends second1: metadata", "(second1 answered)"},
+	"mark-not-durable":  {"n1 writes 131 bytes to segment 1 of meta", "n1 has synced 131 bytes"},
+	"live-replay":       {"cluster of 1 node is", "n1 starts again"},
+	"damage-left":       {"the end of 1 segment)", "is cut short", "has restored a damaged segment of log/2"},
+	"stale-address":     {"n1 now takes 10.0.1.3:9092 for the address of n3"},
+	"brought-back":      {"the 6 of 20", "log/0: move", "What led there:"},
 	"commit-phantom":    {">", "begins to read log/0 at offset 1"},
 	"wrong-time-offset": {"looked for time stamp 17"},
 }

@@ -2,46 +2,32 @@ package story
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
-	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // choose returns the events that say most about a failure, in the order in which they happened. It
 // sets Line.Wrong on the event at which the failure showed: the event in which an oracle found the
 // failure, or the last of the operations that prove it.
 func (v *valuer) choose(until env.Time) []Line {
-	var found []candidate
-	r := v.recording
-	for i := range r.Events {
-		e := &r.Events[i]
-		if e.At > until {
-			break
-		}
-		text, worth := v.value(i)
-		if until-e.At > recent && worth >= little && worth < most {
-			worth = least + worth/least
-		}
-		if worth >= least && !v.repeats(found, e, text) {
-			found = append(found, candidate{i, longID.ReplaceAllString(text, "$1"), worth})
-		}
-		if i == r.Found-1 {
-			found = v.markFailure(found, i)
-			break // later events follow the failure, even if they have the same time
-		}
+	r, n := v.recording, namer{v.recording, v.history}
+	// Events after r.Found follow the failure, even if they have the same time.
+	for v.end < len(r.Events) && r.Events[v.end].At <= until && (r.Found == 0 || v.end < r.Found) {
+		v.end++
 	}
-	if v.story.Name == string(testbed.Stuck) {
+	found := v.fold(v.candidates(until))
+	if v.about.members {
+		found = append(found, v.lastHeartbeats(r.Events[:v.end])...)
+	} else if v.about.stuck && v.about.path == "" {
+		found = append(found, v.lastStates()...)
+	}
+	if v.about.stuck {
 		found = append(found, v.silences()...)
 	}
-	// Of two events with the same relevance score (worth), prefer the later one. It is closer to
-	// the failure.
-	slices.SortStableFunc(found, func(a, b candidate) int {
-		return cmp.Or(-cmp.Compare(a.worth, b.worth), -cmp.Compare(a.event, b.event))
-	})
-	found = found[:min(len(found), MaxLines)]
-	slices.SortFunc(found, func(a, b candidate) int { return cmp.Compare(a.event, b.event) })
+	found = best(found, MaxLines)
 	last := len(found) - 1
 	for last >= 0 && found[last].worth < 2*most {
 		last--
@@ -51,10 +37,47 @@ func (v *valuer) choose(until env.Time) []Line {
 	}
 	var lines []Line
 	for i, c := range found {
-		wrong := i == last
-		lines = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event, Wrong: wrong})
+		text := n.line(c.text)
+		if c.folded > 0 {
+			text += fmt.Sprintf(" (and %d more like it)", c.folded)
+		}
+		lines = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: text, Event: c.event, Wrong: i == last})
 	}
 	return lines
+}
+
+// candidates returns the events up to the failure that may be worth telling.
+func (v *valuer) candidates(until env.Time) (found []candidate) {
+	r := v.recording
+	// A run is called stuck long after the heal, and the cause is usually before the heal.
+	if healed := slices.IndexFunc(r.Events[:v.end], func(e recording.Event) bool { return e.Text == recording.Healed }); healed >= 0 && v.about.stuck {
+		until = r.Events[healed].At
+	}
+	for i := range v.end {
+		e := &r.Events[i]
+		text, worth := v.value(i)
+		if until-e.At > recent && worth >= least && worth < most {
+			worth = least + worth/least - 2 // what scored least is dropped
+		}
+		if worth >= least && !v.repeats(found, e, text) {
+			found = append(found, candidate{event: i, text: text, worth: worth})
+		}
+		if i == r.Found-1 {
+			found = v.markFailure(found, i, text)
+		}
+	}
+	return found
+}
+
+// best returns the n candidates with the highest relevance scores, in the order of their events. Of
+// two with the same score it prefers the later one, which is closer to the failure.
+func best(found []candidate, n int) []candidate {
+	slices.SortStableFunc(found, func(a, b candidate) int {
+		return cmp.Or(-cmp.Compare(a.worth, b.worth), -cmp.Compare(a.event, b.event))
+	})
+	found = found[:min(len(found), n)]
+	slices.SortStableFunc(found, func(a, b candidate) int { return cmp.Compare(a.event, b.event) })
+	return found
 }
 
 // repeats reports whether a candidate of the last 10 ms has the same text as e. That happens, for
@@ -75,20 +98,21 @@ func (v *valuer) repeats(found []candidate, e *recording.Event, text string) boo
 // markFailure gives the highest relevance score to event i, after which an oracle found the
 // failure. Some checks run only when the process returns, a few events after the cause. So if the
 // last candidate has the same time as event i and a high score, that candidate is marked instead.
-func (v *valuer) markFailure(found []candidate, i int) []candidate {
+// text describes event i, and may be "".
+func (v *valuer) markFailure(found []candidate, i int, text string) []candidate {
 	r := v.recording
 	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {
 		found[n-1].worth = 3 * most
 		return found
 	}
 	e := &r.Events[i]
-	text := Event(r, v.history, e)
+	text = cmp.Or(text, diskWords(r, e), Event(r, v.history, e))
 	if e.Kind == recording.Arrived {
 		if sent := slices.IndexFunc(r.Events, func(m recording.Event) bool { return m.Message == e.Message }); sent < i {
 			text = e.Host + " receives from " + e.Peer + " " + detail(&r.Events[sent])
 		}
 	}
-	return append(found, candidate{i, longID.ReplaceAllString(shorten(text), "$1"), 3 * most})
+	return append(found, candidate{event: i, text: shorten(text), worth: 3 * most})
 }
 
 // recent is the period before the failure in which events keep their full relevance score. Earlier
@@ -111,4 +135,6 @@ type candidate struct {
 	event int
 	text  string
 	worth int
+	// folded counts the similar events shortly before, for which this one stands too.
+	folded int
 }

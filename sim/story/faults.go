@@ -3,6 +3,7 @@ package story
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -16,40 +17,15 @@ const faultPrefix = "fault: "
 // needs every fault. A plan that was not shrunk has dozens.
 const maxFaults = 6
 
-// effects explains the kinds of faults whose names leave open what happens.
-var effects = map[plan.Kind]string{
-	plan.Crash:         "it loses power, and with it what was not synced",
-	plan.Kill:          "its process ends, and its disk keeps all writes",
-	plan.Pause:         "its process stands still, and then goes on",
-	plan.Freeze:        "its clock stands still",
-	plan.Isolate:       "it is cut off from the other nodes, but not from clients",
-	plan.CutOff:        "it is cut off from nodes and clients",
-	plan.OneWay:        "its links to the other nodes work in one direction only",
-	plan.Flap:          "its links to the other nodes break again and again",
-	plan.Bridge:        "it alone reaches both halves of the other nodes",
-	plan.Ring:          "each node reaches only its neighbours",
-	plan.Weather:       "messages are delayed, lost or doubled",
-	plan.Misdirect:     "a write to a segment goes to a wrong place",
-	plan.StaleRead:     "reads of segments miss a write",
-	plan.JournalRot:    "it is killed, and a bit of its journal flips",
-	plan.OldImage:      "a removed node starts on its old disk",
-	plan.SecondCluster: "it loses its disk, and founds another cluster at its old address",
-	plan.RogueProducer: "the client raw breaks the rules of sequences and epochs",
-	plan.RogueMember:   "the client raw joins the group, and breaks its rules",
-	plan.Move:          "an operator moves a replica to another node",
-	plan.Leave:         "its replicas move away, and it leaves the cluster",
-	plan.RetainTime:    "the topic keeps records for so many ms",
-	plan.RetainBytes:   "the topic keeps so many bytes",
-	plan.Permit:        "an operator changes users and ACLs",
-}
-
-// faults returns the latest faults that struck until a time, and a title that says whether the
-// failure needs them.
-func faults(p *plan.Plan, r *recording.Recording, until env.Time) (title string, lines []Line) {
-	for i := range r.Events {
-		if e := &r.Events[i]; e.At <= until && isFault(e) {
-			lines = append(lines, Line{Micros: r.Micros(e), Text: fault(e), Event: i})
-		}
+// faults returns the faults before the failure that are closest to it, and a title that says whether
+// the failure needs them. Call it after choose.
+func (v *valuer) faults(p *plan.Plan) (title string, lines []Line) {
+	r, limit := v.recording, maxFaults
+	if p.Minimal {
+		limit = len(v.struck)
+	}
+	for _, c := range best(v.struck, limit) {
+		lines = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event})
 	}
 	switch {
 	case len(p.Faults) == 0:
@@ -61,23 +37,48 @@ func faults(p *plan.Plan, r *recording.Recording, until env.Time) (title string,
 	default:
 		title = "Faults, of which shrinking may remove some"
 	}
-	if len(lines) > maxFaults && !p.Minimal {
-		return fmt.Sprintf("%s (the last %d of %d):", title, maxFaults, len(lines)), lines[len(lines)-maxFaults:]
+	if len(lines) < len(v.struck) {
+		title += fmt.Sprintf(" (the %d of %d that are closest to the failure)", len(lines), len(v.struck))
 	}
 	return title + ":", lines
 }
 
 func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPrefix) }
 
+// ofFault returns the relevance score of a fault. It is high if the fault hits what the failure is
+// about, and falls with each second between the two.
+func (v *valuer) ofFault(e *recording.Event) int {
+	const perSecond = 3
+	kind, worth := plan.Kind(faultText.FindStringSubmatch(e.Text)[1]), 0
+	switch target := e.Host; {
+	case kind == plan.Malformed && !v.about.names(rogue):
+	case target == "", strings.Contains(target, " "): // such as "all links" and "3 nodes"
+		worth = some
+	case v.about.names(target), target == v.story.Partition, target == v.about.user, kind == plan.RogueMember && v.about.members:
+		worth = most
+	case v.holders[target]:
+		worth = aLot
+	case target == incarnation.ReplaceAllString(v.story.Partition, ""):
+		worth = (some + aLot) / 2
+	case nodeName.MatchString(target) && (v.story.Partition == "" || v.about.members):
+		worth = some
+	}
+	return worth - perSecond*int((v.recording.Events[v.end-1].At-e.At)/env.Second)
+}
+
+// faultText matches the text of every fault: its kind, length, moment, strength, and the rest.
+var faultText = regexp.MustCompile(`^` + faultPrefix + `([\w-]*)( for \d+ ms)?(?: \d+ us after (\w+))?(?:, strength (\d+))?(.*)`)
+
 // fault says in words where a fault strikes, and what it does.
 func fault(e *recording.Event) string {
-	target, text := cmp.Or(e.Host, "the cluster"), strings.TrimPrefix(e.Text, faultPrefix)
-	if target == "1 nodes" {
-		target = "1 node" // corrected here, because the original text is in the trace hash
+	found := faultText.FindStringSubmatch(e.Text)
+	kind, length, moment, strength, rest := plan.Kind(found[1]), found[2], found[3], cmp.Or(found[4], "0"), found[5]
+	text := fmt.Sprintf("%s: %s%s%s", cmp.Or(e.Host, "the cluster"), kind, length, rest)
+	if moment != "" {
+		text += ", aimed at " + cmp.Or(moments[plan.Moment(moment)], moment)
 	}
-	kind, _, _ := strings.Cut(text, " ")
-	if effect := effects[plan.Kind(strings.TrimSuffix(kind, ","))]; effect != "" {
-		return fmt.Sprintf("%s: %s (%s)", target, text, effect)
+	if effect := cmp.Or(variants[variant{kind, strength}], effects[kind]); effect != "" {
+		text += " (" + strings.ReplaceAll(effect, "#", strength) + ")"
 	}
-	return target + ": " + text
+	return plain(text)
 }

@@ -2,6 +2,7 @@ package story
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,10 +23,11 @@ type namer struct {
 var (
 	groupNumber = regexp.MustCompile(`\bgroup (\d+)\b`)
 	valueNumber = regexp.MustCompile(`\b[vV]alue (\d+)\b`)
+	// namedGroup matches the number of a raft group after the name of its partition.
+	namedGroup = regexp.MustCompile(`(/\d+) \(group \d+\)`)
 	// aloneNumber matches a record's value without the word "value" before it, as in "produce
-	// 5497558146560". Timestamps have as many digits. Their match includes the preceding words, so
-	// that it does not parse as a number and stays unchanged.
-	aloneNumber = regexp.MustCompile(`(?:time |stamp |there has )?\b\d{13,15}\b`)
+	// 5497558146560". Timestamps and epochs may have as many digits.
+	aloneNumber = regexp.MustCompile(`\b\d{13,15}\b`)
 	// operationNumber matches the beginning of an operation in a message of the checker.
 	operationNumber = regexp.MustCompile(`\boperation (\d+) \(process \d+: `)
 	eventNumber     = regexp.MustCompile(`\bevent \d+(?: to \d+)?`)
@@ -37,6 +39,7 @@ var (
 )
 
 func (n namer) text(message string) string {
+	message = namedGroup.ReplaceAllString(message, "$1")
 	message = groupNumber.ReplaceAllStringFunc(message, func(found string) string {
 		number, err := strconv.ParseUint(strings.TrimPrefix(found, "group "), 10, 64)
 		if name := n.recording.Names[api.GroupID(number)]; err == nil && name != "" {
@@ -58,7 +61,7 @@ func (n namer) text(message string) string {
 	})
 	message = aloneNumber.ReplaceAllStringFunc(message, func(digits string) string {
 		number, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil {
+		if err != nil || !n.isRecord(histories.Value(number)) {
 			return digits
 		}
 		return recording.RecordName(histories.Value(number))
@@ -70,7 +73,7 @@ func (n namer) text(message string) string {
 		return digitsOnly.ReplaceAllStringFunc(strings.TrimPrefix(found, "event "), n.time)
 	})
 	message = longID.ReplaceAllString(message, "$1")
-	return hostName.ReplaceAllString(message, "$1")
+	return plain(hostName.ReplaceAllString(message, "$1"))
 }
 
 // operation replaces the numbers of an operation and its process by the name of the client.
@@ -115,44 +118,10 @@ func (n namer) time(digits string) string {
 	return "event " + digits
 }
 
-// subject is what the message of a finding is about.
-type subject struct {
-	partition string
-	entry     api.Index
-	// hosts are the nodes and clients that the message names.
-	hosts []string
-	// members: the message is about a consumer group or its members.
-	members bool
-	// votes: the message is about an election.
-	votes bool
-}
-
-var (
-	entryNumber = regexp.MustCompile(`\b(?:entry|index) (\d+)\b`)
-	partitionOf = regexp.MustCompile(`\bpartition (\d+) of ([\w-]+)`)
-	ofMembers   = regexp.MustCompile(`\bmember \d|\bgroup "`)
-	ofVotes     = regexp.MustCompile(`\b(vote[sd]?|leads?)\b`)
-	nodeName    = regexp.MustCompile(`^n\d+$`)
-	hostName    = regexp.MustCompile(`\b([a-z]+\d+):9092\b`)
-	host        = regexp.MustCompile(`\b(?:raw|(?:[a-z]|second|newcomer-to-second)\d+)\b`)
-)
-
-// subject returns the first partition and the first log entry that a message names.
-func (n namer) subject(message string) (about subject) {
-	if found := groupNumber.FindStringSubmatch(message); found != nil {
-		number, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no group
-		about.partition = n.recording.Names[api.GroupID(number)]
-	} else {
-		about.members = ofMembers.MatchString(message)
-		if found := partitionOf.FindStringSubmatch(message); found != nil {
-			about.partition = found[2] + "/" + found[1]
-		}
-	}
-	about.votes = ofVotes.MatchString(message)
-	about.hosts = host.FindAllString(message, -1)
-	if found := entryNumber.FindStringSubmatch(message); found != nil {
-		number, _ := strconv.ParseUint(found[1], 10, 64)
-		about.entry = api.Index(number)
-	}
-	return about
+// isRecord reports whether a client sent or read a record with this value.
+func (n namer) isRecord(value histories.Value) bool {
+	return slices.ContainsFunc(n.history.Events, func(e histories.Event) bool {
+		return e.Call != nil && slices.Contains(e.Call.Values, value) ||
+			e.Answer != nil && slices.ContainsFunc(e.Answer.Records, func(r histories.Record) bool { return r.Value == value })
+	})
 }

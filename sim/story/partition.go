@@ -12,7 +12,7 @@ import (
 // relevance score.
 func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
-	case e.Text == "produce answered" && p.Offset >= 0:
+	case e.Text == "produce answered" && p.Offset >= 0 && !v.about.replicas:
 		return fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, recording.Records(p.Values), p.Offset), little
 	case e.Text == "copy segment" && strings.HasSuffix(p.Text, " from byte 0"):
 		return v.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
@@ -41,5 +41,5 @@ func (v *valuer) segment(e *recording.Event, p *recording.Part) (string, int) {
 	if v.story.Record >= 0 {
 		return "", 0
 	}
-	return v.lowerIfRepeated(little, fmt.Sprintf("%s creates %s of %s", e.Host, p.Text, p.Partition))
+	return v.lowerIfRepeated(max(little, v.ofHost(e.Host)), fmt.Sprintf("%s creates %s of %s", e.Host, p.Text, p.Partition))
 }

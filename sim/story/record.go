@@ -24,6 +24,8 @@ func (v *valuer) record(e *recording.Event, p *recording.Part) (string, int) {
 		if len(p.Values) > 0 && p.First == p.Last {
 			name = fmt.Sprintf("record %s (entry %d of %s)", recording.RecordName(p.Values[0]), p.Last, p.Partition)
 		}
+	case v.about.syncs && v.about.names(e.Host) && e.Kind != recording.Sent && p.First > 0 && p.Last+1 == v.about.entry:
+		name = fmt.Sprintf("%s up to entry %d", p.Partition, p.Last)
 	case v.story.Record < 0 && (v.story.Offset < 0 || len(p.Values) == 0):
 		return v.background(e, p)
 	default:
@@ -51,12 +53,24 @@ func (v *valuer) record(e *recording.Event, p *recording.Part) (string, int) {
 		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s from %s%s", e.Peer, name, e.Host, lost))
 	}
 	if p.First == 0 { // an answer to an append
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s tells %s that it has %s%s", e.Host, e.Peer, name, lost))
+		return v.once(v.ofReplication(e), fmt.Sprintf("%s tells %s that it has %s%s", e.Host, e.Peer, name, lost))
 	}
 	if len(v.witness) > 0 {
 		return "", 0 // omit the append: the followers' disk writes already show the replication
 	}
-	return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s to %s%s", e.Host, name, e.Peer, lost))
+	if p.First < p.Last {
+		name += fmt.Sprintf(", among entries %d to %d,", p.First, p.Last)
+	}
+	return v.lowerIfRepeated(min(some, v.ofReplication(e)), fmt.Sprintf("%s sends %s to %s%s", e.Host, name, e.Peer, lost))
+}
+
+// ofReplication returns the relevance score of an append or its answer. It is low unless the
+// failure is about a record, or about what one of the two nodes has synced.
+func (v *valuer) ofReplication(e *recording.Event) int {
+	if v.story.Record >= 0 || v.about.syncs && (v.about.names(e.Host) || v.about.names(e.Peer)) {
+		return aLot
+	}
+	return little
 }
 
 // produce describes a produce request with the record that the failure is about.
@@ -71,6 +85,10 @@ func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost strin
 	text := fmt.Sprintf("%s sends %s to %s%s%s", e.Host, name, e.Peer, sequence, lost)
 	if v.refused[e.Message] {
 		return v.lowerIfRepeated(some, text+", and gets an error")
+	}
+	// Runs that earlier releases saved do not say which request a response answers.
+	if lost == "" && len(v.requests) > 0 && v.requests[e.Message] == nil && e.At < v.recording.Events[v.end-1].At-unfinished {
+		text += ", and gets no answer"
 	}
 	return v.lowerIfRepeated(most, text)
 }

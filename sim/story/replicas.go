@@ -25,6 +25,18 @@ func (v *valuer) noteWrite(host string, p *recording.Part) {
 	}
 }
 
+// lastStates tells the state in which each running replica of the failure's partition remains.
+func (v *valuer) lastStates() (found []candidate) {
+	for i := range v.end {
+		if e := &v.recording.Events[i]; e.State != nil && e.State == v.replicas[e.Host] {
+			s := e.State
+			text := fmt.Sprintf("%s is last seen as %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, v.story.Partition, s.Term, s.Replica, s.Applied, s.Written)
+			found = append(found, candidate{event: i, text: text, worth: aLot})
+		}
+	}
+	return found
+}
+
 // replica notes the new state of a replica. The change is worth telling if the replica is the first
 // to apply an entry with the story's record, because then the record gets its offset, or is
 // recognized as a retry.
@@ -33,7 +45,7 @@ func (v *valuer) replica(e *recording.Event) (string, int) {
 	if v.recording.Partition(now.Group) != v.story.Partition {
 		return "", 0
 	}
-	v.replicas[e.Host] = now
+	v.replicas[e.Host], v.holders[e.Host] = now, true
 	applied := v.applied
 	v.applied = max(applied, now.Applied)
 	isNew := func(p *recording.Part) bool { return applied < p.Last && p.Last <= now.Applied }

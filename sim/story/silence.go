@@ -25,14 +25,18 @@ const (
 )
 
 // silences returns the silences that last until the end of the run, the longest first. They often
-// say why a cluster does not recover.
+// say why a cluster does not recover. Messages to a host that has ended count only if the finding
+// names that host or the sending client, because a removed node is always silent.
 func (v *valuer) silences() (found []candidate) {
 	r := v.recording
 	lasting := make(map[link]*silence)
+	ended := make(map[string]bool)
 	for i := range r.Events {
 		e := &r.Events[i]
 		at := link{e.Host, e.Peer}
 		switch {
+		case e.Kind == recording.Started, e.Kind == recording.Stopped:
+			ended[e.Host] = e.Kind == recording.Stopped
 		case e.Kind != recording.Sent:
 		case v.arrived[e.Message]:
 			// v.arrived also includes all messages of the run's last second, which may still be in
@@ -50,8 +54,11 @@ func (v *valuer) silences() (found []candidate) {
 		return cmp.Or(-cmp.Compare(lasting[a].count, lasting[b].count), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
 	})
 	for _, at := range links {
+		if ended[at.from] || ended[at.to] && !v.about.names(at.to) && (nodeName.MatchString(at.from) || !v.about.names(at.from)) {
+			continue
+		}
 		if s := lasting[at]; s.count >= fewest && len(found) < mostSilences {
-			found = append(found, candidate{s.first, fmt.Sprintf("from here on nothing that %s sends to %s arrives: %d messages", at.from, at.to, s.count), most})
+			found = append(found, candidate{event: s.first, text: fmt.Sprintf("from here on nothing that %s sends to %s arrives: %d messages", at.from, at.to, s.count), worth: most})
 		}
 	}
 	return found

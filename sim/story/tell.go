@@ -27,7 +27,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	}
 	n, first := namer{r.Recording, r.History}, findings[0]
 	message, _, _ := strings.Cut(first.Message, "\n") // drop the stack trace of a panic
-	about := n.subject(message)
+	about := n.subject(first.Name, message)
 	s.Name, s.Detail, s.Also = first.Name, n.text(message), others(findings[1:], n)
 	meaning, until := Seen[s.Name], r.Recording.Ready+first.At
 	if a := first.Anomaly; a != nil {
@@ -41,9 +41,9 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	}
 	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name)), meaning.LookAt
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
-	s.FaultsTitle, s.Faults = faults(p, r.Recording, until)
 	v := newValuer(r.Recording, r.History, s, about, first.Proof)
 	s.Lines = v.choose(until)
+	s.FaultsTitle, s.Faults = v.faults(p)
 	if v.doubtful >= 0 {
 		s.Code = r.Recording.CodeOf(&r.Recording.Events[v.doubtful])
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
-	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // valuer describes an event in words, and gives it a worth: a score of its relevance to the
@@ -29,11 +28,21 @@ type valuer struct {
 	told map[string]int
 	// doubtful is the event that sent the response which is probably wrong, or -1.
 	doubtful int
+	// end counts the events up to the failure.
+	end int
+	// requests has the requests that got a response, by the numbers of their messages.
+	requests map[uint64]*recording.Event
+	// lastUser is the user that an operator changed last.
+	lastUser string
+	// struck has the faults so far.
+	struck []candidate
 
 	// The other fields are about the failure's partition. replicas has its state on each node, and
 	// applied is the highest index that any of them has applied.
 	replicas map[string]*recording.State
 	applied  api.Index
+	// holders has the nodes with a replica at any time, until they delete its leftover files.
+	holders map[string]bool
 	// written has each node's writes of entries with the story's record.
 	written map[string][]*recording.Part
 	// reading has the members that read the partition.
@@ -51,12 +60,16 @@ func newValuer(r *recording.Recording, h *histories.History, s *Story, about sub
 		story: s, about: about, recording: r, history: h, witness: witness, arrived: make(map[uint64]bool), told: make(map[string]int),
 		replicas: make(map[string]*recording.State), written: make(map[string][]*recording.Part),
 		refused: make(map[uint64]bool), reading: make(map[string]bool), assigned: make(map[link]string),
+		requests: answeredRequests(r), holders: make(map[string]bool),
 	}
 	if v.doubtful = v.doubtfulResponse(); v.doubtful >= 0 && s.Record < 0 {
 		v.about.hosts = []string{r.Events[v.doubtful].Host, r.Events[v.doubtful].Peer}
 	}
 	for i := range r.Events {
 		e := &r.Events[i]
+		if e.State != nil && r.Partition(e.State.Group) == s.Partition {
+			v.holders[e.Host] = true
+		}
 		if e.Text == "produce answered" && len(e.Parts) > 0 && e.Parts[0].Offset < 0 {
 			v.refused[e.Answers] = true
 		}
@@ -84,16 +97,25 @@ func (v *valuer) lowerIfRepeated(worth int, text string) (string, int) {
 	return text, worth / v.told[text]
 }
 
+// once returns the text, with its relevance score the first time and with 0 later.
+func (v *valuer) once(worth int, text string) (string, int) {
+	if v.told[text]++; v.told[text] > 1 {
+		return text, 0
+	}
+	return text, worth
+}
+
 // value describes event i, and returns its relevance score.
 func (v *valuer) value(i int) (string, int) {
 	e := &v.recording.Events[i]
 	switch e.Kind {
 	case recording.Started:
-		if e.At > v.recording.Ready { // the initial starts are not worth a line
-			return v.lowerIfRepeated(little, e.Host+" starts")
-		}
-		return "", 0
+		return v.start(e)
 	case recording.Noted:
+		if isFault(e) { // the story lists faults separately
+			v.struck = append(v.struck, candidate{event: i, text: fault(e), worth: v.ofFault(e)})
+			return "", 0
+		}
 		return v.note(e)
 	case recording.Asked, recording.Told:
 		return v.operation(i)
@@ -103,13 +125,19 @@ func (v *valuer) value(i int) (string, int) {
 		return v.replica(e)
 	case recording.Stopped:
 		delete(v.replicas, e.Host)
-		delete(v.reading, e.Host)
+		if v.reading[e.Host] {
+			delete(v.reading, e.Host)
+			return e.Host + " ends while it reads " + v.story.Partition, v.ofGroups()
+		}
 		return "", 0
 	case recording.Arrived:
 		return "", 0
 	}
 	if i == v.doubtful {
 		return v.circumstances(i), 2 * most
+	}
+	if text, worth := v.exchange(e); worth > 0 {
+		return text, worth
 	}
 	for i := range e.Parts {
 		if p := &e.Parts[i]; p.Partition == v.story.Partition {
@@ -118,10 +146,10 @@ func (v *valuer) value(i int) (string, int) {
 			}
 		}
 	}
-	if e.Kind == recording.Sent && slices.Contains(v.about.hosts, e.Host) && slices.Contains(v.about.hosts, e.Peer) && e.Text != "" {
-		return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s: %s", e.Host, e.Peer, shorten(e.Text+parts(e))))
+	if e.Kind == recording.Sent {
+		return v.message(e)
 	}
-	return "", 0
+	return v.file(i)
 }
 
 // operation describes the end of an operation, and returns its relevance score. The score is 0
@@ -139,48 +167,6 @@ func (v *valuer) operation(i int) (string, int) {
 	return text, 2 * most
 }
 
-// firstTerm is the text of a note about the first leader of a raft group. A new group's log begins
-// in term 1, so its first election is for term 2.
-const firstTerm = "in term 2"
-
-// note describes a note in the recording, such as a node's report about a partition.
-func (v *valuer) note(e *recording.Event) (string, int) {
-	if isFault(e) {
-		return "", 0 // the story lists faults separately
-	}
-	text := strings.TrimSpace(e.Host + " " + e.Text)
-	worth := little
-	if slices.Contains(v.about.hosts, e.Host) {
-		worth = some
-	}
-	if len(e.Parts) > 0 {
-		p := &e.Parts[0]
-		text = strings.TrimSpace(fmt.Sprintf("%s of %s %s", text, p.Partition, p.Text))
-		switch v.story.Partition {
-		case p.Partition:
-			return v.lowerIfRepeated(aLot, text)
-		case "":
-			if p.Text != firstTerm || e.Text != testbed.BecameLeader {
-				return v.lowerIfRepeated(little, text)
-			}
-		}
-		return "", 0 // it is about another partition
-	}
-	switch {
-	case strings.Contains(e.Text, "loses power") && v.story.Partition == "":
-		return text, worth
-	case strings.Contains(e.Text, "loses power"), strings.HasPrefix(e.Text, recording.SyncFailed):
-		return text, aLot
-	case strings.HasPrefix(e.Text, "leadership of partitions changed"):
-		return "", 0 // the partitions' own notes say more
-	case strings.HasPrefix(e.Text, testbed.NodeStopped):
-		return "", 0 // the note that the node ends has the same words
-	case e.At < v.recording.Ready && strings.HasPrefix(e.Text, testbed.NodeServes):
-		return "", 0
-	}
-	return v.lowerIfRepeated(worth, text)
-}
-
 // part describes what an event says about the failure's partition.
 func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
@@ -189,6 +175,7 @@ func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 	case v.about.members:
 		return v.memberFetch(e, p)
 	case strings.HasPrefix(e.Text, "remove "):
+		v.holders[e.Host] = v.replicas[e.Host] != nil
 		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition))
 	case e.Kind == recording.Wrote && strings.HasPrefix(e.Text, "create "):
 		return v.segment(e, p)

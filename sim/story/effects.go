@@ -1,0 +1,84 @@
+package story
+
+import "github.com/reprise-mq/reprise/sim/plan"
+
+// effects explains the kinds of faults whose names leave open what happens. # stands for the fault's
+// strength.
+var effects = map[plan.Kind]string{
+	plan.Crash:         "it loses power, and with it what was not synced",
+	plan.Kill:          "its process ends, and its disk keeps all writes",
+	plan.Pause:         "its process stands still, and then goes on",
+	plan.Freeze:        "its clock stands still",
+	plan.Isolate:       "it is cut off from the other nodes, but not from clients",
+	plan.CutOff:        "it is cut off from nodes and clients",
+	plan.OneWay:        "its links to the other nodes work in one direction only",
+	plan.Flap:          "its links to the other nodes break again and again",
+	plan.Bridge:        "it alone reaches both halves of the other nodes",
+	plan.Ring:          "each node reaches only its neighbours",
+	plan.Weather:       "messages are delayed, lost or doubled",
+	plan.Misdirect:     "a write to a segment goes to a wrong place",
+	plan.StaleRead:     "reads of segments miss a write",
+	plan.JournalRot:    "it is killed, and a bit of its journal flips",
+	plan.OldImage:      "a removed node starts on its old disk",
+	plan.SecondCluster: "it loses its disk, and founds another cluster at its old address",
+	plan.RogueProducer: "the client raw breaks the rules of sequences and epochs",
+	plan.RogueMember:   "the client raw joins the group, and breaks its rules",
+	plan.Move:          "an operator moves a replica to another node",
+	plan.Leave:         "its replicas move away, and it leaves the cluster",
+	plan.RetainTime:    "the topic keeps records for # ms",
+	plan.RetainBytes:   "the topic keeps # bytes",
+	plan.Permit:        "an operator creates this user and its ACL",
+	plan.CrashAll:      "all nodes lose power",
+	plan.CrashLoop:     "it loses power # times",
+	plan.SlowNode:      "its process reacts late",
+	plan.Upgrade:       "it restarts with a release that knows cluster levels up to #",
+	plan.Readdress:     "killed, and restarted at another address",
+	plan.SlowDisk:      "its disk takes # times as long",
+	plan.StallDisk:     "its disk does not respond",
+	plan.FullDisk:      "its disk has # KiB left",
+	plan.BitFlip:       "damage to # bits of its segments",
+	plan.BadSector:     "it cannot read # sectors of its segments",
+	plan.LostSegment:   "it is killed, and loses all or the end of # segments",
+	plan.CutPair:       "it is cut off from one other node",
+	plan.CutClients:    "the clients cannot reach it",
+	plan.CutClient:     "one client cannot reach it",
+	plan.Drift:         "its clock counts # ms in a second",
+	plan.ClientClock:   "its clock counts # ms in a second",
+	plan.WallJump:      "its wall clock is wrong by # ms",
+	plan.Malformed:     "the client raw sends it invalid requests",
+	plan.Elect:         "an operator cancels the choice of its leader",
+	plan.SegmentBytes:  "the topic's segments take # bytes",
+	plan.MessageBytes:  "the topic takes batches of up to # bytes",
+	plan.AddPartitions: "the topic grows by # partitions",
+}
+
+// variant is a kind of fault with a certain strength.
+type variant struct {
+	kind     plan.Kind
+	strength string
+}
+
+// variants explains the faults whose strength selects another effect.
+var variants = map[variant]string{
+	{plan.Elect, "0"}:        "an operator chooses its leader",
+	{plan.FullDisk, "0"}:     "its writes fail, though it sees free space",
+	{plan.LostJournal, "2"}:  "only the newest file is gone",
+	{plan.RetainTime, "0"}:   "the topic's limit of age is removed",
+	{plan.RetainBytes, "0"}:  "the topic's limit of size is removed",
+	{plan.SegmentBytes, "0"}: "back to the default",
+	{plan.MessageBytes, "0"}: "back to the default",
+	{plan.Permit, "1"}:       "an operator creates this user and its ACL, then deletes the user",
+	{plan.Permit, "2"}:       "an operator creates this user and its ACL, then changes the password and deletes the ACL",
+}
+
+// moments names what a fault waits for. The recording does not say whether that moment came.
+var moments = map[plan.Moment]string{
+	plan.Syncing:   "a sync",
+	plan.Proposing: "the sending of new entries",
+	plan.Asking:    "a read",
+	plan.Voting:    "a vote",
+	plan.Elected:   "a new leader",
+	plan.Copying:   "a snapshot copy",
+	plan.Mending:   "a repair",
+	plan.Beginning: "a member that begins to read",
+}

@@ -1,0 +1,86 @@
+package story
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// firstTerm is the text of a note about the first leader of a raft group. A new group's log begins
+// in term 1, so its first election is for term 2.
+const firstTerm = "in term 2"
+
+// losesPower begins the note about a power failure.
+const losesPower = "loses power"
+
+// ofHost returns the relevance score of what happens to a host as a whole.
+func (v *valuer) ofHost(host string) int {
+	switch {
+	case v.about.names(host):
+		return some
+	case host == "", v.story.Partition == "", v.holders[host], v.about.members:
+		return little
+	}
+	return 0
+}
+
+// start describes the start of a process.
+func (v *valuer) start(e *recording.Event) (string, int) {
+	text, worth := e.Host+" starts", v.ofHost(e.Host)
+	v.told[text]++
+	switch {
+	case e.At <= v.recording.Ready:
+		return "", 0
+	case v.told[text] == 1:
+		return text, worth
+	case !nodeName.MatchString(e.Host):
+		return text + " again", worth
+	case v.about.names(e.Host):
+		worth = aLot
+	}
+	return text + " again, from what is on its disk", worth
+}
+
+// note describes a note in the recording, such as a node's report about a partition.
+func (v *valuer) note(e *recording.Event) (string, int) {
+	text, worth := strings.TrimSpace(e.Host+" "+e.Text), v.ofHost(e.Host)
+	begins := func(words string) bool { return strings.HasPrefix(e.Text, words) }
+	switch {
+	case len(e.Parts) > 0:
+		return v.partitionNote(e, &e.Parts[0])
+	case e.At < v.recording.Ready:
+		return "", 0
+	case begins(losesPower) && v.holders[e.Host], begins(losesPower) && v.about.names(e.Host), begins(recording.SyncFailed):
+		return text, aLot
+	case begins("leadership of partitions changed"):
+		return "", 0 // the partitions' own notes say more
+	case begins(testbed.NodeStopped):
+		return "", 0 // the note that the node ends has the same words
+	case begins(testbed.NodeServes) && e.At < v.recording.Events[v.end-1].At:
+		return "", 0 // the node's start is told already
+	case begins(newAddress) && v.about.addresses && v.about.names(e.Host):
+		return text, aLot
+	case begins("journal: "), begins("node back"), begins(newAddress):
+		return text, worth / 5 // routine
+	}
+	return text, worth
+}
+
+// partitionNote describes a node's report about a partition.
+func (v *valuer) partitionNote(e *recording.Event, p *recording.Part) (string, int) {
+	text := strings.TrimSpace(fmt.Sprintf("%s %s of %s %s", e.Host, e.Text, p.Partition, p.Text))
+	elected := e.Text == testbed.BecameLeader
+	switch {
+	case p.Partition == v.story.Partition && (v.about.members || e.At < v.recording.Ready && !elected):
+		return text, little
+	case p.Partition == v.story.Partition:
+		return v.lowerIfRepeated(aLot, text)
+	case v.story.Partition != "", e.At < v.recording.Ready, elected && p.Text == firstTerm:
+		return "", 0
+	case elected && p.Partition != "meta":
+		return text, least
+	}
+	return text, v.ofHost(e.Host)
+}

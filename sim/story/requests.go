@@ -1,0 +1,134 @@
+package story
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// rogue is the client that breaks rules on purpose.
+const rogue = "raw"
+
+// movedBetween matches the node ids in a request to move a replica.
+var movedBetween = regexp.MustCompile(`from (\d+), to (\d+)`)
+
+// answeredRequests returns the requests that got a response, by the numbers of their messages.
+func answeredRequests(r *recording.Recording) map[uint64]*recording.Event {
+	requests, answered := make(map[uint64]*recording.Event), make(map[uint64]bool)
+	for i := len(r.Events) - 1; i >= 0; i-- {
+		if e := &r.Events[i]; e.Answers != 0 {
+			answered[e.Answers] = true
+		} else if e.Kind == recording.Sent && answered[e.Message] {
+			requests[e.Message] = e
+		}
+	}
+	return requests
+}
+
+// exchange describes a response together with its request, if the request changed what the failure
+// is about, or came from a rogue client that the failure is about.
+func (v *valuer) exchange(e *recording.Event) (string, int) {
+	q := v.requests[e.Answers]
+	if q == nil {
+		return "", 0
+	}
+	worth := 0
+	if q.Host == rogue && v.about.names(rogue) && !v.about.stuck {
+		worth = aLot
+	} else if succeeded(e) {
+		worth = v.ofChange(q)
+	}
+	if worth == 0 {
+		return "", 0
+	}
+	answer := strings.TrimPrefix(e.Text, kindOf(q)+": ")
+	if strings.HasSuffix(e.Text, " answered") && len(e.Parts) > 0 {
+		answer = strings.TrimPrefix(e.Parts[0].Text, recording.Records(e.Parts[0].Values)+" ")
+	}
+	answer, _, _ = strings.Cut(answer, "; ") // the rest of an error is advice
+	request := movedBetween.ReplaceAllString(q.Text, "from node $1 to node $2") + parts(q)
+	if kindOf(q) == "replica changed" {
+		return v.lowerIfRepeated(worth, fmt.Sprintf("%s reports to %s that entry %d has changed the replicas of %s", q.Host, e.Host, number(q, "index"), v.story.Partition))
+	}
+	return shorten(fmt.Sprintf("%s asks %s: %s -> %s", q.Host, e.Host, request, answer)), worth
+}
+
+// incarnation matches what follows the topic's name in the name of a partition, such as ".1/0".
+var incarnation = regexp.MustCompile(`(\.\d+)?/\d+$`)
+
+// ofChange returns the relevance score of a successful request that changes users, topics or
+// replicas. It is 0 for other requests.
+func (v *valuer) ofChange(q *recording.Event) int {
+	partition := v.story.Partition
+	ofTopic := partition != "" && field(q, "name") == incarnation.ReplaceAllString(partition, "")
+	switch kindOf(q) {
+	case "put user", "delete user":
+		v.lastUser = field(q, "name")
+		fallthrough
+	case "create acls", "delete acls": // recorded without their user, but they follow a request that names it
+		if v.about.user != "" && v.about.user == v.lastUser {
+			return most
+		}
+	case "move replica", "elect leader":
+		if ofTopic && strings.HasSuffix(partition, fmt.Sprintf("/%d", number(q, "partition"))) {
+			return aLot
+		}
+	case "replica changed":
+		if v.about.replicas && v.recording.Partition(api.GroupID(number(q, "group"))) == partition {
+			return aLot
+		}
+	case "create topic", "delete topic":
+		if ofTopic && q.At > v.recording.Ready {
+			return aLot
+		}
+	}
+	return 0
+}
+
+// message describes a message between two hosts that the finding names, or one in which such a host
+// first announces an address.
+func (v *valuer) message(e *recording.Event) (string, int) {
+	switch {
+	case !v.about.names(e.Host) || e.Text == "":
+		return "", 0
+	case v.about.addresses && strings.HasPrefix(e.Text, "update node ("):
+		return v.once(most, fmt.Sprintf("%s announces %s as revision %d of the address of node %d", e.Host, field(e, "address"), number(e, "revision"), number(e, "node id")))
+	case !v.about.names(e.Peer), len(e.Parts) > 0 && v.story.Partition != "" && e.Parts[0].Partition != v.story.Partition:
+		return "", 0
+	case kindOf(e) == "ping" && (e.Text == "ping" || succeeded(e)), kindOf(e) == "metadata" && succeeded(e), kindOf(e) == "update node":
+		return "", 0
+	}
+	return v.lowerIfRepeated(some, fmt.Sprintf("%s sends %s: %s", e.Host, e.Peer, shorten(e.Text+parts(e))))
+}
+
+// kindOf returns the kind of a request or response, such as "move replica".
+func kindOf(e *recording.Event) string {
+	if end := strings.IndexAny(e.Text, ":("); end >= 0 {
+		return strings.TrimSpace(e.Text[:end])
+	}
+	return e.Text
+}
+
+func succeeded(response *recording.Event) bool { return strings.Contains(response.Text, ": done") }
+
+// field returns a field of a recorded message, such as "log" for the name in "delete topic (name
+// log, id 1)". It returns "" if the field is not set.
+func field(e *recording.Event, name string) string {
+	_, list, _ := strings.Cut(strings.TrimSuffix(e.Text, ")"), " (")
+	for f := range strings.SplitSeq(list, ", ") {
+		if value, found := strings.CutPrefix(f, name+" "); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// number returns a numeric field of a recorded message.
+func number(e *recording.Event, name string) int64 {
+	n, _ := strconv.ParseInt(field(e, name), 10, 64) // a field that is not set is 0
+	return n
+}

@@ -1,0 +1,96 @@
+package story
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// session is what the messages of one member of the consumer group show.
+type session struct {
+	// renewed is the event that answered the member's last successful join or heartbeat.
+	renewed int
+	// timeout is 0 if the member's join is not in the recording.
+	timeout env.Time
+	// tries counts the member's heartbeats since renewed.
+	tries int
+	// ended: the member has left, or was told that it is no member.
+	ended bool
+}
+
+// sessions returns the sessions in the events, by the ids of their members.
+func (v *valuer) sessions(events []recording.Event) map[int64]session {
+	all := make(map[int64]session)
+	for i := range events {
+		e := &events[i]
+		kind, q := kindOf(e), v.requests[e.Answers]
+		if kind != "beat" && kind != "join group" && kind != "leave group" {
+			continue
+		}
+		id := number(e, "member")
+		if id == 0 && q != nil {
+			id = number(q, "member")
+		}
+		s := all[id]
+		switch {
+		case strings.HasPrefix(e.Text, "beat ("):
+			s.tries++
+		case q == nil:
+		case !succeeded(e):
+			s.ended = s.ended || strings.Contains(e.Text, "UNKNOWN_MEMBER") || strings.Contains(e.Text, "FENCED_INSTANCE")
+		case kind == "leave group":
+			s.ended = true
+		case kind == "join group":
+			s = session{renewed: i, timeout: env.Time(number(q, "session ms")) * env.Millisecond}
+		case v.arrived[e.Message]:
+			s.renewed, s.tries = i, 0
+		}
+		all[id] = s
+	}
+	return all
+}
+
+// lastHeartbeats tells when members last renewed their sessions: the members that the finding
+// names, and in a stuck group all that have not left.
+func (v *valuer) lastHeartbeats(events []recording.Event) (found []candidate) {
+	all := v.sessions(events)
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		s := all[id]
+		named := slices.Contains(v.about.memberIDs, fmt.Sprintf("member %d", id))
+		if s.renewed == 0 || !named && (s.ended || !v.about.stuck) {
+			continue
+		}
+		e := &events[s.renewed]
+		text := fmt.Sprintf("%s (member %d) last renews its session, at %s, and holds %s", e.Peer, id, e.Host, held(e))
+		worth := some
+		if s.timeout > 0 && e.At+s.timeout < events[len(events)-1].At && !s.ended {
+			text += fmt.Sprintf("; the session of %d ms runs until %s", s.timeout/env.Millisecond, millis(v.recording.Micros(e)+int64(s.timeout/env.Microsecond)))
+			if worth = aLot; s.tries == 0 {
+				text += "; it sends no more heartbeats"
+			} else {
+				text += fmt.Sprintf("; it tries %d times more, in vain", s.tries)
+			}
+		}
+		if named && worth == aLot {
+			worth = most
+		}
+		found = append(found, candidate{event: s.renewed, text: text, worth: worth})
+	}
+	return found
+}
+
+// held names the partitions in a coordinator's answer to a member.
+func held(e *recording.Event) string {
+	if len(e.Parts) == 0 {
+		return "no partition"
+	}
+	var names []string
+	for i := range e.Parts {
+		names = append(names, e.Parts[i].Partition)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,90 @@
+package story
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// subject is what the message of a finding is about.
+type subject struct {
+	// partition, entry, user and path are the first of their kind in the message. path is a segment
+	// file or its folder.
+	partition  string
+	entry      api.Index
+	user, path string
+	// hosts are the nodes and clients that the message names, and memberIDs the members, such as
+	// "member 4".
+	hosts, memberIDs []string
+	// The message may be about a consumer group, an election, the set of a partition's replicas, the
+	// addresses of nodes, and what is synced.
+	members, votes, replicas, addresses, syncs bool
+	// stuck: the failure is that something did not happen.
+	stuck bool
+}
+
+func (s *subject) names(host string) bool { return slices.Contains(s.hosts, host) }
+
+var (
+	entryNumber   = regexp.MustCompile(`\b(?:entry|index) (\d+)\b`)
+	groupOrFolder = regexp.MustCompile(`\bgroup(?: |s/)(\d+)\b`)
+	partitionOf   = regexp.MustCompile(`\bpartition (\d+) of ([\w-]+)`)
+	partitionName = regexp.MustCompile(`([\w.-]+)/(\d+)\b`)
+	userName      = regexp.MustCompile(`\buser\d+\b`)
+	segmentPath   = regexp.MustCompile(`\bgroups/[\d/-]+`)
+	ofMembers     = regexp.MustCompile(`\bmember \d|\bgroup "|\bconsumer group\b`)
+	ofVotes       = regexp.MustCompile(`\b(vote[sd]?|leads?)\b`)
+	ofReplicas    = regexp.MustCompile(`\b(voters|learners|replicas|move)\b`)
+	ofAddresses   = regexp.MustCompile(`\baddress\b|\d\.\d+:9092`)
+	nodeName      = regexp.MustCompile(`^n\d+$`)
+	hostName      = regexp.MustCompile(`\b([a-z]+\d+):9092\b`)
+	host          = regexp.MustCompile(`\b(?:raw|(?:[a-z]|second|newcomer-to-second)\d+)\b`)
+)
+
+// subject returns what the finding with this name and message is about.
+func (n namer) subject(name, message string) subject {
+	about := subject{
+		partition: n.partition(message), user: userName.FindString(message), path: segmentPath.FindString(message),
+		hosts:     host.FindAllString(memberNumber.ReplaceAllStringFunc(message, n.member), -1),
+		memberIDs: memberNumber.FindAllString(message, -1),
+		members:   ofMembers.MatchString(message) && !groupNumber.MatchString(message),
+		replicas:  ofReplicas.MatchString(message), addresses: ofAddresses.MatchString(message),
+		syncs: strings.Contains(message, "synced"), stuck: name == string(testbed.Stuck) || strings.Contains(message, "ms after the heal"),
+	}
+	about.votes = ofVotes.MatchString(message) && !about.replicas
+	if name == "unbalanced" { // its message names a partition only as an example
+		about.partition, about.votes = "", false
+	}
+	if r := n.recording; strings.Contains(name, "-input-") || r.Found > 0 && r.Found <= len(r.Events) && r.Events[r.Found-1].Host == rogue {
+		about.hosts = append(about.hosts, rogue)
+	}
+	if found := entryNumber.FindStringSubmatch(message); found != nil {
+		index, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no entry
+		about.entry = api.Index(index)
+	}
+	return about
+}
+
+// partition returns the first partition that a message names, or "". If several topics had the same
+// name, it takes the latest.
+func (n namer) partition(message string) string {
+	names := n.recording.Names
+	if found := groupOrFolder.FindStringSubmatch(message); found != nil {
+		group, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no group
+		return names[api.GroupID(group)]
+	}
+	for _, found := range partitionName.FindAllStringSubmatch(partitionOf.ReplaceAllString(message, "$2/$1"), -1) {
+		for _, group := range slices.Backward(slices.Sorted(maps.Keys(names))) {
+			name := names[group]
+			if name == found[0] || strings.HasPrefix(name, found[1]+".") && strings.HasSuffix(name, "/"+found[2]) {
+				return name
+			}
+		}
+	}
+	return ""
+}
