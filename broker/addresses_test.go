@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// restartElsewhere restarts nodes at new addresses; to maps a node's name to its new address. Each
-// restarted node gets hub as its only address in Config.Join.
+// restartElsewhere restarts nodes at new addresses, which the map "to" gives by node name. Each
+// restarted node has only the address hub in its Config.Join.
 func (c *cluster) restartElsewhere(hub env.Endpoint, to map[env.Endpoint]env.Endpoint) {
 	for _, name := range three {
 		if to[name] != "" {
@@ -109,7 +109,7 @@ func movesInTurn(t *testing.T, seed uint64) {
 	settings := func(at env.Endpoint, join ...env.Endpoint) func(*broker.Config) {
 		return configureOldRelease(func(cfg *broker.Config) {
 			cfg.Address, cfg.Join, cfg.Init = at, join, len(join) == 0
-			cfg.BalanceTicks = 1 << 30 // the third node must not lead
+			cfg.BalanceTicks = 1 << 30 // no leader balancing: the third node must not lead
 		})
 	}
 	c.Start("n1:1", settings("n1:1"))

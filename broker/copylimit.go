@@ -3,17 +3,18 @@ package broker
 import "github.com/reprise-mq/reprise/broker/api"
 
 // copyLimiter limits how fast a node copies segments from other nodes, so that disks and network
-// stay free for clients. It is a token bucket, in bytes. Each raft group requests its next piece
-// after the last one has arrived, so groups that copy at the same time take turns.
+// stay free for clients. It is a token bucket, in bytes. Each raft group requests the next chunk of
+// a segment only after the previous one has arrived, so groups that copy at the same time take
+// turns.
 type copyLimiter struct {
 	// rate is in bytes per second; 0 means no limit.
 	rate int64
-	// left is how many bytes may be requested now. A large piece may make it negative.
+	// left is how many bytes may be requested now. A large request may make it negative.
 	left int64
 	// filledAt is the uptime at which the bucket was last filled.
 	filledAt api.Milliseconds
-	// queue holds the requests for pieces of segments that wait for the limit: one or two for each
-	// raft group that is copying.
+	// queue holds the requests for segment data that the rate limit is delaying: one or two for
+	// each raft group that is copying.
 	queue []piece
 }
 
@@ -22,14 +23,14 @@ type piece struct {
 	ask   func()
 }
 
-// MaxCopyRate is the highest limit, in bytes per second.
+// MaxCopyRate is the highest rate limit that can be set for copying segments, in bytes per second.
 const MaxCopyRate = 1 << 40
 
 // copyBurst divides the rate to give the token bucket's capacity: a fifth of a second's bytes.
 const copyBurst = 5
 
-// queuePiece queues a piece of a segment. When the limit allows, copyLimiter calls the function
-// ask, which requests the piece from another node.
+// queuePiece queues a request for the given number of bytes of a segment. The callback sends the
+// request to another node, and is called when the rate limit allows.
 func (c *copyLimiter) queuePiece(bytes int, ask func()) {
 	c.queue = append(c.queue, piece{bytes, ask})
 	c.dispatch()
@@ -44,7 +45,7 @@ func (c *copyLimiter) refill(now api.Milliseconds) {
 	c.dispatch()
 }
 
-// dispatch sends the requests for queued pieces, as far as the limit allows.
+// dispatch sends as many of the queued requests for segment data as the rate limit allows.
 func (c *copyLimiter) dispatch() {
 	for len(c.queue) > 0 && (c.left > 0 || c.rate == 0) {
 		next := c.queue[0]

@@ -64,7 +64,8 @@ func (n *Node) lagOf(state *consumergroup.State, name string) (lag uint64, unkno
 	return lag, unknown
 }
 
-// logOf returns the bounds of a partition's log, if this node has a replica of it.
+// logOf returns the start and end offsets of a partition's log. The third result says whether the
+// log is on this node, only on others, or deleted; the offsets are valid only in the first case.
 func (n *Node) logOf(p consumergroup.Partition) (start, end api.Offset, place logPlace) {
 	t := n.meta.state.TopicByID(p.Topic)
 	if t == nil && p.Topic <= n.meta.state.LastTopic() {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// cluster has simulated nodes, and one client that speaks the bare protocol.
+// cluster has simulated nodes, and one client that sends raw requests without the client library.
 type cluster struct {
 	*testcluster.Cluster
 	t      testing.TB

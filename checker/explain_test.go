@@ -63,8 +63,9 @@ func TestAccountIsShort(t *testing.T) {
 	}
 }
 
-// A biography begins with the leader at the time when the record was sent. Reads in a row with the
-// same result are collapsed to the first, a count and the last.
+// The timeline that the checker prints for a record begins with the node that led when the record
+// was sent. Consecutive reads with the same result are collapsed to the first, a count and the
+// last.
 func TestBiography(t *testing.T) {
 	r := newReading()
 	for term := range api.Term(3) {

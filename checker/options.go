@@ -73,7 +73,8 @@ func Recorded() Thresholds { return Thresholds{Acknowledged: 1, Read: true} }
 // Options say how to judge a history.
 type Options struct {
 	Thresholds Thresholds
-	// Run has a simulation's counts. If it is nil, the thresholds on these counts do not apply.
+	// Run counts the faults that had an effect in a simulation. If it is nil, the thresholds on
+	// these counts do not apply.
 	Run *Run
 	// Retention says that the broker may delete old records of any topic without a DeleteRecords.
 	// To allow that for only one topic, put a histories.Retention note into the history.

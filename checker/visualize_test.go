@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// The picture of a long history shows only the part around the anomaly: the operations that prove
-// the anomaly, and the faults and leaders of that time.
+// The visualization of a long history shows only the part around the anomaly: the operations that
+// prove the anomaly, and the faults and leaders of that time.
 func TestVisualize(t *testing.T) {
 	h, _ := generate(3, shape{clients: 6, steps: 4000, partitions: 2, batch: 2, unknown: 3, most: 5, final: true})
 	last := h.Events[len(h.Events)-1]

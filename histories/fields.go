@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// field describes one field of a line. Reading and writing use the same table of fields, so they
-// always agree.
+// field describes one JSON field in a line of a history file. Reading and writing use the same
+// table of fields, so they always agree.
 type field struct {
 	name string
 	// optional: the field is left out of the line if its value is zero.
@@ -36,7 +36,7 @@ var header = []field{
 
 var opField = enum("op", opNames[:], func(e *Event) *Op { return &e.Op })
 
-// Fields of a call.
+// JSON fields for the arguments of a client's operation (Event.Call).
 var (
 	topic      = text("topic", func(e *Event) *string { return &e.Call.Topic })
 	partition  = number("partition", 0, math.MaxInt32, func(e *Event) *api.Partition { return &e.Call.Partition })
@@ -85,7 +85,7 @@ var (
 	records       = field{name: "records", put: putRecords, get: getRecords}
 )
 
-// answers[op] lists the fields that follow the header in an Ok of op.
+// answers[op] lists the JSON fields that follow the common ones when operation op has succeeded.
 var answers = [...][]field{
 	Produce:       {found, logStart},
 	Fetch:         {records, highWatermark, logStart},
@@ -98,14 +98,15 @@ var answers = [...][]field{
 	FetchOffset:   {committed},
 }
 
-// code is the field that a Fail or Info has after the header.
+// code is the JSON field with the error code of an operation that failed (Fail) or whose outcome is
+// unknown (Info).
 var code = field{
 	name: "error",
 	put:  func(b []byte, e *Event) []byte { return strconv.AppendQuote(b, e.Code.String()) },
 	get:  getCode,
 }
 
-// Fields of a note.
+// JSON fields of a Note: an event that no client saw, such as a fault.
 var (
 	faultName     = text("name", func(e *Event) *string { return &e.Note.Name })
 	target        = text("target", func(e *Event) *string { return &e.Note.Target })
@@ -244,7 +245,7 @@ func ofProducer(f field) field {
 	return f
 }
 
-// ofTopic makes a field that is written if and only if the note names a topic.
+// ofTopic makes a field that is written if and only if the event's Note.Topic is set.
 func ofTopic(f field) field {
 	f.optional = true
 	f.zero = func(e *Event) bool { return e.Note.Topic == "" }
@@ -280,8 +281,8 @@ func putTimes(b []byte, e *Event) []byte {
 	return append(b, ']')
 }
 
-// getTimes reads the time stamps, one for each value. The values have been read already, because
-// they come first in the table of fields.
+// getTimes reads the time stamps of a produce, one for each record value. The values have been read
+// already, because they come first in the table of fields.
 func getTimes(raw []byte, e *Event) error {
 	if !integers(raw, &e.Call.Times) || len(e.Call.Times) != len(e.Call.Values) {
 		return fmt.Errorf("is %s and should be a list of as many integers as there are values", shortText(raw))

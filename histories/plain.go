@@ -108,8 +108,9 @@ func (c *cursor) take(b byte) bool {
 	return true
 }
 
-// value skips the next value, and returns its text, or nil unless the value is an ASCII string
-// without escapes, an integer, true or a list. It does not check the syntax inside a list.
+// value consumes the next JSON value and returns its text. It accepts only an ASCII string without
+// escapes, an integer, true or a list, and returns nil for anything else. It does not check the
+// syntax inside a list.
 func (c *cursor) value() []byte {
 	first := c.peek()
 	start := c.at

@@ -88,7 +88,8 @@ func (n *Network) Cut(now Time, from, to string) bool {
 	return cut
 }
 
-// NextFlap returns the next time after now at which a flapping fault comes or goes.
+// NextFlap returns the next time after now at which a flapping fault comes or goes. ok is false if
+// no fault is flapping.
 func (n *Network) NextFlap(now Time) (at Time, ok bool) {
 	for _, f := range n.faults {
 		if f.fault.Flap == 0 {
@@ -102,7 +103,8 @@ func (n *Network) NextFlap(now Time) (at Time, ok bool) {
 	return at, ok
 }
 
-// conditions gives the profile of a link now, and whether a fault cuts it.
+// conditions returns a link's current latency, loss and other properties, with all active faults
+// applied. It also reports whether a fault cuts the link.
 func (n *Network) conditions(now Time, from, to string) (p Profile, cut bool) {
 	p = n.profile
 	for i := range n.faults {

@@ -29,8 +29,8 @@ type Config struct {
 	Added int `json:"added,omitempty"`
 	// Kind is "" for the standard workload, or one of Kinds.
 	Kind string `json:"kind,omitempty"`
-	// RetentionTime (in milliseconds) and RetentionBytes are the topic's first limits; 0 for no
-	// limit.
+	// RetentionTime (in milliseconds) and RetentionBytes are the topic's initial retention limits;
+	// 0 for no limit.
 	RetentionTime  int64 `json:"retention_ms,omitempty"`
 	RetentionBytes int64 `json:"retention_bytes,omitempty"`
 	// Members is the number of members of a consumer group. Clients does not include them.
@@ -40,14 +40,14 @@ type Config struct {
 	Failing bool `json:"failing,omitempty"`
 	// Latest: the consumer group starts at the end of the log.
 	Latest bool `json:"latest,omitempty"`
-	// Reborn: the consumer group also reads the last client's own topics. These are deleted, and
-	// created again under the same names.
+	// Reborn makes the consumer group also read the topics that are repeatedly deleted and created
+	// again under the same names (see OwnTopics).
 	Reborn bool `json:"reborn,omitempty"`
 	// Roaming: one more client writes to a topic of its own. Its records may go to any partition.
 	Roaming bool `json:"roaming,omitempty"`
 }
 
-// Standard is the workload of the standard plan: 60 s of 5 clients on 4 partitions.
+// Standard is the workload of a standard simulation run: 60 s of 5 clients on 4 partitions.
 var Standard = Config{Clients: 5, Ops: 600, Length: 60_000_000_000, Topic: "log", Partitions: 4}
 
 // Window is how many operations a client may have under way at the same time. The first two
@@ -83,7 +83,8 @@ type generator struct {
 	seed   uint64
 }
 
-// Values for the argument purpose of draw. Each gives an operation an independent random number.
+// Values for the "purpose" argument of generator.draw. Each random choice about an operation has
+// its own value, so that the choices are independent.
 const (
 	drawAction uint64 = iota
 	drawPartition
@@ -144,10 +145,10 @@ func (g *generator) op(client, n int) Op {
 	return o
 }
 
-// stamp adds a time stamp to an operation that produces. Usually it is near the time of the
-// operation, but one in sixteen is more than a year off. Some reading operations become a search by
-// time stamp. Half of the searches are made to find no record, which tests that a leader confirms
-// its leadership before it answers "not found".
+// stamp chooses an operation's time stamp. For a produce it is usually near the time of the
+// operation, but one in sixteen is more than a year off. stamp also turns some reads into searches
+// by time stamp. Half of these ask for a time after all records, to test that a leader confirms its
+// leadership before it answers "not found".
 func (g *generator) stamp(o *Op) {
 	const (
 		epoch   = 1_750_000_000_000
@@ -223,9 +224,9 @@ func (g *generator) isOnOwnTopic(o *Op) bool {
 	return g.draw(&first, drawEpisode, 2) == 0
 }
 
-// onOwn chooses an operation on the client's own topic. The first operation of an episode creates
-// the topic, and the last one deletes it. Episodes alternate between two names, so that the names
-// of deleted topics are reused.
+// onOwn chooses an operation on the client's own topic. In each episode, a block of consecutive
+// operations, the first operation creates the topic, and the last one deletes it. Episodes
+// alternate between two names, so that the names of deleted topics are reused.
 func (g *generator) onOwn(o *Op) {
 	names := g.config.OwnTopics()
 	o.Own = true

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// either has the requests that need only one of several permissions.
+// The map "either" lists the requests for which any one of several permissions is enough. Its
+// values are the text that docs/permissions.md shows for them.
 var either = map[string]string{
 	"create_topic": "CREATE CLUSTER, or CREATE TOPIC",
 	"metadata":     "DESCRIBE TOPIC, or ALTER_CONFIGS TOPIC, or ALTER CLUSTER",

@@ -3,7 +3,7 @@
 // unchanged, except for the base offset. The partition sets that field, which the CRC does not
 // cover.
 //
-// A batch, all numbers big-endian:
+// A batch, with each field's position, name and size in bytes; all numbers are big-endian:
 //
 //	 0  base offset             8   the offset of the first record
 //	 8  batch length            4   of what follows this field
@@ -44,7 +44,7 @@ const MaxBytes = 32 << 20
 // Reasons to refuse a batch. Sending the same batch again does not help: the producer must encode
 // the records again.
 var (
-	// ErrCorrupt: the bytes are no valid batch. Answered as CORRUPT_BATCH.
+	// ErrCorrupt: the bytes are not a valid batch. The client gets CORRUPT_BATCH.
 	ErrCorrupt = errors.New("corrupt record batch")
 	// ErrTooLarge: the batch is over the limit, as sent or decompressed. Send fewer records at a
 	// time. Answered as BATCH_TOO_LARGE.
@@ -64,8 +64,8 @@ type Producer struct {
 	Sequence api.Sequence
 }
 
-// NoProducer marks a batch that is not idempotent. Its producer id is 0, which becomes -1 in the
-// bytes of the batch, as in Kafka. An encoded batch with the id 0 is corrupt.
+// NoProducer marks a batch that is not idempotent. Its ID is 0 in memory, but is encoded as -1, as
+// in Kafka. A producer id of 0 is therefore never encoded, and makes a batch corrupt.
 var NoProducer = Producer{}
 
 // Info is what the header of a batch says.

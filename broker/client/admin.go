@@ -107,8 +107,8 @@ type TopicOptions struct {
 	Configs map[string]string
 }
 
-// CreateTopic creates a topic. If it fails with an error that is not definite, check whether the
-// topic exists before you try again.
+// CreateTopic creates a topic. After an error whose Definite field is false, the topic may have
+// been created anyway, so check whether it exists before you try again.
 func (c *Client) CreateTopic(ctx context.Context, topic string, options TopicOptions) error {
 	q := &api.CreateTopicRequest{
 		Name: topic, Partitions: options.Partitions, ReplicationFactor: options.Replicas, SegmentBytes: options.SegmentBytes,
@@ -158,8 +158,8 @@ func (c *Client) AlterTopic(ctx context.Context, topic string, change TopicChang
 }
 
 // AddPartitions adds partitions to a topic, until it has the given number. Afterwards a key may map
-// to another partition. If the call fails with an error that is not definite, check the number of
-// partitions before you try again.
+// to another partition. After an error whose Definite field is false, the partitions may have been
+// added anyway, so check their number before you try again.
 func (c *Client) AddPartitions(ctx context.Context, topic string, partitions int32) error {
 	_, err := c.do(ctx, request{
 		op: fmt.Sprintf("give topic %s %d partitions", topic, partitions),

@@ -198,7 +198,7 @@ func TestGuideWithoutItsCA(t *testing.T) {
 	}
 }
 
-// goCode finds the Go code of a page.
+// goCode matches a block of Go code in a Markdown file.
 var goCode = regexp.MustCompile("(?s)```go\n(.*?)```")
 
 // codeOf returns the pieces of Go code on a page of docs.
@@ -217,7 +217,7 @@ func codeOf(t *testing.T, page string) (code []string) {
 	return code
 }
 
-// isProgram reports whether code from a page is a whole program.
+// isProgram reports whether a code block from the documentation is a whole program.
 func isProgram(code string) bool { return strings.HasPrefix(code, "package main\n") }
 
 // The first program on the page go-client.md, and its test, run unchanged in a new module.
@@ -252,8 +252,8 @@ func TestFirstProgram(t *testing.T) {
 	}
 }
 
-// Apart from whole programs, all code on the pages must also stand in this file or in an example,
-// where it is compiled and tested.
+// Apart from whole programs, all code on the documentation pages must also appear in this file or
+// in an example, where it is compiled and tested.
 func TestPagesHaveTheGuide(t *testing.T) {
 	trimmed := func(text string) string {
 		var all []string

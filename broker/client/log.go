@@ -22,9 +22,9 @@ type logbook struct {
 	mu sync.Mutex
 	// nodes has the nodes that could not be reached, now or earlier; at most maxOutages.
 	nodes map[env.Endpoint]*outage
-	// cluster tracks an outage of all nodes at once. silent is when the first request went
-	// unanswered since the last answer from any node, or zero. full rate-limits the warning that
-	// the buffer is full.
+	// The field cluster tracks an outage of all nodes at once. The field silent is the time since
+	// which no node has answered any request, or zero. The field full rate-limits the warning that
+	// the produce buffer is full.
 	cluster outage
 	silent  time.Time
 	full    reminder
@@ -48,8 +48,8 @@ const (
 	silence = 3 * time.Second
 )
 
-// isDue reports whether the line may be written now. If it returns true, it sets the earliest time
-// for the next line.
+// isDue reports whether a rate-limited log message may be written now. If so, it suppresses the
+// message for the next remindEvery.
 func (r *reminder) isDue(now time.Time) bool {
 	if now.Before(r.next) {
 		return false

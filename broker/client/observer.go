@@ -83,8 +83,8 @@ func call[T any](hook func(T), with T) {
 	}
 }
 
-// timeProduce wraps ended, which may be nil, so that the hook Produced also gets the result and the
-// duration of the produce. Without that hook it returns ended unchanged.
+// timeProduce wraps the completion callback of a produce, which may be nil, so that the Produced
+// hook also gets the result and the duration. Without that hook it returns the callback unchanged.
 func (o *observer) timeProduce(topic string, records []Record, ended func(Appended)) func(Appended) {
 	if o.hooks.Produced == nil {
 		return ended
@@ -125,7 +125,7 @@ func (o *observer) consumed(topic string, partition int32, records []Message) {
 	o.hooks.Consumed(e)
 }
 
-// polled passes the records of a poll to consumed, one partition at a time.
+// polled reports the records of a poll to the Consumed hook, one partition at a time.
 func (o *observer) polled(records []GroupRecord) {
 	if o.hooks.Consumed == nil {
 		return

@@ -58,11 +58,11 @@ func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
 	return p, nil
 }
 
-// wait returns the result. If ctx ends first, the outcome is unknown. The operation itself
-// continues until its own context ends.
+// wait waits for the request's result. If ctx ends first, the outcome is unknown: the request keeps
+// running until the context with which it was started ends.
 func (p *pending) wait(ctx context.Context) (core.Result, error) {
 	ctx = p.await(ctx)
-	// A result that has arrived counts, even if a context has ended or the client was closed.
+	// Return the result if it has arrived, even if a context has ended or the client was closed.
 	if p.isDone() {
 		return p.result, errorOf(p.op, ctx, p.result)
 	}

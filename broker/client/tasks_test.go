@@ -29,7 +29,7 @@ func TestTasksTakeNoMoreLines(t *testing.T) {
 	for name, there := range ours {
 		kgo := theirs[name].lines
 		if kgo == 0 {
-			continue // not a task, because it has no kgo counterpart
+			continue // the function has no franz-go (kgo) version to compare with
 		}
 		t.Logf("%s: %d, kgo %d", name, there.lines, kgo)
 		if there.lines > kgo {

@@ -55,12 +55,12 @@
 //
 // A group that starts at "latest" must still read all records written since the group began. So it
 // reads partitions that were added later from their start. To recognise these partitions, the group
-// notes the highest number of a raft group when it begins (from cluster level 1 on). Each partition
-// is a raft group, and newer ones have higher numbers.
+// notes the highest raft group id when it begins (from cluster level 1 on). Each partition is a
+// raft group, and newer ones have higher ids.
 //
 // # Formats
 //
-// A command is the head of package command, the group's name in bytes, then by kind
+// A command is the common header (command.Head), the group's name in bytes, then by kind
 //
 //	1 join     uvarint member, 0 for a new one; bytes token; bytes instance, "" for none;
 //	           uvarint former member, 0 for none; uvarint session, uvarint rebalance, in milliseconds; byte assignor;

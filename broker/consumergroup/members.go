@@ -161,7 +161,7 @@ func (g *group) topicsWith(j *Join) int {
 	return n
 }
 
-// byToken returns the member that joined with a token, nil if there is none.
+// byToken returns the member that joined with the given idempotency token (Join.Token), or nil.
 func (g *group) byToken(token string) *member {
 	if token == "" {
 		return nil
@@ -201,8 +201,9 @@ func (g *group) fencesJoin(j *Join) bool {
 	return j.Former != 0 && g.byToken(j.Token) == nil && g.fences(j.Instance, j.Former)
 }
 
-// Fenced returns an error message if the static member id was replaced by another client with the
-// same instance name, and "" otherwise. Id 0, a client that has not joined yet, is never fenced.
+// Fenced returns an error message if the static member with the given id was replaced by another
+// client with the same instance name, and "" otherwise. Id 0, a client that has not joined yet, is
+// never fenced.
 func (s *State) Fenced(name string, id MemberID, instance string) string {
 	g := s.groups[name]
 	if g == nil || id == 0 || g.members[id] != nil || !g.fences(instance, id) {

@@ -12,20 +12,21 @@ import (
 
 // Bounds of a coordinator. Commands that exceed them are refused.
 const (
-	// MaxName is the longest name of a group, and of an instance.
+	// MaxName is the maximum length of a group's name, and of a static member's instance name.
 	MaxName = 249
 	// MaxGroups limits the groups of a coordinator, and MaxMembers the members of a group.
 	// MaxTopics limits the topics that the members of a group subscribe to together, and
 	// MaxPartitions the partitions of these topics.
 	MaxGroups, MaxMembers, MaxTopics, MaxPartitions = 10_000, 1000, 1000, 100_000
 	// MaxOffsets limits the committed offsets of a group, MaxMetadata the bytes of metadata of one
-	// offset, and MaxToken the bytes of the token in a join.
+	// offset, and MaxToken the bytes of a join's idempotency token.
 	MaxOffsets, MaxMetadata, MaxToken = 100_000, 4096, 64
 	// MinSession and MaxSession limit a member's session timeout and its rebalance timeout.
 	MinSession, MaxSession api.Milliseconds = 1_000, 30 * 60_000
 	// Retention is how long the offsets of a group without members are kept.
 	Retention api.Milliseconds = 7 * 24 * 60 * 60_000
-	// expireEvery is how often the state looks for groups whose Retention is over, by the log's clock.
+	// expireEvery is how often the state looks for groups that have been empty for Retention. Time
+	// is measured by the commands' time stamps.
 	expireEvery api.Milliseconds = 60_000
 	// The log keeps its last keptCommands commands, only for debugging. If together they exceed
 	// keptBytes, it keeps between keptBytes/2 and keptBytes of them. The state needs no old
@@ -35,15 +36,17 @@ const (
 
 // State is the state of one coordinator.
 type State struct {
-	// level is the cluster level of the log's commands and saved states. It never falls.
+	// level is the cluster level: the format version of the log's commands and saved states. It
+	// never decreases.
 	level api.Level
 	// segmentBytes is the size at which the log's segments roll.
 	segmentBytes uint64
 	// commands counts the entries that were not empty: each takes an offset of the log.
 	commands int64
-	// These fields limit the size of the log. start and half are offsets. Commands below start may be
-	// deleted. tail is the size of all commands from half on. Whenever tail reaches keptBytes/2, half
-	// becomes the new start, and the end of the log becomes the new half.
+	// These fields limit the size of the log. Commands below the offset s.start may be deleted.
+	// s.half is the next value of s.start, and s.tail is the number of bytes appended from that
+	// offset on. When s.tail reaches keptBytes/2, s.start moves to s.half, and s.half to the end of
+	// the log.
 	start, half, tail int64
 	clock             logclock.Clock
 	groups            map[string]*group
@@ -54,8 +57,8 @@ type State struct {
 	epochs     *epochs
 }
 
-// New returns a state without groups. level is the cluster level of its log. The log begins a new
-// segment after segmentBytes.
+// New returns a state without groups. level is the cluster level (format version) of its log. The
+// log begins a new segment after segmentBytes.
 func New(level api.Level, segmentBytes uint64) *State {
 	s := &State{level: level, segmentBytes: segmentBytes, groups: make(map[string]*group), epochs: &epochs{}}
 	if level > 0 {
@@ -64,7 +67,8 @@ func New(level api.Level, segmentBytes uint64) *State {
 	return s
 }
 
-// Level is the cluster level of the log. Commands of a higher level must not be appended yet.
+// Level returns the log's cluster level, which is its format version. Commands that require a
+// higher level must not be appended yet.
 func (s *State) Level() api.Level { return s.level }
 
 // SegmentBytes is the size at which the log's segments roll.
@@ -83,25 +87,26 @@ type group struct {
 	// subscription.
 	due     bool
 	members map[MemberID]*member
-	// catalogue is the index in the meta log at which topics (below) was copied from the metadata.
-	// began is the highest raft group id when this consumer group was created, 0 if unknown.
-	// Partitions with a higher raft group id were added later.
+	// catalogue is the index in the meta log at which the topics field was copied from the
+	// metadata. The field began is the highest raft group id that existed when this consumer group
+	// was created, 0 if unknown. Each partition is a raft group, so a higher id identifies a
+	// partition that was created later.
 	catalogue api.Index
 	began     api.GroupID
-	// topics has the existing topics that members want, ascending by id.
+	// topics has the existing topics that members subscribe to, ascending by id.
 	topics []Topic
-	// wants has the number of members that want a topic, by the topic's name.
+	// wants maps a topic's name to the number of members that subscribe to it.
 	wants map[string]int
 	// targets has the member that is to own each partition, as the last generation has decided.
 	targets map[Partition]*member
-	// owners has the present owner of each partition that has one. The target may be another member,
-	// which waits until the owner has given up the partition.
+	// owners maps each owned partition to its current owner. During a rebalance, the targets map
+	// may name another member, which waits until the owner has given up the partition.
 	owners  map[Partition]owner
 	offsets map[Partition]Offset
-	// emptied is when the last member left, by the log's clock.
+	// emptied is the reading of State.clock when the last member left.
 	emptied api.Milliseconds
-	// committedBytes is the size of the group's offsets, and otherBytes the size of everything else.
-	// counted is the group's part of State.bytes.
+	// committedBytes is the estimated memory of the group's offsets, and otherBytes that of
+	// everything else. The field counted is their sum as it was last added to State.bytes.
 	committedBytes, otherBytes, counted int
 	epochs                              *epochs // shared by all groups of the state
 }
@@ -130,7 +135,7 @@ type member struct {
 	topics             []string // ascending
 	bytes              int      // estimated size, as of the last join
 	epoch              Epoch
-	owned              map[Partition]bool // the partitions that group.owners lists for it
+	owned              map[Partition]bool // this member's partitions; mirrors group.owners
 	// beats counts the member's join and sync commands, but not its offset commits. A command that
 	// expires a silent member carries the count that the leader saw. If beats has grown by the time
 	// the command is applied, the member is alive and stays.
@@ -148,8 +153,9 @@ type Outcome struct {
 	Count int32
 	// Group is the consumer group that the command is about, "" if there is none.
 	Group string
-	// Code is OK, or the reason why the command was refused. A refused command only advances the
-	// clock, except that a refused topics command still removes deleted topics.
+	// Code is OK, or the reason why the command was refused. A refused command changes nothing but
+	// State.clock, with one exception: a refused update of a group's topic list still removes the
+	// deleted topics.
 	Code api.Code
 	// Message explains the error to the client; "" if Code is OK.
 	Message string
@@ -158,7 +164,8 @@ type Outcome struct {
 	// Topics is set if the command may have changed which topics the group uses: those that it
 	// subscribes to, owns partitions of, or has committed offsets in.
 	Topics bool
-	// Due is set if the group needs a new assignment. The next topics command computes it.
+	// Due is set if the group needs a rebalance. The leader starts it by proposing a command with
+	// the group's current topic list.
 	Due bool
 }
 
@@ -167,7 +174,8 @@ type MemberView struct {
 	ID         MemberID
 	Generation Generation
 	Epoch      Epoch
-	// Keeps are the partitions that the member may read: those it owns, without Gives. Ascending.
+	// Keeps lists, in ascending order, the partitions that the member may read: those that it owns
+	// and does not have to give up.
 	Keeps []Partition
 	// Gives are the partitions that the member has to give up. It confirms that with a Sync.
 	// Ascending.
@@ -177,7 +185,7 @@ type MemberView struct {
 }
 
 // Apply carries out one entry of the log. Any bytes are allowed: raft's own empty entries change
-// nothing, and bytes that are no command get the answer INVALID_REQUEST.
+// nothing, and a malformed command gets the answer INVALID_REQUEST.
 func (s *State) Apply(data []byte) Outcome {
 	var out Outcome
 	if len(data) == 0 {
@@ -222,8 +230,9 @@ func (s *State) Apply(data []byte) Outcome {
 	return out
 }
 
-// countCommand counts a command and its bytes. After every keptBytes/2 it moves the log start to
-// the previous such point, so the log keeps between half and all of keptBytes.
+// countCommand counts a command and its bytes. After every keptBytes/2 bytes it remembers the
+// current offset, and moves the log start to the offset that it remembered the time before. So the
+// log keeps between half and all of keptBytes.
 func (s *State) countCommand(bytes int) {
 	s.commands++
 	if s.tail += int64(bytes); s.tail >= keptBytes/2 {
@@ -286,8 +295,8 @@ func (g *group) isAdded(p Partition) bool {
 	return known && int32(p.Number) >= g.topics[at].Partitions-g.topics[at].Added
 }
 
-// setOwner makes a member the owner of a partition. since is the member's epoch when it got the
-// partition, and kept its epoch when it was last told to keep the partition.
+// setOwner makes a member the owner of a partition. The last two arguments are the member's epochs
+// when it got the partition, and when it was last told to keep it.
 func (g *group) setOwner(p Partition, m *member, since, kept Epoch) {
 	g.owners[p] = owner{m.id, since, kept}
 	m.owned[p] = true

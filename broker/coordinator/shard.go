@@ -2,8 +2,8 @@
 // shard is one partition of the internal topic that stores the consumer groups.
 //
 // Package consumergroup decides everything that is replicated. The coordinator adds what only a
-// leader can know: when it last heard each member, and which topics exist now. A new leader begins
-// to count all sessions again, so a change of the leader can only make a session longer.
+// leader can know: when it last heard each member, and which topics exist now. A new leader
+// restarts all session timeouts, so a change of the leader can only make a session longer.
 //
 // For a member, each answer to a join or a heartbeat is a lease on its partitions. The lease lasts
 // for one session from when the member sent the request. Until then, no other member may read these
@@ -102,8 +102,8 @@ func (s *Shard) Apply(data []byte) (tag command.Tag, answer func() *api.Response
 	return out.Tag, func() *api.Response { return s.outcome(out) }, out.Count
 }
 
-// outcome is the response to a command. If it has neither an error nor a body, the handler of the
-// request adds the body.
+// outcome converts a command's result to a response: an error, a member's assignment, or else an
+// empty response, whose body the request's handler fills in.
 func (s *Shard) outcome(out consumergroup.Outcome) *api.Response {
 	switch {
 	case out.Code != api.Code_OK:

@@ -67,8 +67,8 @@ type FileInfo struct {
 // Other writes may survive whole, in part (by sectors of 512 bytes), or not at all. The same holds
 // for names in a folder.
 type Disk interface {
-	// Create makes a new file of the given size, filled with zeros, and the folders above it. It fails
-	// with ErrExist if the file is there.
+	// Create makes a new file of the given size, filled with zeros, and any missing parent folders.
+	// It fails with ErrExist if the file is there.
 	Create(name string, size int64)
 	// Append writes at the end of the file.
 	Append(name string, data []byte)

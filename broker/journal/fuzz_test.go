@@ -70,8 +70,9 @@ func sealRecords(data []byte) []byte {
 	return seal(append(emptyBatch(nil), data...), Header{Number: 1, Salt: 1 << saltShift, Start: 1, Oldest: 1})
 }
 
-// FuzzOpen opens journals whose batches have a correct CRC but records that no journal wrote. Open
-// refuses them, or builds images that can be written and read again. It never panics.
+// FuzzOpen opens journals whose batches have a correct CRC but arbitrary records. Open must either
+// refuse the journal, or recover a state for each raft group that can be written and read back. It
+// must never panic.
 func FuzzOpen(f *testing.F) {
 	for _, u := range samples() {
 		u.reset = true

@@ -18,10 +18,11 @@ import (
 // as MaxStep at most.
 //
 // After a leap of a wall clock, Clock is fast by at most MaxStep. If no command comes for longer
-// than MaxStep, Clock is slow. Then entries stay longer than necessary, which costs only space.
+// than MaxStep, Clock is slow. Then idle entries of a Table expire later than necessary, which
+// costs only space.
 type Clock struct {
 	last    api.Milliseconds // the latest stamp
-	elapsed api.Milliseconds // the sum of the steps; begins at 0 and never decreases
+	elapsed api.Milliseconds // time since the log began; never decreases
 }
 
 // MaxStep is the longest time in milliseconds by which one command can advance the clock.
@@ -47,7 +48,7 @@ func (c *Clock) Append(b []byte) []byte {
 	return codec.AppendUvarint(b, uint64(c.elapsed))
 }
 
-// ReadClock reads the result of Append. It returns false if the bytes are no clock.
+// ReadClock decodes a clock that Append encoded. It returns false if the bytes are malformed.
 func ReadClock(r *codec.Reader) (Clock, bool) {
 	c := Clock{last: api.Milliseconds(r.Uvarint()), elapsed: api.Milliseconds(r.Uvarint())}
 	return c, r.Err() == nil && c.elapsed >= 0

@@ -31,12 +31,12 @@ const (
 	kindCreateAcls    = 72
 	kindDeleteAcls    = 73
 	kindRaise         = 80
-	// These commands may be written from level 1 on.
+	// These commands require cluster level 1 or higher (see api.Level).
 	kindJoinAt    = 81
 	kindUpdateFor = 82
 )
 
-// levelOf is the lowest level (see api.Level) at which commands of a kind may be appended.
+// levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
 func levelOf(kind byte) api.Level {
 	if kind == kindJoinAt || kind == kindUpdateFor {
 		return 1
@@ -47,9 +47,9 @@ func levelOf(kind byte) api.Level {
 // Encode makes the log command for a request. It returns an error if the request has no command, or
 // would be invalid in every state.
 //
-// level is the level of the log. now is the leader's wall clock, and Apply knows no other time.
-// silent lists the nodes that the leader has not heard from for a while: they are the last choice
-// for replicas of new partitions.
+// level is the log's cluster level (format version). now is the leader's wall clock, and Apply
+// knows no other time. silent lists the nodes that the leader has not heard from for a while: they
+// are the last choice for replicas of new partitions.
 func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request, silent ...api.NodeID) ([]byte, *api.Error) {
 	if err := cmp.Or(check(request), checkLevel(level, configsOf(request))); err != nil {
 		return nil, err
@@ -68,7 +68,8 @@ func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request
 // placesReplicas reports whether commands of a kind place new partitions.
 func placesReplicas(kind byte) bool { return kind == kindCreateTopic || kind == kindAddPartitions }
 
-// appendFields appends the fields of a request that check accepted, and returns the command's kind.
+// appendFields encodes the fields of an already validated request. It returns the command's kind,
+// and b with the fields appended.
 func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte) {
 	switch body := request.Body.(type) {
 	case *api.Request_CreateTopic:
@@ -160,14 +161,14 @@ type decoded struct {
 	head    command.Head
 	request *api.Request
 	silent  []api.NodeID
-	// raise is set instead of request if the command raises the level.
+	// raise is set instead of request if the command raises the cluster level.
 	raise *raise
 	// above is set if the command needs a higher cluster level than the log has reached.
 	above bool
 }
 
-// decode decodes a command and checks its request. It returns the head even if the rest is
-// malformed, because the proposer still needs an answer.
+// decode decodes a command and checks its request. It returns the command's header even if the rest
+// is malformed, because the proposer still needs an answer.
 func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	r := fields{codec.NewReader(data)}
 	head, ok := command.Read(r.Reader)

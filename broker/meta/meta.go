@@ -69,9 +69,9 @@ func New() *State {
 	}
 }
 
-// Found returns the first state of a cluster. It has one node, the founder, with the id 1. level is
-// the highest level that the founder knows. segmentBytes is the size of segments in topics that set
-// none; 0 means DefaultSegmentBytes.
+// Found returns the initial state of a new cluster. It has one node, the founder, with the id 1.
+// level is the highest cluster level (format version) that the founder supports. segmentBytes is
+// the segment size of topics that set none; 0 means DefaultSegmentBytes.
 func Found(level api.Level, cluster, address string, token []byte, segmentBytes uint64) (*State, *api.Error) {
 	if segmentBytes == 0 {
 		segmentBytes = DefaultSegmentBytes
@@ -95,16 +95,16 @@ func Found(level api.Level, cluster, address string, token []byte, segmentBytes 
 type Outcome struct {
 	// Tag is the tag of the proposal. It is zero if the entry holds no command.
 	Tag Tag
-	// Response is the answer, without the id of the request. If it is an error, nothing but the
-	// clock has changed. It is nil for raft's own empty entries.
+	// Response is the answer, without the id of the request. If it is an error, the command had no
+	// effect other than advancing State.clock. It is nil for raft's own empty entries.
 	Response *api.Response
-	// Above: the command needs a higher level than the state has, so no node carries it out. A
-	// leader must not write such a command.
+	// Above is set if the command requires a higher cluster level (format version) than the current
+	// one, so no node carries it out. A leader must not write such a command.
 	Above bool
 }
 
-// Apply carries out one entry of the log. raft's own empty entries change nothing. Bytes that are
-// no command are answered INVALID_REQUEST.
+// Apply carries out one entry of the log. raft's own empty entries change nothing. A malformed
+// command is answered with INVALID_REQUEST.
 func (s *State) Apply(data []byte) Outcome {
 	if len(data) == 0 {
 		return Outcome{}

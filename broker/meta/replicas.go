@@ -128,7 +128,7 @@ func (s *State) checkTo(p *Partition, to api.NodeID) *api.Error {
 	return nil
 }
 
-// replacesIncomplete reports whether a move away from this node replaces a replica that is itself
+// replacesIncomplete reports whether the replica to be moved away from the given node is itself
 // still being added.
 func (p *Partition) replacesIncomplete(from api.NodeID) bool {
 	r, ok := p.ReplicaOn(from)

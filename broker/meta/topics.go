@@ -11,11 +11,12 @@ import (
 type Topic struct {
 	ID   api.TopicID
 	Name string
-	// Level is the cluster level with which the topic's partitions start. It never changes, because
-	// all founding replicas of a partition must start from the same state.
+	// Level is the cluster level (log format version) with which the topic's partitions start. It
+	// never changes, because all founding replicas of a partition must start from the same state.
 	Level api.Level
-	// SegmentBytes is the segment size with which its partitions begin. It never changes: all first
-	// replicas of a partition must begin with the same state, even if one is created late.
+	// SegmentBytes is the segment size with which the topic's partitions start. It never changes,
+	// because a partition's initial replicas must all start from the same state, even if one of
+	// them is created late.
 	SegmentBytes uint64
 	// ConfigVersion grows with each change of the topic's configs. A partition's leader compares
 	// versions, so that it never replaces newer configs with older ones.
@@ -30,11 +31,12 @@ type Partition struct {
 	Topic  *Topic
 	Number api.Partition
 	Group  api.GroupID
-	// Founders has the nodes of the partition's first replicas: replica i+1 is on Founders[i]. It
-	// never changes, even if such a node leaves the cluster. Only the first replicas begin with the
-	// partition's first state. Later ones begin with a snapshot.
+	// Founders lists the nodes on which the partition was created: replica i+1 is on Founders[i].
+	// It never changes, even if such a node leaves the cluster. Only these replicas start from the
+	// partition's initial state. Replicas added later start from a snapshot.
 	Founders []api.NodeID
-	// Replicas has at most one per node; the first is the preferred leader.
+	// Replicas lists the partition's replicas, at most one per node. The first is the preferred
+	// leader.
 	Replicas []Replica
 	// lastReplica is the last raft id given out in the group.
 	lastReplica api.ReplicaID
@@ -46,7 +48,7 @@ type Partition struct {
 type Replica struct {
 	Node api.NodeID
 	ID   api.ReplicaID
-	// Adding: the replica is wanted, and not known to be a voter yet.
+	// Adding is set from when the replica is assigned until the raft group reports it as a voter.
 	Adding bool
 	// Removing: the replica is no longer wanted, but may still be in the group's configuration.
 	// Adding is set as well if it was removed while still being added.
@@ -185,8 +187,8 @@ type replicaCount struct {
 	replicas, leaders int
 }
 
-// loads gives the load of every node that is not being removed, ascending by id. silent lists the
-// nodes that the leader has not heard from for a while.
+// loads counts the replicas and preferred leaders on every node that is not being removed,
+// ascending by id. silent lists the nodes that the leader has not heard from for a while.
 func (s *State) loads(silent []api.NodeID) []replicaCount {
 	var loads []replicaCount
 	at := make(map[api.NodeID]int)

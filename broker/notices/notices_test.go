@@ -10,7 +10,7 @@ import (
 )
 
 // A leader's node goes silent and returns 20 times. The rate limit suppresses most of the notices,
-// but Led must still follow every change.
+// but Notices.Led must still report correctly each time whether the group has a live leader.
 func TestLeaderThatComesAndGoes(t *testing.T) {
 	told := 0
 	n := Notices{Tick: 100 * env.Millisecond, Name: func(api.GroupID) string { return "t/0" }, Tell: func(e trace.Event) {

@@ -12,16 +12,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// faulty is an FS that calls its function ask before every operation. The function can delay the
-// operation, or return an error to prevent it.
+// faulty is an FS that injects faults. Before every operation it calls a hook, the field ask, which
+// can delay the operation or make it fail.
 type faulty struct {
 	FS
 	ask func(doing, name string) error
 
 	mu   sync.Mutex
 	log  []string // the operations so far, such as "sync x/f"
-	open int      // files
-	most int      // files open at one time
+	open int      // number of files open now
+	most int      // highest number of files open at the same time
 }
 
 func (f *faulty) logAndCheckFault(doing, name string) error {
@@ -243,8 +243,8 @@ func (r *rig) sizeOf(name string) []env.FileInfo {
 	return slices.DeleteFunc(entries, func(e env.FileInfo) bool { return e.Name != name })
 }
 
-// hold stops an operation, such as "sync x/f", until release is called or the test ends. "sync x/*"
-// stops every operation that begins with "sync x/".
+// hold blocks a file operation, such as "sync x/f", until release is called or the test ends. "sync
+// x/*" blocks every operation that begins with "sync x/".
 func (r *rig) hold(what string) (release func()) {
 	held := make(chan struct{})
 	r.fs.mu.Lock()

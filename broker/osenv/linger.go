@@ -5,9 +5,9 @@ import "time"
 // lingerTime is the longest time that a small append waits for further appends to its file.
 const lingerTime = 20 * time.Millisecond
 
-// linger holds back c, which was just queued, if it is a small append, and reports whether it did.
-// So many small appends cost one wake-up of a worker, and one write. The process cannot observe the
-// delay, because any call that could see the data releases the appends first.
+// linger delays the newly queued call c if it is a small append, and reports whether it did. This
+// merges many small appends into one write and one wake-up of a worker. The process cannot observe
+// the delay, because any call that could see the data releases the appends first.
 func (d *Disk) linger(l *fileQueue, c *call) bool {
 	bytes, waits := d.lingering[l]
 	if c.kind != appendTo || !waits && len(l.calls) > 1 || bytes+len(c.data) >= mergeMax {

@@ -12,15 +12,15 @@ import (
 type suspension struct {
 	// clocks returns how long the machine has been suspended since boot; nil if that is unknown.
 	clocks func() time.Duration
-	// before is what clocks returned when the process began.
+	// before is how long the machine had already been suspended when the process began.
 	before time.Duration
-	// ahead is how far the time of day was ahead of the monotonic clock at the last call of clocks.
+	// ahead is the wall clock minus the monotonic clock, as of the last call of s.clocks().
 	ahead atomic.Int64
 	slept atomic.Int64
 }
 
-// shortSuspend is the shortest time that counts as a suspension. Smaller differences are normal,
-// because the system adjusts the clocks all the time.
+// shortSuspend is the shortest time that counts as a suspension. Smaller differences between the
+// clocks are normal, because the system adjusts the clocks all the time.
 const shortSuspend = time.Millisecond
 
 // total returns how long the machine was suspended so far. ahead is how far the time of day is
@@ -33,7 +33,8 @@ func (s *suspension) total(ahead time.Duration) time.Duration {
 	return time.Duration(s.slept.Load())
 }
 
-// count stores a new total of suspended time, if it exceeds the stored one by shortSuspend or more.
+// count stores a new total of suspended time. It ignores an increase of less than shortSuspend,
+// which is only clock noise.
 func (s *suspension) count(total time.Duration) {
 	for {
 		last := s.slept.Load()

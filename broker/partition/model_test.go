@@ -98,8 +98,8 @@ func (m *model) advance(stamp int64) {
 	}
 }
 
-// machine compares the model with two replicas: live never restarts, and saved restarts again and
-// again.
+// machine compares the model with two replicas of the partition's state. One (live) never restarts;
+// the other (saved) is repeatedly saved and restored.
 type machine struct {
 	model       model
 	live, saved *State
@@ -109,7 +109,7 @@ type machine struct {
 }
 
 const (
-	modelProducers = 3 // so few that one Table.Expire call can remove them all
+	modelProducers = 3 // few enough that Table.Expire, like the model, can drop all at once
 	wrap           = 1 << 31
 )
 
@@ -209,8 +209,9 @@ func (m *machine) Restart(t *rapid.T) {
 	m.saved = restarted
 }
 
-// Age applies a command that records the log's age, which is the clock for retention. Some commands
-// carry a stale age (700 ms too low), to check that the recorded age never decreases.
+// Age applies a command that records how long the log has existed; retention measures time by this
+// age. Some commands carry a stale age (700 ms too low), to check that the recorded age never
+// decreases.
 func (m *machine) Age(t *rapid.T) {
 	age := max(0, m.age-rapid.SampledFrom([]int64{0, 0, 0, 700}).Draw(t, "behind"))
 	out := m.apply(t, EncodeAge(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(age)))
@@ -286,7 +287,7 @@ func (m *machine) produce(t *rapid.T, id, epoch int64, b modelBatch) {
 	}
 	m.model.kept.time = rapid.Int64Range(-20, 20).Draw(t, "time")
 	wrapped := stamped(headerOnlyBatch(id, epoch, b.sequence%wrap, b.count), m.model.kept.time)
-	info, _ := batch.Parse(wrapped) // Past handles the zero info of an invalid batch
+	info, _ := batch.Parse(wrapped) // an invalid batch gives a zero Info, which State.Past accepts
 	early, certain := m.live.Past(info)
 	out := m.apply(t, EncodeProduce(m.tag(), api.Milliseconds(m.wall), api.Milliseconds(m.age), wrapped))
 	m.model.advance(m.wall)

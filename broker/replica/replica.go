@@ -27,9 +27,9 @@ import (
 // Machine is the replicated state machine of a raft group. The same entries must give the same
 // state, and the same saved bytes, on every replica.
 type Machine interface {
-	// Apply takes a committed entry, which may be empty. It returns how many records the entry adds
-	// to the log, because each record takes an offset. Apply cannot fail: to refuse a command is a
-	// valid result.
+	// Apply applies a committed entry, which may be empty. It returns the number of records that
+	// the entry appends, by which the log's end offset advances. Apply cannot fail: refusing a
+	// command is a valid result.
 	Apply(index api.Index, data []byte) (records int32)
 	// Save encodes the state.
 	Save() []byte
@@ -101,7 +101,8 @@ const (
 	// A leader sends a heartbeat every heartbeatTicks. So a follower tolerates the loss of one
 	// heartbeat, and usually of two in a row.
 	heartbeatTicks = 3
-	// A read fails if no quorum confirms it in this time. The client may repeat it.
+	// readPatienceTicks is how long a linearizable read waits for a quorum to confirm it. Then it
+	// fails, and the client may retry.
 	readPatienceTicks = 2 * electionTicks
 	// A follower that was sent a snapshot must request its parts. If no request comes for this
 	// long, the leader sends another snapshot.
@@ -133,8 +134,8 @@ type Replica struct {
 	entryCache    entryCache
 	heldCommits   heldCommits
 
-	// folder is the number of the live log's folder. lastFolder is the highest number that was ever
-	// used.
+	// Each log of the replica is stored in a numbered folder. folder is the number of the one in
+	// use, and lastFolder the highest number ever used.
 	folder, lastFolder uint64
 	checkpointing      bool
 	// cacheAge is the number of ticks since the caches of an idle log were last dropped.
@@ -169,7 +170,7 @@ type state struct {
 
 	// dirty: the host was told that there is work for Pump.
 	dirty bool
-	// needPump calls Replica.NeedPump.
+	// needPump is Replica.NeedPump, for the parts of a Replica that have no pointer to it.
 	needPump func()
 }
 
@@ -253,8 +254,8 @@ func (r *Replica) NeedPump() {
 	}
 }
 
-// pumpIfReady requests a Pump if raft has something to do. Usually raft has nothing to do, and this
-// check costs less than a Pump.
+// pumpIfReady schedules a call of Pump if raft has a Ready to process. Usually it has none, and
+// this check is cheaper than calling Pump.
 func (r *Replica) pumpIfReady() {
 	if !r.dirty && r.raft.HasReady() {
 		r.NeedPump()
@@ -345,7 +346,7 @@ func (r *Replica) Checkpoint() {
 	})
 }
 
-// dropSegments removes the segments below the offset before. A repair may have left partly copied
+// dropSegments removes the segments below the given offset. A repair may have left partly copied
 // files that are older than the log's first segment. These go first, because otherwise a crash
 // could leave a gap between them and the rest of the log.
 func (r *Replica) dropSegments(store *segment.Store, before api.Offset, done func()) {

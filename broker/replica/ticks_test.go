@@ -59,7 +59,8 @@ func deliverMessage(r *Replica, kind raftpb.MessageType, from, term uint64) []*r
 func beat(r *Replica) { deliverMessage(r, raftpb.MsgHeartbeat, 2, 1) }
 
 // While heartbeats come in time, a follower keeps its leader: it starts no election, and votes for
-// no other replica. When they stop, it gives up the leader. Deferred ticks must not change that.
+// no other replica. When they stop, it gives up the leader. This must hold even though the replica
+// saves up ticks and passes them to raft late.
 func TestFollowerMissesItsLeader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := follower(t)
@@ -100,7 +101,7 @@ func TestFollowerMissesItsLeader(t *testing.T) {
 }
 
 // After ForgetLeader, a follower votes for another replica immediately, even if it has just heard
-// from its leader. The number of deferred ticks does not matter.
+// from its leader. It does not matter how many ticks the replica has yet to pass on to raft.
 func TestForgottenLeaderHasNoLease(t *testing.T) {
 	for owed := range electionTicks {
 		r := follower(t)

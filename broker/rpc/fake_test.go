@@ -31,7 +31,7 @@ func (n *notes) Receive(from env.Endpoint, m *api.Message, size int) bool {
 	}
 	n.mu.Unlock()
 	if !ended && n.each != nil {
-		n.each(from, m) // without the lock: each may call Send, which may call Lost
+		n.each(from, m) // without the lock: the callback may call Send, which may call Lost
 	}
 	return !ended
 }

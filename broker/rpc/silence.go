@@ -27,16 +27,18 @@ import (
 // frozen, it answers neither.
 
 const (
-	// quietTime is how long the link waits for a reaction to a message before it sends its probe.
+	// quietTime is how long a link waits for any incoming data after a send, before it probes
+	// whether its connection is still alive.
 	quietTime = 750 * time.Millisecond
-	// headStart is the delay between the probe on the link's connection and the probe on a new one.
-	// It is also the grace period for the first probe after the second is answered, because a node
-	// that resumes after a freeze answers both in any order.
+	// headStart is how long a link waits after probing its old connection before it probes a new
+	// one. If the new one answers first, the old one gets the same time again, because a node that
+	// resumes after a freeze answers the two probes in any order.
 	headStart = 250 * time.Millisecond
 	// slowest is the lowest speed that a connection is assumed to have, in bytes per second. If
-	// many bytes were sent before the probe, the link waits longer for the answer.
+	// many bytes were sent before a liveness probe, the link waits longer for the answer.
 	slowest = 128 << 10
-	// answerless is a method that no node implements, so nodes answer it with an error.
+	// answerless is the gRPC method that liveness probes call. No node implements it, so any live
+	// node answers with the error Unimplemented.
 	answerless = "/reprise.rpc.v1.Broker/Alive"
 )
 
@@ -77,8 +79,8 @@ func (l watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// suspect is called when nothing has arrived for a while. It ends the link if a new connection
-// reaches the node, but the link's own connection does not.
+// suspect is called when nothing has arrived for a while. It closes the link if the node answers a
+// probe on a new connection, but not on the existing one.
 func (l *link) suspect() {
 	s := &l.silence
 	connection := s.connection.Load()

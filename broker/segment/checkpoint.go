@@ -141,7 +141,8 @@ func (s *Store) removeNext() {
 
 // File is the file of one segment, as a manifest lists it.
 type File struct {
-	// Segment is the index of the state frame. The name of the file contains it.
+	// Segment identifies the segment, and is part of its file name. It is the raft index of the
+	// saved state with which the file begins.
 	Segment api.Index
 	// Length is the number of bytes that belong to the log.
 	Length int64

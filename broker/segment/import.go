@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/files"
 )
 
-// EncodeManifest encodes a manifest:
+// EncodeManifest encodes a manifest, the list of a log's segment files:
 //
 //	uvarint  number of files
 //	  uvarint segment  as the difference from the previous file's
@@ -64,7 +64,8 @@ type Import struct {
 	position int64
 }
 
-// NewImport starts a copy into a folder that has no segments.
+// NewImport starts to copy the segment files listed in manifest from other replicas. The
+// destination, log.Folder, must have no segments.
 func NewImport(log Log, manifest []File) *Import {
 	i := &Import{log: log, f: log.Files, folder: log.Folder, manifest: manifest}
 	i.create()

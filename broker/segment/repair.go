@@ -53,8 +53,8 @@ type Repair struct {
 	at      place
 	term    api.Term
 	partial []byte
-	// previous identifies the segment before this one, by the index in its file name. It is known
-	// once this file's state frame has arrived.
+	// previous is the raft index that names the preceding segment. It is known once the first frame
+	// of this file has arrived.
 	previous api.Index
 }
 
@@ -72,7 +72,7 @@ func NewRepair(log Log, file DamagedFile, done func(*Repair, error)) {
 	})
 }
 
-// Segment returns the index in the name of the file.
+// Segment returns the raft index that names the segment being repaired.
 func (r *Repair) Segment() api.Index { return r.file.Segment }
 
 // Next returns what to request next from a peer: a range of at most max bytes. ok is false when
@@ -133,7 +133,7 @@ func (r *Repair) create() {
 	}
 }
 
-// belongs reports whether a frame with this header may follow at r.at.
+// belongs reports whether a frame with this header is valid as the next frame of the file.
 func (r *Repair) belongs(h *header) bool {
 	fr := &h.frame
 	if r.file.Last == 0 && r.at.position+int64(h.bytes()) > r.file.Length {
@@ -160,8 +160,8 @@ func (r *Repair) reject() error {
 	return fmt.Errorf("%w: a peer's copy of %s at %d", ErrDamaged, r.name, at)
 }
 
-// Finish syncs the repaired file, and cuts off what follows its last entry. done gets the file with
-// its new length, and the index in the name of the previous file.
+// Finish truncates the repaired file after its last entry, and syncs it. The callback gets the file
+// with its new length, and the raft index that names the preceding segment.
 func (r *Repair) Finish(done func(file DamagedFile, before api.Index, err error)) {
 	if r.complete() {
 		r.file.Length = r.at.position
@@ -184,8 +184,8 @@ func SyncFile(f *files.Files, folder string, index api.Index, done func(error)) 
 	})
 }
 
-// previousSegment finds the index of the previous segment from a state frame. It returns 0 if the
-// log began with this state frame.
+// previousSegment takes the first frame of a segment, which holds the saved state, and returns the
+// raft index that names the preceding segment. It returns 0 if the log began with this segment.
 func previousSegment(state *Frame) api.Index {
 	if state.Count == 0 {
 		return 0
@@ -232,8 +232,8 @@ func RemoveUpTo(f *files.Files, folder string, last api.Index, done func(error))
 }
 
 // CheckFile reads a file of a log, and reports whether it is whole: every frame is valid, and the
-// file ends where it must. done also gets the file's length, and the index in the name of the
-// previous file.
+// file ends where it must. The callback also gets the file's length, and the raft index that names
+// the preceding segment.
 func CheckFile(log Log, file DamagedFile, done func(file DamagedFile, before api.Index, whole bool)) {
 	if file.Last == 0 {
 		checkFile(log, file, done)
@@ -268,7 +268,7 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 	})
 }
 
-// readState reads the state frame of a file.
+// readState reads the first frame of a segment file, which holds the state machine's saved state.
 func readState(log Log, file File, done func(*Frame, error)) {
 	f, name := log.Files, file.Name(log.Folder)
 	f.Load(name, 0, headerBytes, func(data []byte, err error) {

@@ -18,11 +18,11 @@ const (
 	maxChunkBytes = 64 << 10
 )
 
-// tail holds the newest frames in order. They are not copied: they use the memory from which they
-// were written to the disk.
+// tail caches a log's newest frames (entries) in order. They are not copied: they share the buffers
+// from which they were written to the disk.
 type tail struct {
 	cache *Cache
-	// listed: the tail is in cache.turns.
+	// listed is set while the tail is in the cache's eviction queue, cache.turns.
 	listed bool
 	frames []Frame
 	// size is the memory that the frames take, at most tailBytes.
@@ -72,7 +72,7 @@ func (t *tail) empty() {
 
 func cost(fr *Frame) int { return fr.bytes() + tailFrameBytes }
 
-// fromIndex returns the frames from an index on, or nil if the tail begins later.
+// fromIndex returns the cached frames from raft index i on, or nil if i is older than the cache.
 func (t *tail) fromIndex(i api.Index) []Frame {
 	if len(t.frames) == 0 || i < t.frames[0].Index {
 		return nil
@@ -80,7 +80,7 @@ func (t *tail) fromIndex(i api.Index) []Frame {
 	return t.frames[i-t.frames[0].Index:]
 }
 
-// fromOffset returns the frames from an offset on, or nil if the tail begins later.
+// fromOffset returns the cached frames from offset o on, or nil if o is older than the cache.
 func (t *tail) fromOffset(o api.Offset) []Frame {
 	if len(t.frames) == 0 || o < t.frames[0].Base {
 		return nil

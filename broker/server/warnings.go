@@ -22,7 +22,7 @@ type warnings struct {
 	now func() time.Time
 
 	mu   sync.Mutex
-	said map[warning]time.Time // at most maxComplaints
+	said map[warning]time.Time // when each warning was last logged; at most maxComplaints entries
 }
 
 // warning identifies a logged line, so that repetitions are noticed. It has the client's host

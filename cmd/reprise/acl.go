@@ -192,7 +192,7 @@ func (f *aclFlags) filters() ([]*api.Acl, error) {
 	return each(list, f.principals, func(a *api.Acl, p string) { a.Principal = p }), nil
 }
 
-// resources returns one copy of the template ACL common for each resource named by --topic, --group
+// resources returns one copy of the given template ACL for each resource named by --topic, --group
 // or --cluster. If no resource is named, it returns just the template.
 func (f *aclFlags) resources(common *api.Acl) []*api.Acl {
 	var list []*api.Acl

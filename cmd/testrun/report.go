@@ -24,7 +24,8 @@ type event struct {
 	Output        string
 }
 
-// place is a test function with its subtests, or a package if test is "".
+// place identifies a top-level test function, or a whole package if the field test is "". Subtests
+// count as part of their test function.
 type place struct{ pkg, test string }
 
 func (p place) String() string {

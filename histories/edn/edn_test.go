@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/histories/edn"
 )
 
-// read returns the forms of a text as JSON, one per line.
+// read parses an EDN text, and returns its top-level values as JSON, one per line.
 func read(text string) (string, error) {
 	var b []byte
 	for r := edn.NewReader(strings.NewReader(text)); ; {
@@ -97,7 +97,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// Every form that can be read becomes valid JSON.
+// Every EDN value that the reader accepts must convert to valid JSON.
 func FuzzReader(f *testing.F) {
 	f.Add(`#jepsen.history.Op{:index 3, :value [[:poll {5 [[272 140]], "6" ()}]], :error [:timeout "a\n"]} ; end`)
 	f.Add(`#_ #_ 1 2 {[\a] #{nil}} ##Inf "\ud83d\ude00"`)

@@ -1,6 +1,6 @@
 // Package kept_test runs the simulations that once found a bug. 'reprise-sim shrink --keep NAME'
-// has shrunk their plans and stored them here. Each run must pass now, and must still reach the
-// situation that revealed the bug.
+// has minimized their plans (workload and faults) and stored them here. Each run must pass now, and
+// must still reach the situation that revealed the bug.
 package kept_test
 
 import (

@@ -15,9 +15,9 @@ import (
 // MaxUnknown is the maximum number of unknown field names that are returned for a file.
 const MaxUnknown = 20
 
-// DecodeJSON reads a file with one JSON object, and returns an error if the function check rejects
-// the object. Fields that T does not have are ignored, and their names are returned. If the text
-// has an error, the message says in which line.
+// DecodeJSON reads a file with one JSON object, and returns an error if the validation callback,
+// check, rejects the object. Fields that T does not have are ignored, and their names are returned.
+// If the text has an error, the message says in which line.
 //
 // If check requires a field, give the field the tag `needed:"true"`. Then the error names the field
 // when it is missing.
@@ -76,7 +76,7 @@ type survey struct {
 	text    []byte
 	tokens  *json.Decoder
 	unknown []string
-	missing error // the first one
+	missing error // names the first required field that is missing
 }
 
 // next returns the next token.
@@ -96,7 +96,8 @@ func (s *survey) skip() {
 	}
 }
 
-// value compares the next value in the text with the type t.
+// value consumes the next JSON value, whose Go type is t, and records the unknown and missing
+// fields of any objects in it.
 func (s *survey) value(t reflect.Type) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -117,7 +118,8 @@ func (s *survey) value(t reflect.Type) {
 	}
 }
 
-// object compares the fields of an object with those of a struct.
+// object compares the fields of a JSON object with those of the struct type t, and records the
+// unknown and missing ones.
 func (s *survey) object(t reflect.Type) {
 	start := s.tokens.InputOffset()
 	fields := reflect.VisibleFields(t)

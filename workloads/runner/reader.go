@@ -41,7 +41,7 @@ func NewReader(log Log, client *core.Client, topics []Topic, done func(complete 
 	return &Reader{log: log, client: client, topics: topics, done: done, process: log.Recorder.NewProcess(), complete: true}
 }
 
-// Start begins to read. The driver must flush the core afterwards.
+// Start begins to read. The caller must then call the client's Flush, which sends the request.
 func (r *Reader) Start() {
 	if r.topic == len(r.topics) {
 		r.done(r.complete)

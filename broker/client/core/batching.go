@@ -61,9 +61,9 @@ func (w *partitionWriter) adjustLimit(b *inflightBatch, r *api.Response) {
 	}
 }
 
-// attemptTimeout is how long the next attempt for a batch may take. If a batch has grown beyond
-// Config.BatchBytes, its retries get more time in proportion. The link may have become slower, and
-// the batch cannot be split, because it may have been appended.
+// attemptTimeout returns the timeout for the next attempt to send a batch. Retries of a batch
+// larger than Config.BatchBytes get proportionally more time: the link may have become slower, and
+// the batch cannot be split, because an earlier attempt may have appended it.
 func (w *partitionWriter) attemptTimeout(b *inflightBatch) env.Time {
 	config := &w.client.config
 	if b.doubt == nil {
@@ -73,8 +73,8 @@ func (w *partitionWriter) attemptTimeout(b *inflightBatch) env.Time {
 	return config.AttemptTimeout * env.Time(factor)
 }
 
-// takeCalls removes calls from the head of the queue: as many as fit into maxBytes, but at least
-// one.
+// takeCalls removes waiting Produce calls from the head of the queue, and returns them with the
+// total size of their records. It takes as many as fit into maxBytes, but at least one.
 func (w *partitionWriter) takeCalls(maxBytes int) (calls []*produceCall, bytes int) {
 	n, bytes := 1, w.queue[0].bytes
 	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBytes; n++ {
@@ -98,8 +98,9 @@ func (b *inflightBatch) canSplit() bool {
 	return b.notAppended() && len(b.calls) > 1 && !b.calls[0].wasSplit
 }
 
-// split returns the calls of an oversized batch to the queue. It also drops the topic's cached
-// metadata, because max.message.bytes was probably lowered. So the next batches use the new limit.
+// split puts the records of an oversized batch back into the queue, to be sent in smaller batches.
+// It also drops the topic's cached metadata, because max.message.bytes was probably lowered. So the
+// next batches use the new limit.
 func (w *partitionWriter) split(b *inflightBatch) {
 	for _, p := range b.calls {
 		p.wasSplit = true

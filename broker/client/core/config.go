@@ -21,8 +21,9 @@ type Config struct {
 	// the records of one burst of calls share a batch. Records also wait up to 10 ms while their
 	// partition has more bytes in flight than queued.
 	Linger env.Time
-	// BatchBytes limits the records of a batch before compression, in bytes. Only the records of a
-	// single call may exceed it. The default is 256 KiB, and grows to 1 MB while answers come fast.
+	// BatchBytes limits the uncompressed size of a batch's records. The records of one Produce call
+	// are never split, so they may exceed it. By default the limit starts at 256 KiB, and grows to
+	// 1 MB while batches are acknowledged quickly.
 	BatchBytes int
 	// AttemptTimeout is how long one attempt waits for its answer (default 2 s).
 	AttemptTimeout env.Time
@@ -35,10 +36,11 @@ type Config struct {
 	// the bytes of their records (default 64 MiB). Further operations fail with OVERLOADED.
 	Waiting       int
 	BufferedBytes int
-	// Trouble says why the last link to a node broke or could not be made ("" if unknown). lasting
-	// is true if links will fail until the configuration is changed. Trouble may be nil.
+	// Trouble says why the last link to a node broke or could not be made ("" if unknown). Its
+	// second result is true if links will keep failing until the configuration is changed. Trouble
+	// may be nil.
 	Trouble func(env.Endpoint) (why string, lasting bool)
-	// Trace receives events that say that a rare path was taken; nil discards them.
+	// Trace receives an event whenever the client takes a rare code path; nil discards the events.
 	Trace trace.Sink
 	// Observer has optional callbacks for finished requests and broken connections.
 	Observer Observer
@@ -54,9 +56,9 @@ const (
 	// maxWriters bounds the partitions a client writes to at the same time.
 	maxWriters = 65_536
 	// writerIdleTime is how long the client keeps an unused partitionWriter, and with it the
-	// producer id. It is well below the day after which brokers forget an idle producer.
+	// producer id. It is well below the 24 hours after which brokers forget an idle producer.
 	writerIdleTime = 10 * 60 * env.Second
-	// maxTopics bounds the topics in the client's view.
+	// maxTopics limits the number of topics in the client's metadata cache.
 	maxTopics = 65_536
 	// maxRedirects is how many redirects in a row a request follows without a pause.
 	maxRedirects = 3
@@ -66,13 +68,14 @@ const (
 	// metadataMaxAge is the age at which a client with traffic refreshes its view of the nodes,
 	// even if there was no error.
 	metadataMaxAge = 5 * env.Second
-	// idleMetadataAge is added to metadataMaxAge for a client without traffic.
+	// idleMetadataAge is how much longer than metadataMaxAge an idle client waits before it
+	// refreshes its list of nodes.
 	idleMetadataAge = 10 * env.Second
 	// maxOffsetsPerRequest limits the partitions in a request that reads or commits offsets. Each
 	// offset may have 4 KiB of metadata, and the size of an answer is limited.
 	maxOffsetsPerRequest = 500
-	// expirySlack is how long after its deadline a produce may end. It is the shortest interval
-	// between two scans of a writer's queue for expired calls.
+	// expirySlack is the shortest interval between two scans of a writer's queue for timed-out
+	// Produce calls. A timeout may therefore be reported this much too late.
 	expirySlack = 10 * env.Millisecond
 )
 
@@ -110,7 +113,7 @@ func set[T comparable](field *T, value T) {
 	}
 }
 
-// traceMark reports that a rare path was taken.
+// traceMark emits a trace event to record that the named rare code path was taken.
 func (config *Config) traceMark(name string) {
 	config.Trace(trace.Event{Level: trace.Mark, Name: name})
 }

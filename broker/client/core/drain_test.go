@@ -36,8 +36,8 @@ func TestPlanDrain(t *testing.T) {
 		m    *api.MetadataResponse
 		node uint64
 		to   []uint64
-		want []uint64 // destinations
-		says string   // the error
+		want []uint64 // expected destination node of each moved replica
+		says string   // expected error text, "" for none
 	}{
 		{"all to the one without", four, 1, nil, []uint64{4, 4, 2}, ""},
 		{"nothing held", described(4, "2 3 4"), 1, nil, nil, ""},

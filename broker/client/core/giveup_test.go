@@ -59,8 +59,9 @@ func (s *scene) lookUpLeaders() {
 	s.expect(s.await(func(done func(core.Result)) { s.client.ListGroups(0, done) }), api.Code_OK, true)
 }
 
-// An operation is given up while all nodes are down. It must fail definitely, and must not be sent
-// when the nodes are back. The test runs with and without cached leaders.
+// The caller cancels an operation with GiveUp while all nodes are down. The error must say that the
+// operation had no effect (Definite), and the request must not be sent when the nodes are back. The
+// test runs with and without cached leaders.
 func TestGivenUpBeforeItWasSent(t *testing.T) {
 	for _, known := range []bool{false, true} {
 		for name := range newScene(t, core.Config{}).changes() {
@@ -94,7 +95,8 @@ func TestGivenUpBeforeItWasSent(t *testing.T) {
 	}
 }
 
-// An operation is given up after it was sent. Its outcome is unknown, and it is not sent again.
+// The caller cancels an operation with GiveUp after it was sent. Its outcome is unknown, and it is
+// not sent again.
 func TestGivenUpUnderWay(t *testing.T) {
 	for name := range newScene(t, core.Config{}).changes() {
 		if name == "unacknowledged" {
@@ -125,8 +127,9 @@ func TestGivenUpUnderWay(t *testing.T) {
 	}
 }
 
-// Three records wait in a batch, because the partition has no leader, and one of them is given up.
-// The other two are appended later, with the same producer id and without a gap in the sequence.
+// Three records wait in a batch, because the partition has no leader, and one of them is cancelled
+// with GiveUp. The other two are appended later, with the same producer id and without a gap in the
+// sequence.
 func TestGivenUpInABatch(t *testing.T) {
 	s := newScene(t, core.Config{})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)

@@ -28,21 +28,22 @@ type ownedPartition struct {
 	releasing bool
 
 	start startState
-	// announced: Assigned was called for the partition.
+	// announced is set once the Assigned callback has been called for the partition.
 	announced bool
-	// outOfRange: the records at the position are deleted, or the position is beyond the end.
+	// outOfRange is set if the next offset to read is below the log start or beyond the log end.
 	outOfRange bool
 	// inFlight: a fetch, or a request for the position, has no answer yet.
 	inFlight bool
 	retryAt  env.Time
 	failures int
 
-	// processed <= delivered <= fetchFrom. The application has processed the records below
-	// processed, and received those below delivered. The next fetch begins at fetchFrom.
+	// Three offsets, with processed <= delivered <= fetchFrom. The application has finished with
+	// the records below the first, and has received those below the second. The next fetch begins
+	// at the third.
 	processed, delivered, fetchFrom api.Offset
 	// committed is the offset that the coordinator has stored, -1 if there is none.
 	committed api.Offset
-	// records are fetched, but not handed out yet. bytes is their total size.
+	// records buffers the fetched records that no poll has returned yet. bytes is their total size.
 	records []Record
 	bytes   int
 
@@ -63,7 +64,7 @@ const (
 	// startChosen: the reset policy has chosen the start, which is in fetchFrom. It is committed
 	// before the first record is read, so that a restart of the group does not change it.
 	startChosen
-	// startCommitted: the start is settled, so records can be fetched.
+	// startCommitted: the start offset is settled, so records can be fetched.
 	startCommitted
 )
 
@@ -86,8 +87,9 @@ func uncommitted(partitions []*ownedPartition) []position {
 	return list
 }
 
-// seek sets the offset of the next record to fetch and hand out. If the application is still
-// processing records, p.processed advances only at the next poll, so that no commit skips them.
+// seek sets the offset of the next record to fetch and deliver. If the application is still
+// processing records, the offset to commit (p.processed) moves only at the next poll, so that no
+// commit skips those records.
 func (p *ownedPartition) seek(to api.Offset) {
 	if p.processed == p.delivered {
 		p.processed = to
@@ -102,21 +104,23 @@ func (p *ownedPartition) revoke(by env.Time) {
 	p.dropRecords()
 }
 
-// dropRecords drops the records that were fetched and not handed out.
+// dropRecords discards the fetched records that the application has not received yet.
 func (p *ownedPartition) dropRecords() {
 	p.records, p.bytes = nil, 0
 	p.fetchFrom = p.delivered
 	if p.start == startChosen {
-		p.start = startReset // the chosen start in fetchFrom was just overwritten
+		p.start = startReset // fetchFrom held the start offset, so it must be chosen again
 	}
 }
 
-// isFinished reports whether all records below the end were handed out.
+// isFinished reports whether the consumer has an offset to stop at (p.end), and has delivered all
+// records below it.
 func (p *ownedPartition) isFinished() bool { return p.isBounded && p.delivered >= p.end }
 
 func (p *ownedPartition) hasRecords() bool { return !p.revoked && len(p.records) > 0 }
 
-// take hands out up to n records.
+// take removes up to n records from the buffer, marks them as delivered to the application, and
+// appends them to the given slice.
 func (p *ownedPartition) take(records []ConsumedRecord, n int) []ConsumedRecord {
 	n = min(n, len(p.records))
 	for _, r := range p.records[:n] {
@@ -212,15 +216,15 @@ func (p *ownedPartition) chooseStart() {
 }
 
 // listOffset asks for the start or end of the log, and passes the offset to the callback. An answer
-// about another incarnation of the topic is ignored.
+// is ignored if the topic has been deleted and created again.
 func (p *ownedPartition) listOffset(spec api.OffsetSpec, then func(api.Offset)) {
 	p.askOffset(func(done func(Result)) {
 		p.client.ListOffsets(p.key.Topic, p.key.Partition, spec, 0, done)
 	}, then)
 }
 
-// askOffset calls ask, which requests an offset, and passes the offset to the callback. After an
-// error, it only delays the next request.
+// askOffset runs the offset lookup that its first argument starts, and passes the offset to the
+// callback. If the lookup fails, it backs off and does not call the callback.
 func (p *ownedPartition) askOffset(ask func(done func(Result)), then func(api.Offset)) {
 	p.request(ask, func(r Result) {
 		switch {
@@ -237,8 +241,8 @@ func (p *ownedPartition) askOffset(ask func(done func(Result)), then func(api.Of
 	})
 }
 
-// displace continues at the given offset instead of the group's position, and reports that to the
-// application.
+// displace moves the consumer to the given offset, because its current offset is out of range. It
+// tells the application through the Displaced callback.
 func (p *ownedPartition) displace(to api.Offset) {
 	from := p.delivered
 	p.outOfRange = false

@@ -10,12 +10,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 )
 
-// producer holds the writers of a client: one for each partition and mode that it writes to.
+// producer holds a client's partition writers: one for each combination of partition and
+// acknowledgement mode in use.
 type producer struct {
 	client  *Client
 	writers map[writerKey]*partitionWriter
-	// scheduled lists the writers to pump in the next Flush, each once. spare is an empty buffer
-	// that pump swaps with scheduled, so that both arrays are reused.
+	// scheduled lists, without duplicates, the writers that have work to do in the next Flush.
+	// spare is an empty slice that the pump method swaps with it, so that both arrays are reused.
 	scheduled, spare []*partitionWriter
 	// records is a scratch buffer in which encode collects the records of a batch.
 	records []batch.Record
@@ -55,8 +56,8 @@ func (p *producer) schedule(w *partitionWriter) {
 	}
 }
 
-// pump lets the scheduled writers work. A writer that is scheduled during this call waits for the
-// next call.
+// pump lets each scheduled writer build and send the batches that are due. A writer that is
+// scheduled during this call waits for the next call.
 func (p *producer) pump() {
 	writers := p.scheduled
 	p.scheduled, p.spare = p.spare, nil

@@ -20,11 +20,11 @@ type revoker struct {
 // revocation describes partitions that are given up together.
 type revocation struct {
 	partitions []*ownedPartition
-	// retryAt is when the commit is retried.
+	// retryAt is when to retry a failed commit of the partitions' offsets.
 	retryAt  env.Time
 	failures int
-	// committed: no position is left to commit.
-	// announced: Revoked was called.
+	// committed is set once no offsets are left to commit. announced is set once the Revoked
+	// callback has been called.
 	committed, announced bool
 }
 
@@ -86,8 +86,8 @@ func (v *revoker) handleCommitResult(r *revocation, err *api.Error) {
 	r.committed = true
 }
 
-// notifyRevoked calls Revoked for the partitions that the application knows from Assigned. Then it
-// releases all partitions of the revocation.
+// notifyRevoked calls the Revoked callback, leaving out partitions that were never passed to the
+// Assigned callback. Then it releases all partitions of the revocation.
 func (v *revoker) notifyRevoked(r *revocation) {
 	var list []TopicPartition
 	for _, p := range r.partitions {

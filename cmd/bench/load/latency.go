@@ -51,7 +51,7 @@ func (t *trial) latency(ctx context.Context) error {
 }
 
 // producePaced produces records at even intervals, and then endMark, which stops the consumer. Each
-// value begins with the record's scheduled send time, as a duration since epoch.
+// value begins with the record's scheduled send time, relative to the epoch argument.
 func (t *trial) producePaced(ctx context.Context, records int, epoch time.Time) error {
 	begun := time.Since(epoch)
 	err := t.topic.Stream(ctx, func(yield func(int32, []byte) bool) {
