@@ -30,7 +30,7 @@ func newOutdatedNode(t *testing.T) *Node {
 	return n
 }
 
-// applyToMeta applies a request to the node's state of meta.
+// applyToMeta applies a request directly to the node's copy of the cluster metadata.
 func (n *Node) applyToMeta(t *testing.T, q *api.Request) {
 	data, e := meta.Encode(0, command.Tag{}, 0, q)
 	if e != nil {
@@ -80,6 +80,7 @@ func TestWhoIsANode(t *testing.T) {
 			t.Errorf("%s is a node: %t", peer, !want)
 		}
 	}
-	n.serving, n.local.order = true, []*group{nil} // panics if unreachable loops over groups
+	// Losing a client must not cause a loop over the raft groups. If it does, the nil group panics.
+	n.serving, n.local.order = true, []*group{nil}
 	n.host.unreachable("client")
 }

@@ -4,8 +4,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Groups lists the raft groups that have a replica on the node, and the groups of which the journal
-// remembers only a destroyed replica.
+// Groups lists the raft groups in the node's journal, including those whose replica on this node
+// has been destroyed.
 func (n *Node) Groups() []api.GroupID { return n.journal.Groups() }
 
 // Readings returns the memory that fetches have reserved for disk reads, and the number of fetches

@@ -35,9 +35,10 @@ func (h *handlers) reply(c caller, response *api.Response) {
 
 func (h *handlers) refuse(c caller, e *api.Error) { h.reply(c, &api.Response{Error: e}) }
 
-// withPartitionLeader finds the raft group of a partition with records. If this node leads the
-// group, withPartitionLeader passes the group to then(). Otherwise it passes an error to refuse().
-// Before it reports a topic as unknown, the node confirms that its metadata is up to date.
+// withPartitionLeader looks up a partition. If this node leads it, then() is called with its raft
+// group. Otherwise, or if the partition belongs to the internal __groups topic, refuse() is called
+// with an error. Before it reports a topic as unknown, the node confirms that its metadata is up to
+// date.
 func (h *handlers) withPartitionLeader(ref *api.TopicRef, partition int32, refuse func(*api.Error), then func(*group)) {
 	h.withPartition(ref, partition, refuse, func(p *meta.Partition) {
 		if p.Topic.Name == api.GroupsTopic {

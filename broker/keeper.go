@@ -44,7 +44,7 @@ func (k *replicaKeeper) replicaID(g *group) api.ReplicaID {
 	return 0
 }
 
-// discard removes a replica whose log is being restored.
+// discard removes a replica that is not open yet because its damaged log is still being repaired.
 func (k *replicaKeeper) discard(g *group, done func()) {
 	replica.Discard(k.replicaConfig(g, k.replicaID(g)), done)
 }
@@ -61,7 +61,7 @@ func (k *replicaKeeper) followMeta() {
 			continue
 		}
 		if k.meta.removals == maxRemovals {
-			k.meta.replicasDue = true // the others have to wait for the next tick
+			k.meta.replicasDue = true // remove the remaining replicas in the next tick
 			break
 		}
 		k.meta.removals++
@@ -127,8 +127,8 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 		return
 	}
 	g := k.newGroup(p.Group)
-	// All founders must begin with the same bytes. So they take the settings that the topic was
-	// created with, even if these have changed since.
+	// All initial replicas of a partition must start with identical state. So they use the settings
+	// that the topic was created with, even if these have changed since.
 	if p.Topic.Name == api.GroupsTopic {
 		g.becomeShard(consumergroup.New(p.Topic.Level, p.Topic.SegmentBytes))
 	} else {
@@ -270,9 +270,9 @@ func (k *replicaKeeper) openReplicas() {
 	done()
 }
 
-// recover opens a replica and then calls ready. If the log is damaged, recover calls ready at once,
-// and the repair runs in the background. The meta group is the exception: ready is called after its
-// repair, because the node can do nothing without it.
+// recover opens a replica and then calls ready(). If the replica's log is damaged, it calls ready()
+// without waiting for the repair, which runs in the background. Only for the meta group does it
+// wait, because the node can do nothing without that group.
 func (k *replicaKeeper) recover(g *group, id api.ReplicaID, ready func()) {
 	restoring := func() {
 		g.restoring = true

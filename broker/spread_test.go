@@ -29,8 +29,8 @@ func (c *cluster) electAll(partitions int32, node uint64) {
 	}
 }
 
-// gather makes node 1 the preferred leader of every partition. Then it removes the pins, so that
-// the cluster may spread the leaders again.
+// gather pins the leadership of every partition to node 1, and then unpins it, so that automatic
+// balancing may move the leaders again.
 func (c *cluster) gather(partitions int32) {
 	c.electAll(partitions, 1)
 	c.electAll(partitions, 0)

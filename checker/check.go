@@ -345,8 +345,8 @@ type partition struct {
 	// deleted: the topic may have been deleted during the run, so the history need not end with a
 	// read of the whole log.
 	deleted bool
-	// The field log is the log as the simulation knows it at the end of the run. It is nil if the
-	// history does not come from a simulation.
+	// log is the partition's actual log at the end of a simulation, or nil if the history does not
+	// come from a simulation.
 	log    *Log
 	report PartitionReport
 
@@ -357,9 +357,10 @@ type partition struct {
 	deletes []*histories.Operation
 	// asked[i] is the highest log start that one of the first i+1 deletes asked for.
 	asked []api.Offset
-	// The field disputed has the offsets at which sweepEnds found linearizability violations.
+	// disputed lists the offsets at which the end of the log appeared to move backwards, which
+	// violates linearizability.
 	disputed []api.Offset
-	// The field values counts the values sent to the partition. The log cannot be longer than that.
+	// values is the number of values sent to the partition, an upper bound on the log's length.
 	values int
 
 	contents
@@ -370,10 +371,9 @@ type send struct {
 	*histories.Operation
 	// base is the offset of the first value, or histories.NoOffset if it is unknown.
 	base api.Offset
-	// The field first is the position of the produce's first value among all values sent to the
-	// partition.
+	// first is the index of this produce's first value among all values sent to the partition.
 	first int
-	// The field count is the number of values. It is kept here because it is needed often.
+	// count caches the number of values in this produce.
 	count int32
 	// disputed: clients disagree about the offsets of this batch's values, so the linearizability
 	// check leaves the batch out.

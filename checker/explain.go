@@ -13,15 +13,15 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// The type limits says how long the text of a report may be.
+// limits holds the maximum length of each section of a report's text.
 type limits struct {
-	// How many anomalies are shown at most:
-	//   - explained: in full, with their proof and the life of their record
-	//   - alike: in full, for the same name and partition
-	//   - listed: in one line, besides those in full
+	// The maximum numbers of anomalies to show:
+	//   - explained: those shown in detail, with their proof and the affected record's timeline
+	//   - alike: those shown in detail that share one anomaly name and partition
+	//   - listed: further ones, summarized in one line each
 	explained, alike, listed int
-	// The maximum number of lines for a record's Biography (life), for the results of the
-	// partitions, for the reasons of the verdict, and for the faults and changes of leader (notes).
+	// The maximum numbers of lines for, in this order: a record's timeline, the results of the
+	// partitions, the reasons for the verdict, and the list of faults and leader changes.
 	life, partitions, reasons, notes int
 }
 
@@ -31,9 +31,9 @@ var (
 )
 
 // Explain writes a report in plain words, on two screens at most. It begins with the verdict. Then
-// comes the first anomaly, with the events that prove it and the Biography of the record concerned.
-// The other anomalies follow, then the counts and the result of each partition. Last come the
-// faults and changes of leader before the first anomaly was seen.
+// comes the first anomaly, with the events that prove it and a timeline of the affected record. The
+// other anomalies follow, then the counts and the result of each partition. Last come the faults
+// and changes of leader before the first anomaly was seen.
 func Explain(w io.Writer, h *histories.History, r *Report) error { return explain(w, h, r, brief) }
 
 // ExplainAll writes a report like Explain, but leaves nothing out.
@@ -58,9 +58,9 @@ type account struct {
 	history *histories.History
 	report  *Report
 	most    limits
-	// lives is the set of records whose Biography has been written already.
+	// lives is the set of records whose timeline of events is already in the report.
 	lives map[string]bool
-	// past indexes the history by partition. It is built for the first Biography.
+	// past indexes the history by partition. It is built lazily, to look up a record's events.
 	past *past
 }
 
@@ -119,8 +119,7 @@ func (a *account) describeHidden(hidden map[Name]int) string {
 	return "More that is not shown: " + strings.Join(list, ", ") + "."
 }
 
-// explain writes an anomaly, the operations that prove it, and the Biography of the record
-// concerned.
+// explain writes an anomaly, the operations that prove it, and a timeline of the affected record.
 func (a *account) explain(text string, x *Anomaly) {
 	fmt.Fprintln(a, text)
 	var proof []string
@@ -135,8 +134,8 @@ func (a *account) explain(text string, x *Anomaly) {
 	}
 }
 
-// writeLife writes the Biography of the record that an anomaly concerns. It writes nothing if all
-// those lines are in proof, the lines already written for the anomaly.
+// writeLife writes a timeline of the events that involve the record affected by an anomaly. It
+// writes nothing if all of these events were already printed as the anomaly's proof.
 func (a *account) writeLife(x *Anomaly, proof []string) {
 	if a.past == nil {
 		a.past = newPast(a.history)
@@ -287,7 +286,7 @@ func line(e *histories.Event) string {
 	return fmt.Sprintf("%s: %v, %v", head, e.Op, e.Code)
 }
 
-// note says in words what a note in the history means.
+// note formats a history event that is not a client operation, such as a fault or a leader change.
 func note(n *histories.Note) string {
 	switch {
 	case n.Op == histories.Leader && n.Topic == "":

@@ -90,7 +90,8 @@ func (m *mutator) drop(gone func(histories.Record) bool) {
 }
 
 // appendOperation appends an acknowledged operation to the history. Its process number is above
-// 1,000,000, so that no existing process has it. The result is always true.
+// 1,000,000, so that no existing process has it. It always returns true, so that callers can chain
+// it with &&.
 func (m *mutator) appendOperation(call histories.Call, answer histories.Answer) bool {
 	last := m.h.Events[len(m.h.Events)-1]
 	call.Topic = topicName

@@ -30,14 +30,14 @@ func (r *reading) reads(from, to, highWatermark, start api.Offset) {
 	r.do(r.producer, call(histories.Fetch, from), answer)
 }
 
-// earliest records a ListOffsets that returns found as the log start.
+// earliest records a ListOffsets for the log start that returns the given offset.
 func (r *reading) earliest(found api.Offset) {
 	c := call(histories.ListOffsets, 0)
 	c.Spec = api.OffsetSpec_EARLIEST
 	r.do(r.producer, c, histories.Answer{Offset: found})
 }
 
-// latest records a ListOffsets that returns found as the end of the log.
+// latest records a ListOffsets for the log end that returns the given offset.
 func (r *reading) latest(found api.Offset) {
 	r.do(r.producer, call(histories.ListOffsets, 0), histories.Answer{Offset: found})
 }
@@ -61,8 +61,8 @@ func (r *reading) finds(found, start api.Offset) {
 	r.do(r.producer, c, histories.Answer{Offset: found, Found: true, Time: 5, LogStart: start})
 }
 
-// smallRuns are histories of a partition that has six records, with the values 100 to 105. The list
-// want has the names of the anomalies in a history.
+// smallRuns are test cases: each has a history and the anomalies expected in it. All start from a
+// partition with six records, whose values are 100 to 105.
 var smallRuns = map[string]struct {
 	run  func(*reading)
 	want []checker.Name

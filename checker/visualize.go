@@ -39,8 +39,8 @@ func Visualize(w io.Writer, h *histories.History, key Key, r *Report) error {
 	left := pictureSteps
 	_, info := porcupine.CheckOperationsVerbose(model(v.low, noneFree, &left), list, 0)
 	info.AddAnnotations(v.annotations(h, list))
-	// porcupine.Visualize only replays the orders that the search above found, so this model needs
-	// no limit on the steps.
+	// porcupine.Visualize only replays the linearizations that the check above found, so this model
+	// needs no step limit.
 	unbounded := math.MaxInt
 	return porcupine.Visualize(model(v.low, noneFree, &unbounded), info, w)
 }
@@ -81,8 +81,9 @@ func newView(p *partition, r *Report) *view {
 	return v
 }
 
-// center returns the offset in the middle of the picture, normally the anomaly's offset. If the
-// anomaly has none, it is the log end that a read involved in the anomaly saw.
+// center returns the offset on which to center the picture, normally the anomaly's offset. If the
+// anomaly has none, center picks a read that proves the anomaly, and returns the log end offset
+// seen by that read.
 func (v *view) center(a *Anomaly) api.Offset {
 	if a.Offset >= 0 {
 		return a.Offset
@@ -98,8 +99,8 @@ func (v *view) center(a *Anomaly) api.Offset {
 	return 0
 }
 
-// operations returns the operations to draw, each with its original interval. If an operation has
-// no completion, it lasts until the end of the history.
+// operations returns the operations to draw, each lasting from its invocation to its completion. An
+// operation that never completed lasts until the end of the history.
 func (v *view) operations(end histories.Index) []porcupine.Operation {
 	var list []porcupine.Operation
 	first, last := end, histories.Index(0)

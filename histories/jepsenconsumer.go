@@ -25,10 +25,10 @@ type poll struct {
 	records   []Record
 }
 
-// take adds the answer to a poll, {key [[offset value] ...]}, to the earlier polls of the same
-// operation. Polls of one partition are joined, because each continues where the previous one
-// ended. But if the client is subscribed, the partition may have moved between two polls, so they
-// stay apart.
+// take parses the result of one Jepsen :poll, {key [[offset value] ...]}, and adds it to polls, the
+// earlier results of the same operation. Results for the same partition are merged, because each
+// continues where the previous one ended. They are not merged if the client used :subscribe,
+// because a rebalance may have moved the partition in between.
 func (c *consumer) take(polls []poll, answer edn.Form) ([]poll, error) {
 	before := len(polls)
 	if c.subscribed {
@@ -77,8 +77,8 @@ func recordsOf(list edn.Form) ([]Record, error) {
 }
 
 // advance moves the consumer's position past the records of a poll, and returns the previous
-// position, where the poll should have begun. If that position is unknown, it returns 0 after a
-// rewind, and otherwise the offset of the poll's first record.
+// position, where the poll should have begun. If that position is unknown, it returns 0 if the
+// client did a seek to the beginning, and otherwise the offset of the poll's first record.
 func (c *consumer) advance(p poll) api.Offset {
 	begin, known := c.next[p.partition]
 	if !known && !c.rewound {
@@ -93,9 +93,9 @@ func (c *consumer) advance(p poll) api.Offset {
 	return begin
 }
 
-// assign gives the client the partitions that an :assign or :subscribe names. If the client already
-// had a partition before an :assign, it continues where it was. If the :assign rewinds, the client
-// begins every partition at the start.
+// assign applies a Jepsen :assign or :subscribe operation. After an :assign, the client keeps its
+// position in the partitions that it already had, unless the operation also seeks to the beginning
+// of every partition.
 func (c *consumer) assign(op *jepsenOp) error {
 	switch function := op.function; {
 	case function.Is("subscribe"):

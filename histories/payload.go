@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// MinPayload is the length of a payload without filler, in bytes.
+// MinPayload is the smallest size of a payload, in bytes: a 4-byte checksum and an 8-byte value.
 const MinPayload = 12
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -23,8 +23,7 @@ type Reader struct {
 	scanner *bufio.Scanner
 	line    int
 	rules   rules
-	// The field plain is the fast parser's buffer. It is reused for every line to avoid
-	// allocations.
+	// plain is scratch space for the fast-path line parser, reused to avoid allocations.
 	plain plainFields
 	// The map unknown has the names of the unknown fields found so far, but at most
 	// textfile.MaxUnknown names.
@@ -76,8 +75,8 @@ func (r *Reader) nextLine() ([]byte, error) {
 	}
 }
 
-// accept checks that the event of a line may follow the events before it. If the fast parser has
-// not parsed the line into e, the general parser does that first.
+// accept checks that the event e may follow the events read so far. If parsed is false, the fast
+// path could not parse the line, and accept first parses it into e with the general parser.
 func (r *Reader) accept(e *Event, parsed bool, line []byte, number int) (err error) {
 	if !parsed {
 		*e, err = parseLine(line, r.unknown)

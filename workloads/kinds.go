@@ -5,7 +5,7 @@ const (
 	// Retention: the topic has retention limits, its configs change, and it gets more partitions.
 	// The time stamps of records are not in order, and clients look records up by time stamp.
 	Retention = "retention"
-	// Group: a consumer group reads the log at the same time.
+	// Group: a consumer group reads the log while the producers write to it.
 	Group = "group"
 	// Membership: the cluster changes all the time. Nodes join, leave and are lost. Replicas and
 	// leaders move.

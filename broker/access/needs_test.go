@@ -83,12 +83,12 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 // wide maps a kind of request to a cluster-wide permission that allows the request on its own.
 var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER)}
 
-// instead maps a kind of request to an operation that is accepted in place of the one in wanted:
-// for metadata, ALTER_CONFIGS on a topic is as good as DESCRIBE.
+// instead maps a kind of request to an alternative ACL operation that also permits it. A metadata
+// request normally needs DESCRIBE on a topic, but ALTER_CONFIGS is accepted too.
 var instead = map[string]api.Acl_Operation{"metadata": api.Acl_ALTER_CONFIGS}
 
-// Every kind of request is in the table wanted. A request is refused if its sender lacks one of the
-// permissions listed there.
+// The permission table above (var wanted) must cover every kind of request. A request is refused if
+// its sender lacks one of the permissions listed there.
 func TestEveryRequestHasItsNeeds(t *testing.T) {
 	bodies := (&api.Request{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
 	for i := range bodies.Len() {

@@ -65,7 +65,8 @@ type headerReader struct {
 	room, previous []Header
 }
 
-// headersAtOnce is the most headers in an allocation that several records share.
+// headersAtOnce limits how many record headers are allocated in one slice for several records to
+// share.
 const headersAtOnce = 256
 
 // read reads the count headers of one record. When it allocates, it also makes room for the

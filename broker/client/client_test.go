@@ -162,8 +162,8 @@ func TestDeadline(t *testing.T) {
 	}
 	k.setMute(true)
 	var err error
-	// On a busy machine, the deadline may pass before the record is sent. Then the error is
-	// definite, so the test tries again with more time.
+	// On a busy machine, the deadline may pass before the record is sent. The test needs a record
+	// that was sent but not answered, so it tries again with a longer timeout.
 	for wait, before := 300*time.Millisecond, k.received(); k.received() == before && wait < time.Minute; wait *= 2 {
 		_, err = c.Produce(within(t, wait), "t", 0, record("second"))
 	}
@@ -225,7 +225,8 @@ func TestConsumer(t *testing.T) {
 		}
 	}
 	earliest, latest, middle := c.Consume("t", 0, client.Earliest), c.Consume("t", 0, client.Latest), c.Consume("t", 0, 40)
-	for latest.Offset() != 100 && ctx.Err() == nil { // until it has found the end
+	// Poll until the consumer that starts at Latest has looked up the end offset.
+	for latest.Offset() != 100 && ctx.Err() == nil {
 		if _, err := latest.Next(within(t, 100*time.Millisecond)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}

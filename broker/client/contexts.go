@@ -12,19 +12,20 @@ import (
 // the driver's goroutine may use this type.
 type contexts struct {
 	driver *osenv.Driver
-	// watches maps a context's Done channel to its watch. Each watch has at least one operation.
+	// watches groups the pending operations by the Done channel of their context. An entry is
+	// deleted when its last operation completes.
 	watches map[<-chan struct{}]*watch
 }
 
-// watch has the unanswered operations of one context.
+// A watch holds the pending operations of one context, to cancel them when the context ends.
 type watch struct {
 	done       <-chan struct{}
 	stop       func() bool
 	operations table[core.Operation]
 }
 
-// watched says in which watch and slot an operation is registered, so that it can be removed. The
-// zero value means that the operation is not watched.
+// watched is the handle that contexts.add returns for an operation and contexts.remove takes to
+// unregister it. The zero value means that the operation was not registered.
 type watched struct {
 	watch *watch
 	slot  int
@@ -50,7 +51,7 @@ func (c *contexts) newWatch(ctx context.Context) *watch {
 	return w
 }
 
-// remove forgets an operation that has its result.
+// remove unregisters a completed operation, so that its context no longer cancels it.
 func (c *contexts) remove(o watched) {
 	w := o.watch
 	if w == nil {
@@ -63,8 +64,8 @@ func (c *contexts) remove(o watched) {
 	}
 }
 
-// close ends all watches, so that no context keeps the client in memory. The driver must have
-// stopped.
+// close unregisters all context.AfterFunc callbacks, so that no context keeps the client in memory.
+// The driver must have stopped.
 func (c *contexts) close() {
 	for _, w := range c.watches {
 		w.stop()

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// A function receives the result of each record, while the program goes on.
+// This example produces records asynchronously. A callback reports whether each one was stored.
 func Example_produceWithCallback() {
 	withOrders(produceWithCallback)
 	// Unordered output:

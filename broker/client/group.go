@@ -18,8 +18,8 @@ var (
 	ErrGroupNotEmpty error = &Error{Code: api.Code_GROUP_NOT_EMPTY}
 )
 
-// ListGroups lists the consumer groups by name. It asks one coordinator after the other, so the
-// list is no snapshot of a single moment.
+// ListGroups returns the consumer groups, sorted by name. It asks the coordinators one after the
+// other, so the list is not an atomic snapshot.
 func (c *Client) ListGroups(ctx context.Context) ([]*api.GroupSummary, error) {
 	r, err := c.do(ctx, request{
 		op:    "list the groups",
@@ -68,8 +68,9 @@ func (c *Client) FetchOffsets(ctx context.Context, group string, partitions ...*
 	return r.Response.GetFetchOffsets().GetOffsets(), err
 }
 
-// fetchOffsetCall returns the history's entry for a call of FetchOffsets. Only calls for a single
-// partition are recorded.
+// fetchOffsetCall returns a function that describes a FetchOffsets call for the client's recorded
+// history of operations. It returns nil, so that nothing is recorded, unless the call asks for a
+// single partition and names its topic.
 func fetchOffsetCall(group string, partitions []*api.GroupPartition) func() histories.Call {
 	if len(partitions) != 1 || partitions[0].GetTopic() == "" {
 		return nil

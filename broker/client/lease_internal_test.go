@@ -16,8 +16,8 @@ type stopped struct {
 
 func (c *stopped) Now() env.Time { return c.now }
 
-// After a process was frozen, the first check of Err finds that the lease is over. Contexts derived
-// from the lease end then, too.
+// A lease is a context whose Err method checks the clock, so a process that was paused sees at once
+// that its lease has expired. Contexts derived from the lease are then cancelled too.
 func TestLeaseEndsByTheClock(t *testing.T) {
 	clock := &stopped{}
 	l := newLease(clock)

@@ -118,7 +118,8 @@ func (w walk) visitValues(t *types.Named) {
 	scope := w.scopes[t.Obj().Pkg().Path()]
 	for _, name := range scope.Names() {
 		c, ok := scope.Lookup(name).(*types.Const)
-		if name == "OffsetSpec_AT_TIME" { // has a call of its own, OffsetSince
+		// Programs do not need this constant: they call OffsetSince instead.
+		if name == "OffsetSpec_AT_TIME" {
 			continue
 		}
 		if ok && c.Exported() && c.Type().String() == t.String() && !w.values[valueOf(c)] {

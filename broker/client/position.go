@@ -7,10 +7,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 )
 
-// ErrTopicReplaced: the topic was deleted and created again, so an offset of the former topic means
-// nothing any more. After this error, a Consumer continues at the start of the new topic. Any other
-// call fails only once. If the program repeats the call, the client uses the offset in the new
-// topic, unless FetchOptions.Topic names the former topic. errors.Is also matches ErrUnknownTopic.
+// ErrTopicReplaced: the topic was deleted and created again, so offsets of the old topic are no
+// longer valid. errors.Is also matches this error with ErrUnknownTopic.
+//
+// After this error, a Consumer continues at the start of the new topic. Other calls return the
+// error once; if the program repeats the call, its offset is taken to refer to the new topic. The
+// exception is a fetch whose FetchOptions.Topic names the old topic, which keeps failing.
 var ErrTopicReplaced = errors.New("the topic was deleted and made again")
 
 // Position is an offset together with the id of its topic. A program that stores positions stores
@@ -18,7 +20,8 @@ var ErrTopicReplaced = errors.New("the topic was deleted and made again")
 type Position struct {
 	// Topic is the topic's id. If it is 0, the offset is valid in any topic of the same name.
 	Topic uint64
-	// Offset is the offset of the next message, or Earliest or Latest.
+	// Offset is the offset of the next message to read, or one of the constants Earliest and
+	// Latest.
 	Offset int64
 }
 
@@ -27,10 +30,10 @@ const maxTold = 65_536
 
 // incarnation guesses the topic id that a caller's offset refers to, so that a re-created topic can
 // be detected. The guess is the id that the topic had when the client last returned an offset of
-// this partition. In two cases it is 0, which matches any topic of this name:
+// this partition.
 //
-//   - Offset 0 is the start of every topic.
-//   - If the client has returned no offset yet, the caller has this offset from elsewhere.
+// The result 0 disables the check. It is returned for offset 0, which is the start of any topic,
+// and if the client has not yet returned an offset of this partition and so cannot know the id.
 func (c *Client) incarnation(topic string, partition int32, offset int64) api.TopicID {
 	if offset <= 0 {
 		return 0

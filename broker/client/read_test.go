@@ -103,8 +103,8 @@ func TestReadFollows(t *testing.T) {
 	}
 }
 
-// A loop that continues after errors survives an outage. If the topic is deleted and created again,
-// the loop reads the new topic.
+// A range loop over Client.Read survives an outage if it continues after errors. If the topic is
+// deleted and created again, the loop reads the new topic.
 func TestReadGoesOn(t *testing.T) {
 	k := newCluster(t)
 	c := k.client(client.Config{Timeout: time.Second, AttemptTimeout: 200 * time.Millisecond})
@@ -115,7 +115,8 @@ func TestReadGoesOn(t *testing.T) {
 		switch {
 		case errors.Is(err, client.ErrTopicReplaced):
 			says = append(says, "replaced")
-		case errors.Is(err, client.ErrTimedOut) && len(says) != 1: // a stray timeout under load
+		// Ignore timeouts outside the planned outage. They can happen on a busy machine.
+		case errors.Is(err, client.ErrTimedOut) && len(says) != 1:
 		case errors.Is(err, client.ErrTimedOut):
 			says = append(says, "waits")
 			k.setMute(false)

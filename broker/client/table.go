@@ -10,7 +10,7 @@ type table[T comparable] struct {
 	free  []int
 }
 
-// add puts a member into a free slot.
+// add stores a value in the table, and returns the index of its slot.
 func (t *table[T]) add(member T) (slot int) {
 	last := len(t.free) - 1
 	if last < 0 {
@@ -31,7 +31,8 @@ func (t *table[T]) remove(slot int) {
 
 func (t *table[T]) size() int { return len(t.slots) - len(t.free) }
 
-// members returns a copy, so a loop over it may change the table.
+// members returns the table's values in a new slice, so the caller may modify the table while
+// iterating.
 func (t *table[T]) members() []T {
 	var none T
 	return slices.DeleteFunc(slices.Clone(t.slots), func(member T) bool { return member == none })

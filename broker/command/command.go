@@ -42,7 +42,7 @@ type Head struct {
 
 const version = 1
 
-// KindLevel is the kind of the command that EncodeLevel makes.
+// KindLevel is the Head.Kind of the command that raises a raft group's cluster level.
 const KindLevel byte = 200
 
 // EncodeLevel makes the command that raises a raft group to a cluster level. Later commands and
@@ -56,7 +56,7 @@ func EncodeLevel(tag Tag, now api.Milliseconds, level api.Level) []byte {
 // the release that wrote them, or a newer one.
 var ErrNewer = errors.New("written by a newer release of reprise; start that one, or one that came after it")
 
-// Append appends a head; the command's own fields follow it.
+// Append appends the encoded command header h to b. The caller appends the command's fields next.
 func Append(b []byte, h Head) []byte {
 	b = append(b, version, h.Kind)
 	b = codec.AppendUvarint(b, h.Tag.Origin)
@@ -64,7 +64,8 @@ func Append(b []byte, h Head) []byte {
 	return codec.AppendUvarint(b, uint64(h.Now))
 }
 
-// Read reads the head of a command. It returns false if the head is missing or has another version.
+// Read decodes a command's header. It returns false if the header is incomplete or has an unknown
+// format version.
 func Read(r *codec.Reader) (Head, bool) {
 	v := r.Byte()
 	h := Head{

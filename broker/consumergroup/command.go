@@ -117,9 +117,9 @@ func EncodeLeave(tag command.Tag, now api.Milliseconds, group string, m MemberID
 	return codec.AppendUvarint(head(kindLeave, tag, now, group), uint64(m))
 }
 
-// EncodeExpire makes the command that removes a member that was silent for too long. beats is the
-// number of joins and syncs that the leader has seen from the member. If the member has sent more
-// of them before the command is applied, the member stays.
+// EncodeExpire makes the command that removes a member whose session has timed out. beats is the
+// number of the member's join and sync commands that the leader has seen. If the count has grown by
+// the time this command is applied, the member is alive and is not removed.
 func EncodeExpire(tag command.Tag, now api.Milliseconds, group string, m MemberID, beats uint64) []byte {
 	b := codec.AppendUvarint(head(kindExpire, tag, now, group), uint64(m))
 	return codec.AppendUvarint(b, beats)
@@ -285,7 +285,7 @@ func readBeginning(r *codec.Reader, topics []Topic) api.GroupID {
 	return began
 }
 
-// decoded is a decoded command. The kind of the command determines which fields are set.
+// decoded holds the fields of a parsed command. head.Kind determines which of them are set.
 type decoded struct {
 	head      command.Head
 	group     string

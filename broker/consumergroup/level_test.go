@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// At cluster level 0, Save writes the old format, which has no level. After a level command, the
-// level survives Save and Restore. A newer format version is refused with ErrNewer.
+// At cluster level 0, Save writes the old format, which does not store the cluster level. Once the
+// level is raised, it survives Save and Restore. Restore refuses a newer format with ErrNewer.
 func TestLevel(t *testing.T) {
 	s := New(0, 1<<20)
 	if v := s.Save()[1]; v != versionWithoutLevel {

@@ -12,7 +12,8 @@ import (
 const rebalance = 1000
 
 // newRebalancingShard returns a coordinator whose consumer group has two members. The returned
-// member must give up a partition to the other one; its rebalance timeout starts at time 0.
+// member must give up a partition to the other one; its rebalance timeout starts at time 0. The
+// returned function applies an encoded command to the coordinator's state.
 func newRebalancingShard(t *testing.T) (s *Shard, member consumergroup.MemberID, apply func([]byte)) {
 	s = &Shard{state: consumergroup.New(0, 1<<20), sessions: map[memberKey]*memberSession{}}
 	apply = func(data []byte) {
@@ -80,9 +81,9 @@ func TestGivenUpInTimeIsNotOverdue(t *testing.T) {
 	}
 }
 
-// A static member that missed its rebalance timeout gets UNKNOWN_MEMBER, and so may rejoin.
-// orFenced must keep that error if the request has the member's id or id 0. It must return
-// FENCED_INSTANCE only for the same instance name with a different id (7 is arbitrary).
+// A static member that missed its rebalance timeout must get UNKNOWN_MEMBER, so that it can rejoin,
+// whether its request has its own member id or id 0. Only a request with the same instance name and
+// any other member id gets FENCED_INSTANCE.
 func TestRepeatedJoinIsNotFenced(t *testing.T) {
 	s := &Shard{state: consumergroup.New(0, 1<<20)}
 	out := s.state.Apply(consumergroup.EncodeJoin(command.Tag{}, 0, "g", consumergroup.Join{

@@ -12,7 +12,7 @@ type wires struct {
 	mu        sync.Mutex
 	unplugged map[string]bool
 	cuts      map[pair]bool
-	changed   chan struct{} // closed and replaced when the wires change
+	changed   chan struct{} // closed and replaced whenever a connection is cut or restored
 }
 
 // pair has the two addresses of a connection, the smaller one first.

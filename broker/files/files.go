@@ -1,6 +1,6 @@
-// Package files adds callbacks to an env.Disk. A call takes a function, which runs when the
-// operation completes. The package chooses the ticket numbers, so a process must make all its disk
-// calls through this package.
+// Package files wraps an env.Disk so that asynchronous operations take a completion callback. An
+// env.Disk matches results to requests by an id (env.Ticket). This package assigns those ids, so a
+// process must make all its disk calls through it.
 package files
 
 import "github.com/reprise-mq/reprise/broker/env"
@@ -9,7 +9,7 @@ import "github.com/reprise-mq/reprise/broker/env"
 type Files struct {
 	disk env.Disk
 	last env.Ticket
-	// Each waiting ticket is in exactly one of the three maps.
+	// The callbacks of pending disk requests, by request id. Each id is in exactly one map.
 	syncs map[env.Ticket]func(error)
 	loads map[env.Ticket]func([]byte, error)
 	lists map[env.Ticket]func([]env.FileInfo, error)

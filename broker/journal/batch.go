@@ -42,8 +42,8 @@ const (
 	// chunk is how many bytes of a batch fit into a sector. The sector's first byte is a tag.
 	chunk = sector - 1
 
-	tagHead     = 'J' // of a batch's first sector
-	tagRest     = 'j' // of a batch's other sectors; a sector that was never written has tag 0
+	tagHead     = 'J' // first byte of a batch's first sector
+	tagRest     = 'j' // first byte of a batch's other sectors; an unwritten sector has 0 there
 	tagSyncMark = 'W' // of a sync mark, which records that a batch in another file was synced
 
 	magic = "rpj2"
@@ -55,7 +55,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sectors is the space that a batch of n bytes, header and records, takes up.
+// sectors returns the size on disk, in bytes, of a batch whose header and records total n bytes.
+// The size is rounded up to whole sectors.
 func sectors(n int) int64 { return int64(n+chunk-1) / chunk * sector }
 
 var zeros [chunk]byte
@@ -108,8 +109,8 @@ func syncMark(h Header) []byte {
 	return out
 }
 
-// decodeSyncMark reads the sync mark at the start of data. It returns false if there is
-// no whole sync mark.
+// decodeSyncMark decodes a sync mark, the sector which records that a batch was synced. It returns
+// false if data does not begin with a valid one.
 func decodeSyncMark(data []byte) (Header, bool) {
 	if len(data) < sector || data[0] != tagSyncMark {
 		return Header{}, false

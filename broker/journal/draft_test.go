@@ -21,9 +21,10 @@ func (u *Update) append(b []byte) []byte {
 	return slices.Concat(slices.Collect(d.pieces(0))...)
 }
 
-// A draft references the data of large entries instead of copying it. It must still encode to the
-// same sectors as a batch with all data copied in, and decode to the original entries. The draft is
-// reused and the output buffer is full of garbage, to catch stale bytes.
+// A batch under construction (a draft) references the data of large entries instead of copying it.
+// It must still encode to the same sectors as a batch with all data copied in, and decode to the
+// original entries. The test reuses the draft and fills the output buffer with garbage, to catch
+// stale bytes.
 func TestDraftIsSealedLikeItsCopy(t *testing.T) {
 	var d draft
 	rapid.Check(t, func(t *rapid.T) {

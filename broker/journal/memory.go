@@ -7,13 +7,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// countsPerLimit makes OverLimit cheap to call often: it adds up the sizes of all images only after
-// another limit/countsPerLimit bytes of entries were appended.
+// countsPerLimit makes OverLimit cheap to call often: OverLimit recomputes the memory use of all
+// raft groups only after another limit/countsPerLimit bytes of entries were appended.
 const countsPerLimit = 8
 
-// OverLimit lists the groups that should make a checkpoint, so that the entries of all other groups
-// fit into limit bytes of memory. It chooses the largest images, because each checkpoint costs a
-// sync.
+// OverLimit lists the raft groups that should make a checkpoint, so that the entries of all other
+// groups fit into limit bytes of memory. Each checkpoint costs a sync, so it picks as few groups as
+// possible: those that use the most memory.
 func (j *Journal) OverLimit(limit int) (groups []api.GroupID) {
 	if j.uncounted <= limit/countsPerLimit {
 		return nil

@@ -15,7 +15,8 @@ func updateNode(node uint64, token, address string, revision uint64) *api.Reques
 		NodeId: node, Token: []byte(token), Address: address, Revision: revision})
 }
 
-// Level 1 adds formats for commands and saved states. The formats of level 0 do not change.
+// This test pins the encodings of commands and saved states that cluster level 1 adds. The
+// encodings of cluster level 0 must not change.
 func TestGoldenLevel1(t *testing.T) {
 	s := founded(t)
 	raise := s.EncodeRaise(Tag{Origin: 3, Number: 4}, 7, 1)
@@ -50,8 +51,8 @@ func TestGoldenLevel1(t *testing.T) {
 	restarted(t, s)
 }
 
-// A level 1 command in a level 0 log is refused with Outcome.Above set, because older nodes could
-// not apply it. The state does not change, not even its clock.
+// While the cluster level is 0, a command that needs level 1 is refused with Outcome.Above set,
+// because older nodes could not apply it. The state does not change, not even its clock.
 func TestCommandsAboveTheLevel(t *testing.T) {
 	for _, q := range []*api.Request{join("b", "h:2"), updateNode(1, "token1", "h:3", 5)} {
 		s := founded(t)
@@ -63,8 +64,8 @@ func TestCommandsAboveTheLevel(t *testing.T) {
 	}
 }
 
-// A retention time of 0 needs level 1. At level 0 even new nodes refuse it, because nodes of an
-// older release do. The error explains this to the client.
+// Setting retention.ms=0 needs cluster level 1. At cluster level 0 every node refuses it, to stay
+// consistent with nodes of the older release. The error explains this to the client.
 func TestNoRetentionFromLevel1(t *testing.T) {
 	none := []*api.TopicConfig{config("retention.ms", "0")}
 	create := createTopic("u", 1, 1)
@@ -98,7 +99,8 @@ func TestOlderReleaseJoinsNoHigherLevel(t *testing.T) {
 	}
 }
 
-// A node keeps the address with the highest revision, in whatever order the addresses arrive.
+// Each update of a node's address carries a revision number. The metadata keeps the address with
+// the highest revision, even if the updates arrive out of order.
 func TestLatestAddressStays(t *testing.T) {
 	s := founded(t)
 	s.Apply(s.EncodeRaise(Tag{}, 0, 1))

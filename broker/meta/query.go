@@ -100,7 +100,7 @@ func (s *State) Resolve(ref *api.TopicRef, partition int32) (*Partition, *api.Er
 	return t.Partitions[partition], nil
 }
 
-// PartitionOf returns the partition of a group, or nil.
+// PartitionOf returns the partition that a raft group replicates, or nil if there is none.
 func (s *State) PartitionOf(group api.GroupID) *Partition { return s.byGroup[group] }
 
 // ReplicasOn returns the partitions that have a replica on a node, ascending by group. Replicas
@@ -120,7 +120,7 @@ func (s *State) ReplicasOn(node api.NodeID) []*Partition {
 	return on
 }
 
-// ReplicaOn gives the replica that a node holds.
+// ReplicaOn returns the partition's replica on a node, and reports whether there is one.
 func (p *Partition) ReplicaOn(node api.NodeID) (Replica, bool) {
 	i := p.replicaIndex(node)
 	if i < 0 {

@@ -22,10 +22,10 @@ func countPreferredLeaders(s *State) map[api.NodeID]int {
 	return n
 }
 
-// Leader balancing must converge: repeatedly applying the change that Uneven suggests takes no more
-// steps than there are partitions. Afterwards no partition has a follower node that leads at least
-// two partitions fewer than its leader's node. Two exceptions: a leader that a user chose stays,
-// and the node that the test excludes (ill) gains no leadership.
+// Leader balancing must converge: repeatedly applying the move that State.Uneven suggests takes no
+// more steps than there are partitions. Afterwards, each partition's leader leads at most one
+// partition more than any of its followers does. There are two exceptions: a leader that a user
+// chose stays, and a node that the test marks as unsuitable gains no leadership.
 func TestUnevenComesToAnEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := founded(t)
@@ -86,7 +86,7 @@ func TestUnevenComesToAnEnd(t *testing.T) {
 	})
 }
 
-// Uneven ignores a partition whose replicas are changing.
+// Leader balancing (State.Uneven) skips a partition whose replicas are being added or removed.
 func TestUnevenLeavesChangesAlone(t *testing.T) {
 	s := founded(t)
 	apply := func(q *api.Request) { s.Apply(encode(t, 0, q)) }

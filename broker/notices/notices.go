@@ -41,8 +41,8 @@ type Notices struct {
 	now   uint64
 	nodes []Node
 	peers map[api.NodeID]*peer
-	// These notices say that the meta group has no leader, that partitions have no leader, and that
-	// this node leads other partitions than before.
+	// The logging state of three conditions, in this order: the meta group has no leader; some
+	// partitions have no leader; this node has gained or lost leadership of partitions.
 	meta, partitions, leadership notice
 }
 
@@ -80,8 +80,8 @@ type Replica struct {
 type notice struct {
 	told  bool
 	since uint64 // the tick at which the condition began
-	// spent and at form a leaky bucket that limits the rate of messages. Each message adds one to
-	// spent, and one drains every noticePause ticks. The current interval began at the tick in at.
+	// These fields form a leaky bucket that limits the rate of messages. Each message increments
+	// spent, which is decremented every noticePause ticks, counted from the tick stored in "at".
 	spent int
 	at    uint64
 }
@@ -100,8 +100,9 @@ func (s *notice) afford(now uint64) bool {
 	return true
 }
 
-// mustTell reports whether to log the condition now: its current value (is) differs from the last
-// one logged, and the rate limit allows a message. If so, it records the value as logged.
+// mustTell takes the current value of the condition, and reports whether to log it now: the value
+// must differ from the last one logged, and the rate limit must allow a message. If so, it records
+// the value as logged.
 func (s *notice) mustTell(is bool, now uint64) bool {
 	if is == s.told || !s.afford(now) {
 		return false
@@ -122,7 +123,8 @@ type peer struct {
 	expected uint64
 }
 
-// Look finds out what has changed since the last notices, and tells the operator.
+// Look checks for lost nodes, leaderless raft groups and leadership changes, and logs whatever has
+// changed since it was last logged. now is the current tick.
 func (n *Notices) Look(now uint64, nodes []Node, replicas iter.Seq[Replica]) {
 	n.now, n.nodes = now, nodes
 	n.lookAtNodes()
@@ -238,9 +240,9 @@ func (n *Notices) lostNodes() string {
 	return ", and does not hear the nodes " + strings.Join(lost, ", ")
 }
 
-// tellOfLeaderless tells the operator how many partitions have no leader. The parameter lasting
-// says that a partition has had no leader for leaderlessTicks. A shorter time is normal in an
-// election, and not worth a message.
+// tellOfLeaderless logs how many partitions have no leader, or that all have one again. It warns
+// only if lasting is true, meaning that some partition has had no leader for leaderlessTicks.
+// Shorter gaps are normal during elections.
 func (n *Notices) tellOfLeaderless(list []Replica, lasting bool, count int) {
 	s := &n.partitions
 	if !s.mustTell(lasting, n.now) {

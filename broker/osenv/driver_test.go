@@ -15,7 +15,7 @@ type tally struct {
 	lost                     []env.Endpoint
 	synced                   map[env.Ticket]error
 	loaded                   map[env.Ticket][]byte
-	each                     func() // at each Receive
+	each                     func() // hook called on every Receive
 }
 
 func newTally() *tally {
@@ -106,7 +106,7 @@ func TestStop(t *testing.T) {
 	if came || d.Do(func() {}) || d.Post(func() {}) {
 		t.Fatal("something came in after Stop")
 	}
-	d.Start(newTally()) // does nothing
+	d.Start(newTally()) // Start after Stop is a no-op
 	d.Lost("peer")
 
 	// Several goroutines call Stop and Do at once. Nothing hangs, and nothing runs after Stop.
@@ -141,7 +141,7 @@ func TestDoIsFlushed(t *testing.T) {
 	}
 }
 
-// A process that is never idle gets its wake-ups, too.
+// A timer set with WakeAt fires even if the process's inbox is never empty.
 func TestWakeOfBusyProcess(t *testing.T) {
 	d, c := NewDriver(), newTally()
 	busy := true

@@ -13,21 +13,23 @@ const (
 	maxArrivalBytes = 16 << 20
 )
 
-// event is one call of a process.
+// An event is a queued function that the driver runs on the process, for example to deliver a
+// message or a disk result.
 type event func(env.Process)
 
 // inbox holds the events that the driver has yet to pass to the process. Senders of messages block
-// while it is full. Results of disk calls never block, because the process limits their number.
+// while it is full. Adding a disk result never blocks, because the process itself limits how many
+// disk calls are outstanding.
 type inbox struct {
 	mu     sync.Mutex
 	room   sync.Cond
-	ready  chan struct{} // has a token when events came, or the inbox was closed
+	ready  chan struct{} // signalled when an event is added or the inbox is closed
 	closed bool
 
 	events   []event
-	arrivals int                   // events added by waitAndAdd; at most maxArrivals
-	bytes    int                   // size of these events
-	losses   map[env.Endpoint]bool // endpoints with a Lost among the events
+	arrivals int                   // number of events queued by waitAndAdd; at most maxArrivals
+	bytes    int                   // total size of the events queued by waitAndAdd
+	losses   map[env.Endpoint]bool // endpoints for which a lost-connection event is already queued
 }
 
 func newInbox() *inbox {
@@ -86,8 +88,8 @@ func (b *inbox) notify() {
 	}
 }
 
-// take returns the events that have come. The inbox then collects new events in the slice spare.
-// take returns false if the inbox is closed.
+// take removes and returns all queued events, and reports whether the inbox is still open. The
+// inbox reuses the given slice as its new, empty queue.
 func (b *inbox) take(spare []event) ([]event, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

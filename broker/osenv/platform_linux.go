@@ -19,7 +19,7 @@ func syncData(f *os.File) error {
 	}
 }
 
-// roomOf returns the room that the file system of f still has for this process.
+// roomOf returns the free space and inodes available to this process on the file system of f.
 func roomOf(f *os.File) (Room, error) {
 	var s syscall.Statfs_t
 	if err := syscall.Fstatfs(int(f.Fd()), &s); err != nil {

@@ -15,7 +15,7 @@ import (
 
 // The free space is computed from a file system's figures, even if some are missing or impossible.
 func TestRoom(t *testing.T) {
-	const none = -1 // no bound on the files
+	const none = -1 // the file system does not limit the number of files
 	for what, test := range map[string]struct {
 		says statistics
 		want Room

@@ -16,16 +16,23 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")
 
-// TestScripts runs testdata/*.txt. Each line is a command. Below it, indented, is the expected
-// answer. Every file begins with an empty partition.
+// TestScripts runs the scripts in testdata/*.txt, each on an empty partition. Each line is a
+// command. Below it, indented, is the expected answer. The commands are:
 //
-//	produce id=N epoch=N seq=N count=N   a batch; no id: not idempotent
+//	produce id=N epoch=N seq=N count=N
+//		appends a batch; without a producer id, the batch is not idempotent
 //	trim before=N
-//	settings version=N [segment=N] [time=N] [bytes=N]   no time, no bytes: no limit
-//	age ms=N                              the log's age grows by so much
-//	wait minutes=N                        commands once a minute, which do nothing
-//	jump minutes=N                        the leader's wall clock leaps
-//	restart                               saves the state, and restores it into a new one
+//		deletes the records below offset N
+//	settings version=N [segment=N] [time=N] [bytes=N]
+//		sets the segment size and the retention limits; an omitted limit means unlimited
+//	age ms=N
+//		advances the clock that retention uses by N ms
+//	wait minutes=N
+//		advances the leader's wall clock, applying a no-op command each minute
+//	jump minutes=N
+//		advances the leader's wall clock without applying any command
+//	restart
+//		saves the state, and restores it into a new State
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

@@ -70,10 +70,10 @@ type node struct {
 	backup map[string][]byte
 	// cut: no message reaches the node or leaves it.
 	cut bool
-	// stalled: the disk does not answer, and syncs wait in the list held.
+	// stalled: the disk hangs. Meanwhile, its syncs are queued in the slice below.
 	stalled bool
 	held    []func()
-	// dying: the node has stopped, and loses power when the present event is over.
+	// dying: the node handles no more events, and loses power once the current event is over.
 	dying bool
 	// What the journal has synced: durable has the term of each entry, and hard has the node's own
 	// term and vote.
@@ -179,9 +179,9 @@ func (n *node) losePower() {
 	n.life, n.dying, n.stalled, n.held = nil, false, false, nil
 }
 
-// event runs the handler do, for example for a message or a disk result. Then, like a real node, it
-// processes raft's pending work (Pump) and flushes the journal. l is the process that the event is
-// meant for; if that process has crashed or is about to, the event is dropped.
+// event calls do() to handle one event, such as a message or a disk result. Then, like a real node,
+// it processes raft's pending work and flushes the journal. The event is dropped if its target
+// process l has crashed or is about to.
 func (n *node) event(l *life, do func()) {
 	if n.life != l || l == nil || n.dying {
 		return
@@ -203,8 +203,8 @@ func (n *node) answer(give func(env.Process)) {
 	n.event(l, func() { give(process{files: l.files}) })
 }
 
-// workUntilIdle lets the cluster work until it has nothing more to do. Nodes that are dying lose
-// power between two events.
+// workUntilIdle runs the simulation until no events are left. Between events, it cuts the power of
+// nodes that are marked to crash.
 func (c *cluster) workUntilIdle() {
 	for end, more := c.agenda.Now()+longRest, true; more; more = c.agenda.Next(end) {
 		for _, n := range c.nodes {

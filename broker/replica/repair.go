@@ -15,30 +15,30 @@ import (
 // replica still takes part in the group. Only reads of the damaged part fail.
 type segmentRepair struct {
 	cfg    Config
-	folder string // of the log
+	folder string // the folder with the log's segment files
 	// queue has the files to repair. The first one is being repaired.
 	queue []segment.DamagedFile
 	// attempt selects the replica to ask. It grows after each failure, so that the replicas are
 	// asked in turn. refusals counts the replicas in a row that had none of the log's files.
 	// failures counts the failed attempts since a file was last repaired.
 	attempt, refusals, failures int
-	// hasWritten: a copy has written to a file since the queue was last empty.
+	// hasWritten: data from another replica was written to disk since the queue was last empty.
 	hasWritten bool
-	// cancelled reports whether the repair is no longer needed. dropped reports whether a file is
-	// no longer in the log.
+	// cancelled() reports whether the repair is no longer needed. dropped(i) reports whether the
+	// segment with index i has been removed from the log.
 	cancelled func() bool
 	dropped   func(api.Index) bool
 	// newest is a recent segment that every replica should have, 0 if none is known. A peer that
 	// has this segment but lacks an older one has deleted the older one by retention.
 	newest api.Index
-	// repaired is called for each repaired or dropped file. before is the index of the previous
-	// file, 0 if there is none.
+	// repaired is called for each file that was repaired or dropped by retention. Its second
+	// argument is the index of the preceding segment in the log, or 0 if there is none.
 	repaired func(file segment.DamagedFile, before api.Index)
 }
 
-// If a log does not open, other replicas are asked for its files. A replica refuses if retention
-// has dropped all of these files on its disk. After maxRefusals refusals in a row, the log counts
-// as lost, and only a new replica can help.
+// maxRefusals limits the attempts to repair a log that cannot be opened. A peer refuses to supply
+// the log's files if retention has deleted all of them on its disk. After this many refusals in a
+// row, the log is considered lost, and the replica must be replaced.
 const maxRefusals = 8
 
 func (s *segmentRepair) log() segment.Log {
@@ -108,8 +108,8 @@ func (s *segmentRepair) copyNext(file *segment.Repair) {
 	})
 }
 
-// request asks the replica whose turn it is for bytes of a segment. An empty answer counts as an
-// error.
+// request fetches a byte range of a segment from another replica, chosen round-robin by s.attempt.
+// An empty answer counts as an error.
 func (s *segmentRepair) request(index api.Index, position int64, length int, done func([]byte, error)) {
 	s.cfg.Copier.CopyFromAny(s.cfg.Group, s.attempt, index, position, length, func(data []byte, err error) {
 		if s.cancelled() {
@@ -160,8 +160,8 @@ func (s *segmentRepair) checkRetention(index api.Index, err error) {
 }
 
 // countRefusal handles a peer's answer that it has none of the segments needed to repair this log.
-// After maxRefusals such answers in a row, the log is reported lost. Because the peer was
-// reachable, countRefusal also caps s.failures, which sets the backoff before the next attempt.
+// After maxRefusals such answers in a row, the log is reported lost. The peer did answer, so a long
+// backoff is not needed; lowering s.failures shortens it.
 func (s *segmentRepair) countRefusal() {
 	if s.refusals++; s.refusals >= maxRefusals {
 		s.cfg.Copier.LogLost(s.cfg.Group)
@@ -196,8 +196,9 @@ func (s *segmentRepair) retry() {
 	})
 }
 
-// fileIntact ends the repair of a file that has passed its check. A copy that broke off may have
-// overwritten the damage, and these writes are not synced yet.
+// fileIntact ends the repair of a file that turned out to be intact when checked again. If the
+// repair has written anything, it first syncs the file, because an interrupted copy may have fixed
+// the damage with writes that are not durable yet.
 func (s *segmentRepair) fileIntact(file segment.DamagedFile, before api.Index) {
 	if !s.hasWritten {
 		s.fileRepaired(file, before, nil)
@@ -221,7 +222,8 @@ func (s *segmentRepair) fileRepaired(file segment.DamagedFile, before api.Index,
 	}
 }
 
-// removeFirst removes the first file from the queue, and starts to repair the next one.
+// removeFirst removes the first file from the queue, reports it to s.repaired, and starts to repair
+// the next one. The argument is the index of the segment that precedes the removed file, or 0.
 func (s *segmentRepair) removeFirst(before api.Index) {
 	file := s.queue[0]
 	s.queue = s.queue[1:]

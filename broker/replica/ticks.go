@@ -24,7 +24,8 @@ type deferredTicks struct {
 // That is below the election timeout, so deferring never delays an election.
 const maxDeferredTicks = 2*heartbeatTicks + 1
 
-// The caches of a log are dropped after it has been idle for one to two times cacheTicks.
+// cacheTicks is the interval between checks for an idle log. If the log was not used for a whole
+// interval, its caches are dropped.
 const cacheTicks = 600
 
 // Tick tells the replica that a number of ticks have passed.
@@ -98,7 +99,7 @@ func (r *Replica) step(m *raftpb.Message) {
 }
 
 // isLeaderHeartbeat reports whether a message is a heartbeat from this replica's leader. It returns
-// false while a Pump is pending, because r.role may be outdated then.
+// false while raft may have an unprocessed Ready (r.dirty), because r.role may be outdated then.
 func (r *Replica) isLeaderHeartbeat(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgHeartbeat && !r.dirty &&
 		r.role == Role{raft.StateFollower, api.Term(m.GetTerm()), api.ReplicaID(m.GetFrom())}

@@ -36,7 +36,8 @@ func (l *logged) String() string {
 	return l.text.String()
 }
 
-// await waits until a text is in the log. If it does not come, the error names the test case.
+// await waits up to a minute for the log to contain the text "says". On timeout it fails the test,
+// with "what" as the prefix of the error message.
 func (l *logged) await(t *testing.T, what, says string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !strings.Contains(l.String(), says); time.Sleep(time.Millisecond) {

@@ -47,12 +47,16 @@ type dialer struct {
 	// report is called when a link cannot be made; it must not block.
 	report func(what, to, why string)
 
-	running  sync.WaitGroup
-	mu       sync.Mutex
-	closed   bool
-	links    map[env.Endpoint]*link     // at most maxDialed
-	retired  map[*link]struct{}         // at most maxDialed; see retire
-	troubles map[env.Endpoint]dialState // at most maxDialed
+	running sync.WaitGroup
+	mu      sync.Mutex
+	closed  bool
+	// links holds the current link to each endpoint. It has at most maxDialed entries.
+	links map[env.Endpoint]*link
+	// retired holds links that accept no new messages, but still send their queues and receive
+	// answers. It has at most maxDialed entries.
+	retired map[*link]struct{}
+	// troubles holds the last failure and the backoff of at most maxDialed endpoints.
+	troubles map[env.Endpoint]dialState
 }
 
 func newDialer(inbox Inbox, c Credentials) dialer {
@@ -79,7 +83,8 @@ type dialState struct {
 }
 
 // send queues an encoded message for an endpoint. If no link can be opened now, it reports the link
-// as lost. last is true for an acks=0 request: close then waits for the message to be delivered.
+// as lost. Pass last = true for an acks=0 request, so that closing the dialer waits for the message
+// to be delivered.
 func (d *dialer) send(to env.Endpoint, piece mem.Buffer, last bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -135,7 +140,8 @@ func (d *dialer) retireNow(l *link) {
 	l.out.finish()
 }
 
-// retireIdle retires a link that was not used since the last call of retireIdle.
+// retireIdle starts a graceful shutdown of a link if nothing was sent on it since the previous
+// call.
 func (d *dialer) retireIdle(l *link) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -245,7 +251,7 @@ type link struct {
 	out    *outbox
 	ctx    context.Context
 	cancel func()
-	used   atomic.Bool // the link was used since the last call of retireIdle
+	used   atomic.Bool // a message was sent since the last periodic idle check
 	// awaited: the link has carried an acks=0 request, so close waits for the queue's delivery.
 	awaited bool
 	// patience is how long the link may take to open. late: the link did not open in time.
@@ -253,7 +259,7 @@ type link struct {
 	late     bool
 	// lasted is how long the link was open.
 	lasted time.Duration
-	// attempt is the state of the link's connection attempt, and trouble says why the link ended.
+	// The progress of the link's attempt to connect, and the reason why the link ended.
 	attempt attempt
 	trouble Trouble
 	silence silence
@@ -309,8 +315,9 @@ func (l *link) talk() error {
 	return err
 }
 
-// newConnection prepares a connection, which gRPC opens when it is first used. The parameter a
-// notes how the attempt to connect goes. The parameter s notes when data arrives.
+// newConnection creates a gRPC connection, which is dialed on first use. The results of the dial
+// and the handshake are recorded in *a. Incoming data is reported to *s, which detects a silent
+// peer.
 func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 	d := l.dialer
 	return grpc.NewClient(passthrough+string(l.to), append(slices.Clip(d.options),
@@ -326,7 +333,8 @@ func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(handshakeRecorder{d.credentials, a}))...)
 }
 
-// watch retires an idle link, and ends the stream of a broken one.
+// watch periodically checks whether the link is idle, and if so shuts it down gracefully. It
+// cancels the link's stream once the outbox is closed.
 func (l *link) watch() {
 	tick := time.NewTicker(idleTime)
 	defer tick.Stop()

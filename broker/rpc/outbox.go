@@ -14,11 +14,11 @@ type outbox struct {
 	mu       sync.Mutex
 	changed  sync.Cond
 	pieces   []mem.Buffer
-	bytes    int  // size of the pieces, each with pieceOverhead; at most maxQueued
+	bytes    int  // size of the queued messages, plus pieceOverhead for each; at most maxQueued
 	finished bool // no more messages are accepted
-	ended    bool // done is closed
-	dropped  bool // some messages were dropped before next returned them
-	overrun  bool // there was no room for a message
+	ended    bool // the channel o.done has been closed
+	dropped  bool // some queued messages were discarded without being sent
+	overrun  bool // a message was too large, or the queue was full
 	// done is closed when every message is sent or dropped, and no more will come.
 	done chan struct{}
 }
@@ -29,8 +29,9 @@ func newOutbox() *outbox {
 	return o
 }
 
-// put queues a message. If there is no room for it, the outbox ends, and takes no further messages.
-// The caller must not use the buffer afterwards, because it is freed as soon as it is sent.
+// put queues a message. If it does not fit, the outbox drops its queue and accepts no more
+// messages. The caller must not use the buffer afterwards, because it is freed as soon as it is
+// sent.
 func (o *outbox) put(piece mem.Buffer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

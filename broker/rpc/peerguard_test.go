@@ -113,8 +113,8 @@ func TestImpostors(t *testing.T) {
 	}
 }
 
-// challengeOf returns a node's answer to m, the first message of an authentication. The answer ends
-// with the parameter iterations, such as "i=4096".
+// challengeOf builds a SCRAM server challenge in reply to the client's first message m. The second
+// argument is the challenge's iteration count attribute, such as "i=4096".
 func challengeOf(m *Sasl, iterations string) *Sasl {
 	_, nonce, _ := strings.Cut(string(m.Data), "r=")
 	return &Sasl{Data: []byte("r=" + nonce + "more,s=c2FsdHNhbHQ=," + iterations)}

@@ -132,8 +132,9 @@ type conversation struct {
 	known bool
 }
 
-// converse starts a conversation. lookup returns the credential of a user. It also returns a
-// credential for an unknown user, so that an outsider cannot tell which users exist.
+// converse starts the server side of a SCRAM authentication. lookup returns a user's credential and
+// whether the user exists. For an unknown user it must return a decoy credential, so that an
+// outsider cannot tell which users exist.
 func converse(lookup func(name string) (c access.Credential, known bool)) *conversation {
 	c := &conversation{}
 	server, err := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) {

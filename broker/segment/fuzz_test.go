@@ -96,7 +96,8 @@ func FuzzDecodeState(f *testing.F) {
 			if err != nil || !slices.Equal(starts, starts2) || !proto.Equal(st.Conf, st2.Conf) || !bytes.Equal(st.Machine, st2.Machine) {
 				t.Fatalf("%+v, %v comes back as %+v, %v, %v", st, starts, st2, starts2, err)
 			}
-			// Without the previous state frame, decodeState returns the same state, but no terms.
+			// Without the index and term of the previous state frame, decodeState must return the
+			// same state, but no list of the raft terms that began in the previous segment.
 			if st3, none, err := decodeState(&fr, termStart{}); err == nil && (none != nil || !bytes.Equal(st.Machine, st3.Machine)) {
 				t.Fatalf("%v known of nothing", none)
 			}

@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Entries reads entries, beginning with the index lo. lo must not be above Last. Entries returns at
+// Entries reads raft entries starting at index lo, which must not exceed s.Last(). It reads at
 // least one entry, and stops at maxBytes or at the end of a segment. If retention has dropped the
-// entry lo, the error is ErrGone. done may run before Entries returns.
+// first entry, the error is ErrGone. The callback may run before Entries returns.
 func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, error)) {
 	if lo > s.last {
 		panic(fmt.Sprintf("segment: entry %d asked for, the last is %d", lo, s.last))
@@ -35,9 +35,10 @@ func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, e
 	r.start(s.segments[n-1], func(p place) bool { return p.index > lo })
 }
 
-// Read reads frames with records, beginning with the frame that holds an offset. The offset must be
-// below Next. Read returns at least one frame, and stops at maxBytes or at the end of a segment. If
-// retention has dropped the offset, the error is ErrGone. done may run before Read returns.
+// Read reads the frames that hold records, starting with the one that contains the given offset,
+// which must be below s.Next(). It reads at least one frame, and stops at maxBytes or at the end of
+// a segment. If retention has dropped the offset, the error is ErrGone. The callback may run before
+// Read returns.
 func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 	if from >= s.next {
 		panic(fmt.Sprintf("segment: offset %d asked for, the next is %d", from, s.next))
@@ -63,14 +64,14 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 // Recent reports whether the record at an offset is in memory, so that Read needs no disk.
 func (s *Store) Recent(from api.Offset) bool { return s.tail.fromOffset(from) != nil }
 
-// logRead is an unfinished call of Entries or Read.
+// logRead holds the state of a Store.Entries or Store.Read call in progress.
 type logRead struct {
 	s *Store
 	// segment is the segment that is being read.
 	segment *segment
 	wanted  func(*Frame) bool
 	max     int
-	// frames has the wanted frames found so far. They take size bytes.
+	// frames holds the matching frames found so far, and size is their total size in bytes.
 	frames []Frame
 	size   int
 	done   func([]Frame, error)
@@ -95,8 +96,9 @@ func (r *logRead) addWanted(frames []Frame) bool {
 // fits reports whether the read has room for another frame. The first frame always fits.
 func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+bytes <= r.max }
 
-// start reads the segment g from disk, beginning at the nearest indexed place at or before the
-// first wanted frame. beyond(p) must report whether p lies past that frame.
+// start begins to read segment g from disk. It uses the segment's sparse index to seek as close as
+// possible to the first requested frame. beyond(p) must report whether file position p lies past
+// that frame.
 func (r *logRead) start(g *segment, beyond func(place) bool) {
 	r.segment = g
 	r.s.touch(g)

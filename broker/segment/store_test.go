@@ -436,7 +436,8 @@ func TestEntryThatDoesNotFollowPanics(t *testing.T) {
 	}
 }
 
-// Even a very large segment has a limited number of index points. Each offset is still found.
+// The sparse index of even a very large segment has at most maxPoints entries. Every offset can
+// still be read.
 func TestIndexPointsAreBounded(t *testing.T) {
 	d := newDisk(1)
 	s := Create(d.log(), firstState)
@@ -463,8 +464,8 @@ func TestIndexPointsAreBounded(t *testing.T) {
 	}
 }
 
-// An idle log keeps no frames in memory, and no index points of old segments. Reads then go to the
-// disk.
+// An idle log drops its cached frames and the in-memory indexes of its old segments. Reads then go
+// to the disk.
 func TestIdleLogKeepsNothing(t *testing.T) {
 	d := newDisk(1)
 	s := filled(d, 1000, 20_000)

@@ -34,8 +34,8 @@ func rows(t *testing.T, heading string) map[string]string {
 	return cells
 }
 
-// checkSameList checks that monitoringPage and the code list the same things. The first map is from
-// the page, and the second is from the code.
+// checkSameList checks that docs/monitoring.md and the code agree on a list, such as the list of
+// metrics. The first map is from the document, and the second is from the code.
 func checkSameList(t *testing.T, what string, listed, there map[string]string) {
 	t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(there)) {

@@ -15,7 +15,8 @@ type clusters struct {
 	running map[string]*cluster.Cluster // by column.clusterName
 }
 
-// of returns the cluster on which column c is measured, or nil if that cluster is not running.
+// of returns the cluster to benchmark for column c of the result table, or nil if it is not
+// running.
 func (cs *clusters) of(c column) *cluster.Cluster { return cs.running[c.clusterName()] }
 
 func (cs *clusters) start(ctx context.Context, c column) error {
@@ -38,7 +39,8 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 	return err
 }
 
-// startAlone kills and deletes all running clusters, and starts a fresh one for column c.
+// startAlone kills and deletes all running clusters, and starts a fresh one of the system that
+// column c of the result table measures.
 func (cs *clusters) startAlone(ctx context.Context, c column) error {
 	if err := cs.removeAll(); err != nil {
 		return err

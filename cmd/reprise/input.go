@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxLine limits a line of standard input, in bytes. A topic's max.message.bytes cannot be
-	// larger.
+	// maxLine limits a line of standard input, in bytes. No topic accepts a larger record, whatever
+	// its max.message.bytes.
 	maxLine = 8 << 20
 	// maxJSONLine limits a line of JSON input. It fits a record of maxLine bytes even if each byte
 	// takes six (\u00XX), plus 1 MiB for the other fields.

@@ -18,8 +18,8 @@ type outage struct {
 
 func (o *outage) lasts() bool { return !o.since.IsZero() }
 
-// begin notes that the cluster has not answered since a given time. err is the last error. During
-// an outage, begin does nothing.
+// begin tells the user that the cluster has not answered since the given time. err is the last
+// error. If the outage has already been reported, begin does nothing.
 func (o *outage) begin(ctx context.Context, since time.Time, err error) {
 	if o.lasts() {
 		return

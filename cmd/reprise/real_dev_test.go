@@ -21,8 +21,8 @@ func TestRealDev(t *testing.T) {
 	tryDev(t, true)
 }
 
-// tryDev runs "reprise dev", and then the example commands that it prints. named says that the
-// default address is taken, so the examples must export REPRISE_BOOTSTRAP.
+// tryDev runs "reprise dev", and then the example commands that it prints. Pass named = true if the
+// default address is taken; the examples must then export REPRISE_BOOTSTRAP.
 func tryDev(t *testing.T, named bool) {
 	t.Helper()
 	cluster := start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")

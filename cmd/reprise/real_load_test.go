@@ -147,7 +147,7 @@ type ack struct {
 type load struct {
 	t        *testing.T
 	plan     loadPlan
-	pulses   []*pulse // by partition
+	pulses   []*pulse // the timing of acknowledgements, indexed by partition
 	value    atomic.Int64
 	unknown  atomic.Int64
 	acked    [][]ack // by producer; read it only after stop
@@ -155,7 +155,7 @@ type load struct {
 	ended    sync.WaitGroup
 }
 
-// loadPlan configures a load.
+// loadPlan configures the producers and readers that run in the background of a test.
 type loadPlan struct {
 	topic                 string
 	producers, partitions int

@@ -19,7 +19,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/server"
 )
 
-// room is the free space that the node of a trial sees. It is more than any real disk has.
+// room is the free disk space, in bytes, reported to the node under test. It is more than any real
+// disk has.
 const room = 1 << 60
 
 // fullDisk is a file system whose writes fail with ENOSPC while full is true.

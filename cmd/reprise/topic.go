@@ -128,7 +128,7 @@ func describeTopic(ctx context.Context, cl *client.Client, o *explanation, name 
 	}
 	t := viewTopic(m.Topics[0])
 	if name == api.GroupsTopic {
-		return &t, nil // it has no records, and so no offsets
+		return &t, nil // the internal __groups topic has no records, and so no offsets
 	}
 	errs := make([]error, len(t.Partitions))
 	var wg sync.WaitGroup

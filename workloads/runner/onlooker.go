@@ -18,15 +18,16 @@ type Onlooker struct {
 	turn    int
 }
 
-// OnlookerConfig says what an onlooker reads, and how often.
+// OnlookerConfig configures an Onlooker, a client that reads topics while another client creates
+// and deletes them.
 type OnlookerConfig struct {
 	Log Log
-	// Places are the partitions, by topic name, that the onlooker reads in turn.
+	// Places lists the partitions to read, in round-robin order.
 	Places []Place
 	// Recorded returns the name that a topic has in the history, or "" if the name is not known
 	// yet.
 	Recorded func(api.TopicID) string
-	// Until is when the onlooker ends, Pause the time between two reads.
+	// Until is the time at which to stop reading. Pause is the delay between two reads.
 	Until histories.Time
 	Pause env.Time
 }
@@ -38,16 +39,16 @@ type Place struct {
 	Partition api.Partition
 }
 
-// position is the next offset to read in a topic. If the id is 0, the onlooker has no position yet.
+// position is a topic id and the next offset to read. A topic id of 0 means no position yet.
 type position struct {
 	id   api.TopicID
 	next api.Offset
-	// given: the onlooker has received the record at next-1. Its next fetch then sets
-	// Call.Continue, which tells the checker to expect no gap.
+	// given: this client has received the record just before this position. Its next fetch then
+	// sets Call.Continue, which tells the checker to expect no gap.
 	given bool
 }
 
-// NewOnlooker makes an onlooker. It is idle until Start.
+// NewOnlooker returns an Onlooker, which reads nothing until Start is called.
 func NewOnlooker(config OnlookerConfig) *Onlooker {
 	return &Onlooker{config: config, at: map[place]position{}}
 }

@@ -14,8 +14,8 @@ type CommitPosition struct {
 }
 
 // committer commits three kinds of offsets:
-//   - offsets that the application asks for,
-//   - the offsets at which the reset policy starts new partitions,
+//   - offsets that the application asks to commit,
+//   - start offsets, chosen by ConsumerOptions.Reset, for partitions without a committed offset,
 //   - with AutoCommit, the positions up to which records are processed.
 //
 // One commit runs at a time, in the order of the requests.
@@ -145,8 +145,8 @@ func (c *committer) endUnsent(then func()) {
 	})
 }
 
-// notifyCommitting tells the observer that a commit begins. It returns the function that tells the
-// observer the result.
+// notifyCommitting calls the Committing hook, if set, with the offsets about to be committed. It
+// returns a callback to call with the result of the commit.
 func (c *committer) notifyCommitting(list []position) func(Result) {
 	if c.events.Committing == nil {
 		return func(Result) {}

@@ -35,8 +35,8 @@ func (b *consumerBase) retryTime(failures int) env.Time {
 	return b.now() + b.client.backoff.pause(failures)
 }
 
-// reportError makes the next poll report an error. It ignores errors that the consumer handles
-// itself, because a retry can help, or because the topic or the membership has ended.
+// reportError makes the next poll return err. It ignores the errors that the consumer handles
+// itself: retriable errors, and those caused by a deleted topic or an outdated membership.
 func (b *consumerBase) reportError(err *api.Error) {
 	switch err.Code {
 	case api.Code_UNKNOWN_TOPIC_OR_PARTITION, api.Code_MEMBER_FENCED, api.Code_UNKNOWN_MEMBER, api.Code_FENCED_INSTANCE, api.Code_STALE_COMMIT:

@@ -5,8 +5,8 @@ import "github.com/reprise-mq/reprise/broker/api"
 // Operation is a handle to a started operation; see Client.Latest.
 type Operation interface {
 	// GiveUp ends the operation in the next Flush, unless it has a result by then. The client makes
-	// no further attempt. The result is definite if no request was sent that could change
-	// something.
+	// no further attempt. If no request with side effects was sent, the operation certainly had no
+	// effect, and Result.Definite is set.
 	//
 	// A record may share its batch with records of other calls. If the batch was already sent, it
 	// is retried unchanged for these calls. So the record may still be appended.

@@ -5,14 +5,14 @@ import "github.com/reprise-mq/reprise/broker/api"
 // operations counts the operations of a client and collects their results for the next Flush.
 type operations struct {
 	config *Config
-	// latest is the operation started last; see Latest.
+	// latest is the most recently started operation, which Client.Latest returns.
 	latest Operation
 	// waiting counts the operations that have no result yet, up to config.Waiting. buffered counts
 	// the bytes of their records, up to config.BufferedBytes.
 	waiting  int
 	buffered int
-	// finished has the results that the next Flush delivers. spare is an empty buffer that deliver
-	// swaps with finished, so that both arrays are reused.
+	// finished holds the results that the next Flush delivers. spare is an empty slice. The two are
+	// swapped at each delivery, to avoid allocations.
 	finished, spare []completion
 }
 

@@ -5,18 +5,18 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// produceCall is one call of Produce: records that stay together.
+// produceCall holds the records of one call of Produce. They always go into the same batch.
 type produceCall struct {
 	records  []batch.Record
 	bytes    int
 	queuedAt env.Time
 	deadline env.Time
-	// number is the call's place among the calls of its writer, from 1.
+	// number is the sequence number of this call within its partitionWriter, starting at 1.
 	number uint64
 	writer *partitionWriter
 	// anywhere: while the partition is not available, the records may go to another partition.
 	anywhere bool
-	// wasSplit: a batch with these records was too large, and returned to the queue.
+	// wasSplit: these records were queued again because their batch was too large.
 	wasSplit bool
 	ended    bool
 	done     func(Result)

@@ -5,10 +5,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// startOffsets finds the offsets at which a group begins in newly assigned partitions, and then
-// calls Assigned. It asks the coordinator for the committed offsets. If a partition has none, the
-// reset policy chooses an offset. This offset is committed before the first record is read (see
-// ownedPartition).
+// startOffsets finds the offsets at which a consumer starts to read newly assigned partitions, and
+// then runs the Assigned callback. It asks the coordinator for the committed offsets. If a
+// partition has none, ConsumerOptions.Reset (Kafka's auto.offset.reset) chooses an offset, which is
+// committed before the first record is read; see ownedPartition.
 type startOffsets struct {
 	*consumerBase
 	assignment *assignment
@@ -78,8 +78,8 @@ func (s *startOffsets) notifyAssigned(list []AssignedPartition) {
 	}
 }
 
-// chosenOffsets lists the offsets that the reset policy has chosen, and that are to be committed
-// now.
+// chosenOffsets returns the start offsets that are due to be committed. These are offsets that
+// ConsumerOptions.Reset (Kafka's auto.offset.reset) has chosen.
 func (s *startOffsets) chosenOffsets(now env.Time) []position {
 	var list []position
 	for _, p := range s.assignment.partitions {
@@ -90,8 +90,9 @@ func (s *startOffsets) chosenOffsets(now env.Time) []position {
 	return list
 }
 
-// chosenCommitted handles the result of committing the offsets that the reset policy chose. After a
-// success the partitions are read. After an error the commit is repeated later.
+// chosenCommitted handles the result of committing the start offsets that ConsumerOptions.Reset
+// chose. On success, the consumer starts to read the partitions. On error, it retries the commit
+// later.
 func (s *startOffsets) chosenCommitted(list []position, err *api.Error) {
 	var started []AssignedPartition
 	for _, c := range list {

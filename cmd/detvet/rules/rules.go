@@ -30,8 +30,9 @@ func All() []*analysis.Analyzer {
 // packages are core.
 var shells = []string{"cmd", "broker/rpc", "broker/osenv", "broker/server", "broker/client/clientprom", "broker/embed", "sim/planted"}
 
-// clientShell may access the real world, too. It is not listed in shells, because entries there
-// include their subpackages, and broker/client/core must be deterministic.
+// clientShell is a package that may use goroutines, clocks and files. It is kept out of the list
+// above because entries there include their subpackages, and broker/client/core must be
+// deterministic.
 const clientShell = "broker/client"
 
 // isCore reports whether a package must be deterministic.
@@ -43,7 +44,8 @@ func isCore(path string) bool {
 	return !underAny(path, shells)
 }
 
-// pathInModule returns a package's path within the module.
+// pathInModule returns a package's import path relative to the module, and reports whether the
+// package belongs to the module.
 func pathInModule(path string) (string, bool) {
 	// A package built for its tests has the path "path [path.test]".
 	path, _, _ = strings.Cut(path, " ")
@@ -75,7 +77,7 @@ func underAny(path string, folders []string) bool {
 	return false
 }
 
-// productFiles returns the files of a package without tests and generated files.
+// productFiles returns a package's source files, excluding test files and generated files.
 func productFiles(pass *analysis.Pass) []*ast.File {
 	var files []*ast.File
 	for _, f := range pass.Files {
@@ -90,7 +92,7 @@ func isTest(pass *analysis.Pass, f *ast.File) bool {
 	return strings.HasSuffix(pass.Fset.File(f.FileStart).Name(), "_test.go")
 }
 
-// onCore limits a rule to core packages.
+// onCore wraps a rule so that it runs only on the packages that must be deterministic.
 func onCore(run func(*findings, *ast.File)) func(*analysis.Pass) (any, error) {
 	return func(pass *analysis.Pass) (any, error) {
 		if !isCore(pass.Pkg.Path()) {

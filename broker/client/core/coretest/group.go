@@ -25,7 +25,7 @@ func keyOf(p *api.GroupPartition) Key {
 type Group struct {
 	world      *World
 	Generation uint64
-	Members    []*Member // by id
+	Members    []*Member // sorted by id
 	// Owners has the owner of each partition, and the owner's epoch when it got the partition.
 	Owners  map[Key]Owner
 	Offsets map[Key]int64
@@ -62,8 +62,8 @@ func (w *World) nextEpoch() uint64 {
 // Group returns a group, nil if it does not exist.
 func (w *World) Group(name string) *Group { return w.groups[name] }
 
-// groupOf returns the name of the consumer group that a request is about, and the reference to the
-// group's shard. ok is false for requests that are not about a group.
+// groupOf returns a request's reference to the __groups topic, and the name of the consumer group
+// that the request is about. ok is false for requests that are not about a group.
 func groupOf(request *api.Request) (ref *api.TopicRef, group string, ok bool) {
 	type about interface {
 		GetShard() *api.TopicRef
@@ -93,7 +93,8 @@ func groupOf(request *api.Request) (ref *api.TopicRef, group string, ok bool) {
 	return a.GetShard(), a.GetGroup(), true
 }
 
-// shardOf returns the shard for a request about groups.
+// shardOf returns the __groups topic and the partition of it that handles a consumer group request.
+// It returns false for any other kind of request.
 func (w *World) shardOf(request *api.Request) (*api.TopicRef, int32, bool) {
 	if list := request.GetListGroups(); list != nil {
 		return list.Shard, list.Partition, true
