@@ -67,7 +67,7 @@ func (a *announcer) load(then func()) {
 			then()
 		case last.at != a.cfg.Address:
 			a.store(last.revision+1, then)
-		default: // write it again: the node may have crashed before the sync of this slot
+		default: // rewrite the address: the node may have crashed before syncing it
 			a.store(last.revision, then)
 		}
 	})

@@ -64,8 +64,8 @@ type uptimeClock struct {
 	sum, at env.Time
 }
 
-// maxStep is the most uptime that is counted between two wakes. Ticks are much closer together, so
-// the cap applies only after a pause of the node.
+// maxStep caps the uptime that is added between two readings of the clock. The node reads the clock
+// at every tick, so the cap applies only after the process was paused.
 const maxStep = env.Second
 
 func (u *uptimeClock) advance(now env.Time) { u.sum, u.at = u.until(now), now }

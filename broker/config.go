@@ -75,7 +75,7 @@ type Config struct {
 	FirstUser *api.PutUserRequest
 	// MaxBatchBytes limits the size of a record batch as sent.
 	MaxBatchBytes int
-	// Codecs are the compressions whose batches are accepted.
+	// Codecs lists the compression codecs that the node accepts in record batches.
 	Codecs batch.Codecs
 	// Version is the release, as other nodes and clients see it.
 	Version string

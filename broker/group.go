@@ -42,15 +42,17 @@ type group struct {
 	preferred   api.ReplicaID
 	balanceAt   uint64
 	transferNow bool
-	// levelProposed: an entry that raises the group's level is proposed and not applied yet.
+	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
+	// yet.
 	levelProposed bool
 	// retentionProposed: an entry for the partition's retention is proposed and not applied yet.
 	retentionProposed bool
 	// campaigns is how many more elections this replica starts without waiting for raft's election
 	// timeout. It drops to 0 once there is a leader.
 	campaigns int
-	// reconciled holds the log indexes at which this group last had the replicas that meta wants.
-	// reconcileReplicas skips the group until one of the indexes changes.
+	// reconciled holds the meta group's applied index and the index of this group's configuration,
+	// as of the last time the group's replicas matched the metadata. reconcileReplicas skips the
+	// group until either index changes.
 	reconciled reconciledAt
 	// metaConfirmed is the last term in which this node, as the group's leader, brought its
 	// metadata up to date with a linearizable read (see confirmMeta). metaConfirming is set while
@@ -114,8 +116,8 @@ func (m *partitionMachine) age() api.Milliseconds {
 	return m.group.host.clock.uptime() + m.ageOffset
 }
 
-// noteAge updates ageOffset on a follower, so that after an election it resumes from the latest age
-// written in the log. A leader keeps its ageOffset.
+// noteAge syncs a follower's retention clock (the log's age) to the latest value written in the
+// log, so that the node counts on from there if it is elected. On a leader it does nothing.
 func (m *partitionMachine) noteAge() {
 	if !m.serves() {
 		m.ageOffset = m.state.Age() - m.group.host.clock.uptime()

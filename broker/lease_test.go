@@ -18,7 +18,7 @@ type tenant struct {
 	cluster *cluster
 	random  *prng.Stream
 	token   string
-	now     *api.MembershipResponse // nil while it is no member
+	now     *api.MembershipResponse // current membership; nil while not in the group
 	until   env.Time
 	// asked is the id of the unanswered request, or 0. at is when that request was sent.
 	asked uint64

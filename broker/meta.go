@@ -25,8 +25,8 @@ type metaGroup struct {
 	// across the nodes.
 	spreadAt uint64
 	// tombstones are groups whose topic was deleted and whose replica here was destroyed. The
-	// journal marks each of them, so that a restart does not create the replica again. The mark can
-	// go when the meta group's synced segments contain the deletion of the topic.
+	// journal remembers each of them, so that a restart does not re-create the replica. It can
+	// forget a group once the meta group's synced segments contain the deletion of the topic.
 	tombstones []tombstone
 }
 
@@ -36,8 +36,8 @@ type tombstone struct {
 	index api.Index
 }
 
-// maxTombstones limits the journal's marks for deleted groups. Above it, the meta group makes a
-// checkpoint, which lets dropTombstones remove the marks.
+// maxTombstones limits how many deleted raft groups the journal remembers. Above the limit, the
+// meta group makes a checkpoint, after which dropTombstones can forget them.
 const maxTombstones = 64
 
 // Apply implements replica.Machine.
@@ -128,8 +128,8 @@ func (m *metaGroup) addTombstone(id api.GroupID) {
 	}
 }
 
-// dropTombstones removes the tombstones that are no longer needed. Their topics cannot come back
-// after a restart, because the meta group's synced segments contain the deletion.
+// dropTombstones makes the journal forget deleted raft groups once the deletion of their topic is
+// in the meta group's synced segments. From then on, a restart cannot bring the topic back.
 func (m *metaGroup) dropTombstones() {
 	synced := m.journal.Image(api.MetaGroup).Checkpoint.Index
 	m.tombstones = slices.DeleteFunc(m.tombstones, func(g tombstone) bool {

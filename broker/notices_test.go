@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// says returns the details of a node's trace events with the given name, oldest first. It looks
-// only at the events from index since on.
+// says returns the details of a node's trace events with the given name, oldest first. The since
+// argument is the number of the node's earlier events to skip.
 func (c *cluster) says(node env.Endpoint, name string, since int) (details []string) {
 	for _, e := range c.Told[node][since:] {
 		if e.Name == name {

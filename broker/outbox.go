@@ -17,7 +17,7 @@ type outbox struct {
 	directory *directory
 	meta      *metaGroup
 	space     *diskSpace
-	// batches are ascending by node.
+	// batches holds one batch per destination node, sorted by node id.
 	batches []*outgoingBatch
 	// packer encodes the raft messages of all batches, and owns their buffer.
 	packer peerbatch.Packer

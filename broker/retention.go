@@ -8,11 +8,12 @@ import (
 )
 
 // Retention deletes records only when a replica applies an entry; see package partition. So the
-// leader has to propose entries with the topic's settings, and with the age of the log.
+// leader has to propose entries with the topic's settings, and with the current time on the
+// retention clock (the age of the log).
 
-// proposeRetention proposes the topic's settings to the partition, if the partition has older ones.
-// Otherwise, when State.Due says so, it proposes the log's age: the clock by which all replicas
-// expire records.
+// proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
+// Otherwise, when State.Due asks for it, it proposes an entry that advances the log's age, the
+// clock by which all replicas expire records.
 func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
 	if g.retentionProposed {
 		return

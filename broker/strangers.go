@@ -15,8 +15,8 @@ import (
 // node, start it with --join on an empty folder.
 var ErrRemoved = errors.New("the node was removed from its cluster, and its data is of no use any more")
 
-// maxClusterChecks limits how often this node asks an address in --join which cluster it belongs
-// to.
+// maxClusterChecks limits how many times this node asks an address in --join which cluster it
+// belongs to.
 const maxClusterChecks = 60
 
 // errAside is the error of a node that refuses all requests, because it has founded a second
@@ -64,7 +64,7 @@ func (x *strangers) checkRequest(q *api.Request) *api.Error {
 	return e
 }
 
-// askJoinTargets finds out whether the nodes of --join belong to this node's cluster.
+// askJoinTargets finds out whether the nodes listed in --join belong to this node's cluster.
 func (x *strangers) askJoinTargets() {
 	for _, to := range x.cfg.Join {
 		x.askCluster(to, maxClusterChecks)
@@ -83,8 +83,8 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 	})
 }
 
-// noteCluster handles a node of --join that belongs to another cluster. It returns false if that
-// node has to be asked again.
+// noteCluster handles a node that is listed in --join but belongs to another cluster. It returns
+// false if that node has to be asked again.
 //
 // If this node has heard from peers in its own cluster, it only warns, because the node in --join
 // may have lost its disk and founded a new cluster.
@@ -102,7 +102,7 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 			"this node and others are of cluster %s, and %s is of %s", x.identity.Cluster, to, theirs.GetClusterId())})
 	case x.cfg.Init && x.isUnused() && first < x.cfg.Address:
 		x.stepAside(to, theirs.GetClusterId())
-	case x.cfg.Init && x.isUnused(): // both clusters are empty, and the other node must yield
+	case x.cfg.Init && x.isUnused(): // both clusters are empty; the lower address (ours) wins
 	case alone || tries == 1:
 		x.Fail(fmt.Errorf("%w: it is of cluster %s, and %s of %s; start without --join, or on another folder",
 			ErrWrongCluster, x.identity.Cluster, to, theirs.GetClusterId()))

@@ -114,8 +114,8 @@ func (p *partition) isDisputed(offset api.Offset) bool {
 	return slot != nil && slot.disputed
 }
 
-// placeOf returns the element of p.places for a value, which says where the value was first seen.
-// from identifies the value by its produce, which must be to this partition.
+// placeOf returns the entry of p.places that records where a value was first seen. The argument
+// identifies the value by the produce that sent it, which must be a produce to this partition.
 func (p *partition) placeOf(from origin) *place {
 	return &p.places[from.sendOfValue().first+int(from.position)]
 }
@@ -177,8 +177,8 @@ func (p *partition) noteOffset(r histories.Record, by *histories.Operation, from
 	return here.offset != r.Offset
 }
 
-// dispute adds a sighting to p.contrary, because it contradicts an earlier one. It returns false if
-// the list has the same record already.
+// dispute adds an observed record that contradicts an earlier observation to p.contrary. It returns
+// false if the record is already listed.
 func (p *partition) dispute(s sighting) bool {
 	if p.known[s.Record] {
 		return false
@@ -259,8 +259,8 @@ func (p *partition) tornSend(s *send, k int, earlier, later *place) {
 	p.add(a)
 }
 
-// fillBatch fills the slots of a whole batch, even if clients saw only some of its values. A batch
-// is appended as a whole, so the other values are in the log too.
+// fillBatch records every value of a batch at its offset, even if clients saw only some of them. A
+// batch is appended as a whole, so the other values are in the log too.
 func (p *partition) fillBatch(s *send, number int32) {
 	for k, v := range s.Call.Values {
 		slot := p.at(s.base + api.Offset(k))

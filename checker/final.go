@@ -101,9 +101,9 @@ func (p finalCheck) readFinal() finalRead {
 	return f
 }
 
-// listedEnds looks at the ListOffsets calls made for the read of the whole log at the end of the
-// run, and returns the one with the highest end offset. It also initializes f's range to the log
-// start that they returned, in case the log is empty and is never fetched.
+// listedEnds returns the ListOffsets call that reported the highest end offset during the final
+// read of the log. It also initializes f's range to the log start that ListOffsets reported, in
+// case the log is empty and is never fetched.
 func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 	for _, o := range p.lists {
 		switch {

@@ -16,8 +16,8 @@ const mostTilings = 100_000
 // fillHoles explains the holes: offsets below the end of the log whose records no client saw. Each
 // must come from a produce of unknown outcome whose values no client saw either. If all such
 // produces have one record, they are assigned to the holes in order of invocation, which is optimal
-// because lower offsets are written earlier. Otherwise tile searches for an assignment. Produces
-// that are left over are assumed not to be in the log.
+// because lower offsets are written earlier. Otherwise the tile method searches for an assignment.
+// Produces that are left over are assumed not to be in the log.
 func (p *partition) fillHoles(bounds []bound) Judgement {
 	holes := p.holes()
 	if len(holes) == 0 {
@@ -62,7 +62,8 @@ func (p *partition) holes() []api.Offset {
 	return holes
 }
 
-// fill puts a produce that no client saw into the log, at the offset base.
+// fill assigns the offsets starting at base to p.sends[number], a produce whose records no client
+// saw.
 func (p *partition) fill(number int, base api.Offset) {
 	s := &p.sends[number]
 	s.base = base
@@ -114,10 +115,10 @@ type tiler struct {
 	// invocation. The first used[c] batches of queues[c] have been placed.
 	queues [][]int
 	used   []int
-	// What the operations show about the log's end, indexed by offset o:
-	// above[o] is the earliest event by which the end was certainly above o.
-	// below[o] is the latest invocation of a read that found the end to be at most o.
-	// most[o] is the lowest upper bound on the end, among the reads whose lower bound is o.
+	// What the history shows about the log end offset (LEO). For each offset o:
+	// above[o] is the index of the earliest event by which LEO > o was certain.
+	// below[o] is the index of the latest invocation of a read that found LEO <= o.
+	// most[o] is the smallest offset m for which some read found o <= LEO <= m.
 	above []histories.Index
 	below []histories.Index
 	most  []api.Offset
@@ -125,12 +126,13 @@ type tiler struct {
 	// t.used, as text.
 	dead  map[string]struct{}
 	steps int
-	// farthest is the highest hole that the search reached.
+	// farthest is the highest offset that the search tried to fill.
 	farthest api.Offset
 }
 
 // tile does the work of fillHoles when the batches that no client saw differ in size. It searches
-// by backtracking for a placement of these batches that covers all holes.
+// by backtracking for a placement of these batches that covers all holes, the offsets whose records
+// no client saw.
 func (p *partition) tile(holes []api.Offset, unseen []int, bounds []bound) Judgement {
 	if p.report.End > api.Offset(len(p.slots)) {
 		last := holes[len(holes)-1]
@@ -169,8 +171,8 @@ func (t *tiler) queue(unseen []int) {
 	t.used = make([]int, len(t.queues))
 }
 
-// learn indexes by offset what the history says about the log's end over time (t.above, t.below and
-// t.most), for use by fits. It draws on the reads, and on the produces whose offsets are known.
+// learn fills the tables t.above, t.below and t.most, which bound the log end offset over time and
+// so limit where a batch can be placed. It uses the reads, and the produces with known offsets.
 func (t *tiler) learn(bounds []bound) {
 	n := len(t.p.slots) + 1
 	t.above, t.below, t.most = make([]histories.Index, n), make([]histories.Index, n), make([]api.Offset, n)
@@ -235,8 +237,9 @@ func (t *tiler) fillFrom(offset api.Offset) bool {
 	return false
 }
 
-// choices returns the queues that still have unused batches. The queue whose next batch was invoked
-// earliest comes first, because that batch usually fits.
+// choices returns the indexes of the t.queues (one queue per batch size) that still have unplaced
+// batches. The queue whose next batch was sent earliest comes first, because that batch usually
+// fits.
 func (t *tiler) choices() []int {
 	var list []int
 	for c := range t.queues {
@@ -249,8 +252,9 @@ func (t *tiler) choices() []int {
 	return list
 }
 
-// fits reports whether a batch can stand at an offset: the offsets are free, the batch was sent
-// before any operation showed an end above base, and no read returned an end inside the batch.
+// fits reports whether the batch p.sends[number] can have been appended at offset base. Its offsets
+// must be free, it must have been sent before the log was seen to extend past base, and no read may
+// have returned a log end offset inside the batch.
 func (t *tiler) fits(base api.Offset, number int) bool {
 	s := &t.p.sends[number]
 	end := base + api.Offset(s.size())

@@ -34,8 +34,9 @@ func (p *partition) judgeOrder() {
 	p.checkJudges(bounds)
 }
 
-// checkJudges reports an anomaly if the two linearizability checks, the sweep and porcupine,
-// disagree on the whole partition or on a sampled range of its offsets (see window).
+// checkJudges reports an anomaly if the two linearizability checks, our pairwise comparison
+// (sweep.go) and the porcupine library, disagree on the whole partition or on a sampled range of
+// its offsets (see window).
 func (p *partition) checkJudges(bounds []bound) {
 	sweep, porcupine := p.report.Sweep, p.report.Porcupine
 	if sweep == OutOfBudget {
@@ -82,11 +83,11 @@ func (p *partition) sweepEnds(bounds []bound) Judgement {
 	return Linearizable
 }
 
-// addViolation reports two operations whose results no order explains.
+// addViolation reports two operations whose results are impossible in either order.
 func (p *partition) addViolation(v violation) {
 	x, y := v.x, v.y
 	// The anomaly's offset is the highest log end that x may have read, or the offset at which x
-	// appended. x.upper is twice that offset, plus 1 for an append (see rank).
+	// appended. x.upper is twice that offset, plus 1 for an append (see the rank type).
 	a := Anomaly{Offset: api.Offset(x.upper / 2), Witness: witness(x.Operation, y.Operation)}
 	a.Value = p.valueAt(a.Offset)
 	switch x.class {
@@ -146,7 +147,7 @@ func (p *partition) valueAt(offset api.Offset) histories.Value {
 }
 
 // upperClaim describes, for an anomaly's message, the upper bound that operation x puts on the end
-// of the log. x.upper is halved because it counts two steps per offset (see rank).
+// of the log. x.upper encodes an offset o as 2o or 2o+1 (see the rank type), so it is halved.
 func (p *partition) upperClaim(x *item) string {
 	if x.class == byAppend {
 		return fmt.Sprintf("appended at offset %d", x.upper/2)
@@ -154,9 +155,9 @@ func (p *partition) upperClaim(x *item) string {
 	return fmt.Sprintf("was told an end of at most %d", x.upper/2)
 }
 
-// lowerClaim describes, for an anomaly's message, the lower bound e that operation y puts on the
-// end of the log. y.lower is 2e for a read and 2e-1 for an append (see rank), so (y.lower+1)/2 is e
-// in both cases.
+// lowerClaim describes, for an anomaly's message, the lower bound that operation y puts on the end
+// of the log. y.lower encodes that bound e as 2e or 2e-1 (see the rank type), so it is halved,
+// rounding up.
 func (p *partition) lowerClaim(y *item) string {
 	return fmt.Sprintf("had shown an end of at least %d", (y.lower+1)/2)
 }

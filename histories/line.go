@@ -78,7 +78,8 @@ func parseLine(line []byte, unknown map[string]bool) (Event, error) {
 	return parseFields(raw, unknown)
 }
 
-// parseFields makes an event from the fields of a line. It removes them from raw.
+// parseFields builds an event from a line's JSON fields, and removes the fields it uses from raw.
+// It adds the names of unrecognized fields to the unknown map.
 func parseFields(raw rawFields, unknown map[string]bool) (Event, error) {
 	e, err := parseEvent(raw)
 	if err != nil {
@@ -102,7 +103,8 @@ type fieldSet interface {
 	take(name string) (value []byte, ok bool)
 }
 
-// parseEvent makes an event from the fields in a set, and removes them from the set.
+// parseEvent builds an event from a line's JSON fields, and removes each field it uses from the
+// set.
 func parseEvent(from fieldSet) (Event, error) {
 	var e Event
 	for i := range header {
@@ -182,7 +184,7 @@ func countFields(object []byte) (n int) {
 	return n
 }
 
-// getField takes a field from a set, and puts its value into e.
+// getField removes the field f from a line's JSON fields, and decodes its value into e.
 func getField(from fieldSet, f *field, e *Event) error {
 	v, ok := from.take(f.name)
 	switch {

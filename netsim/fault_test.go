@@ -133,8 +133,8 @@ func TestOrderOfFaults(t *testing.T) {
 	})
 }
 
-// TestSelectsAgainstModel compares the method selects with its definition: a fault affects a link
-// if each end is on some side, and no side has both ends.
+// TestSelectsAgainstModel checks which links a fault affects. Fault.Sides lists sets of endpoints.
+// A link is affected if each of its ends is in some set, and no set contains both.
 func TestSelectsAgainstModel(t *testing.T) {
 	stands := func(f Fault, end string) (sides []int) {
 		for i, side := range f.Sides {

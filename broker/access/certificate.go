@@ -22,9 +22,9 @@ type Principal struct {
 	Partial bool
 }
 
-// names returns the names under which the principal's ACLs are found. ACLs that deny access count
-// under every name of the principal. ACLs that allow access count only under a name that no other
-// principal can have.
+// names returns the names under which to look up the principal's DENY ACLs (if denying is set) or
+// its ALLOW ACLs. A DENY ACL may use any of the principal's names. An ALLOW ACL applies only if it
+// uses a name that no other principal can have.
 func (p Principal) names(denying bool) []string {
 	if p.Former == "" || p.Partial && !denying {
 		return []string{p.Name}

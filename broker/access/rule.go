@@ -78,7 +78,7 @@ var operations = map[api.Acl_Resource]mask{
 	api.Acl_CLUSTER: bits(api.Acl_CREATE, api.Acl_ALTER, api.Acl_DESCRIBE, api.Acl_CLUSTER_ACTION),
 }
 
-// Check returns an error if the rule is no valid ACL.
+// Check returns an error if the rule is not a valid ACL.
 func (r Rule) Check() *api.Error {
 	some, known := operations[r.Resource]
 	switch {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// plain accepts batches without compression.
+// plain is a codec set that accepts only uncompressed batches.
 var plain = NewCodecs()
 
 func encode(t testing.TB, codec Codec, producer Producer, records ...Record) []byte {
@@ -161,8 +161,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestParseChecksCount checks that Parse refuses a header whose numbers contradict each other.
-// Partitions assign offsets by these numbers, and do not count the records.
+// TestParseChecksCount checks that Parse refuses a header whose record count contradicts its last
+// offset delta. Partitions assign offsets from the header alone, without counting the records.
 func TestParseChecksCount(t *testing.T) {
 	data := encode(t, Plain{}, NoProducer, Record{}, Record{})
 	data[atCount+3]--

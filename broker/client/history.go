@@ -24,11 +24,12 @@ type History struct {
 	mu       sync.Mutex
 	recorder *histories.Recorder
 	start    time.Time
-	// free are the processes without an operation in flight.
+	// free lists the idle process ids, for reuse. As in Jepsen, a process is a logical client that
+	// runs one operation at a time.
 	free []histories.Process
 }
 
-// NewHistory returns a History that passes each event to keep, one at a time.
+// NewHistory returns a History that passes each event to the keep callback, one at a time.
 func NewHistory(keep func(histories.Event)) *History {
 	return &History{recorder: histories.NewRecorder(keep), start: time.Now()}
 }
@@ -53,13 +54,14 @@ type event struct {
 	history *History
 	process *process
 	op      histories.Op
-	// lent is set if the process is borrowed for this one operation. The method end then puts it
-	// into History.free, unless the operation's outcome is unknown.
+	// lent is set if the process id is borrowed for this one operation. It returns to History.free
+	// when the operation ends, unless the outcome is unknown.
 	lent bool
 }
 
-// invoke records the start of the operation that describe returns. If describe is nil, nothing is
-// recorded. by is the process that performs the operation; nil selects any idle process.
+// invoke records the start of an operation, whose details come from the describe callback. If the
+// callback is nil, nothing is recorded. The operation is attributed to the given process, or to any
+// idle one if that is nil.
 func (h *History) invoke(describe func() histories.Call, by *process) *event {
 	if h == nil || describe == nil {
 		return nil
@@ -114,7 +116,7 @@ func (e *event) end(r core.Result) {
 	}
 }
 
-// answer converts a result of the core to an answer in a history.
+// answer converts an operation's result to the form in which a history records it.
 func answer(op histories.Op, r core.Result) histories.Answer {
 	switch op {
 	case histories.Produce:
@@ -138,7 +140,7 @@ func answer(op histories.Op, r core.Result) histories.Answer {
 	return histories.Answer{}
 }
 
-// parseRecords converts records of the core to records in a history.
+// parseRecords converts fetched records to the form in which a history stores them.
 func parseRecords(records []core.Record) []histories.Record {
 	list := make([]histories.Record, 0, len(records))
 	for _, r := range records {

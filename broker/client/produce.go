@@ -61,22 +61,22 @@ type production struct {
 	// replaces it with the client's choice.
 	partition int32
 	mode      Mode
-	// chosen is set if the client picked the partition. anywhere is set if the core may move the
+	// chosen is set if the client picked the partition. anywhere is set if core.Client may move the
 	// records to another partition while this one is unavailable.
 	chosen, anywhere bool
-	// records is a copy of the caller's slice, because the core sets timestamps. For a single
-	// record, the array below backs the slice, which saves an allocation. bytes is the room that
-	// the records take in Client.budget.
+	// records is a copy of the caller's slice, because core.Client sets timestamps in it. For a
+	// single record, the array below backs the slice, which saves an allocation. bytes is the
+	// buffer space that is reserved for the records in Client.budget.
 	records []Record
 	one     [1]Record
 	bytes   int
 	event   *event
-	// ended, if set, receives the result, once. It must not block.
+	// ended is an optional callback that is called once with the result. It must not block.
 	ended func(Appended)
 
-	// When the produce is done, result is set if it succeeded, and failure if not. failure is not
-	// stored as an error, because the error may wrap the caller's ctx.Err(): each call of Wait or
-	// Result builds its own.
+	// When the produce is done, result is set if it succeeded, and failure if not. Each call of
+	// Wait or Result builds a new error from failure, because the error may wrap that caller's
+	// ctx.Err().
 	result  Appended
 	failure *core.Result
 }
@@ -145,8 +145,8 @@ func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, parti
 	return &production{operation: operation{client: c, ctx: ctx}, mode: mode, topic: topic, partition: partition}
 }
 
-// produce starts to append records, and returns p. spread chooses the partition if the call names
-// none. If spread is nil, produce looks up the topic's partitioner.
+// produce starts to append records, and returns p. For AnyPartition, the given partitioner chooses
+// the partition; if it is nil, produce looks up the topic's partitioner.
 func (p *production) produce(records []Record, spread *partitioner) *production {
 	p.records, p.bytes = append(p.one[:0], records...), size(records)
 	p.ended = p.client.observer.timeProduce(p.topic, p.records, p.ended)
@@ -179,8 +179,8 @@ func (p *production) choosePartition(spread *partitioner) (err error) {
 		}
 	}
 	p.partition, p.chosen = c.choose(spread, key, p.bytes), true
-	// A History records the partition before the records are sent. So with a History, the core must
-	// not move them to another partition.
+	// A History records the partition before the records are sent. So with a History, the client
+	// must not move them to another partition.
 	p.anywhere = key == nil && c.config.History == nil
 	return nil
 }
@@ -201,7 +201,8 @@ func (p *production) admit() error {
 	}
 }
 
-// handOver passes an admitted produce to the driver's goroutine.
+// handOver passes the produce to the goroutine that runs core.Client. Buffer space for its records
+// must already be reserved.
 func (p *production) handOver() error {
 	c := p.client
 	p.event = c.config.History.invoke(func() histories.Call { return produceCall(p.mode, p.topic, p.partition, p.records) }, nil)
@@ -213,13 +214,14 @@ func (p *production) handOver() error {
 	return neverBegunError(p.describe(), ErrClosed)
 }
 
-// start begins the produce in the core.
+// start submits the records to core.Client, the client's state machine.
 func (p *production) start(timeout env.Time, done func(core.Result)) {
 	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout}
 	p.client.core.Produce(p.topic, api.Partition(p.partition), p.records, options, done)
 }
 
-// finish receives the core's result.
+// finish is the completion callback of the produce. It reports the result to the caller and
+// releases the records' buffer space.
 func (p *production) finish(r core.Result) {
 	if p.chosen {
 		p.client.checkPartitionCount(p.topic, r)
@@ -250,7 +252,7 @@ func (p *production) report() {
 	p.end()
 }
 
-// size is an upper bound of the memory that records need in the core, in bytes.
+// size returns an upper bound on the bytes of memory that the client needs to buffer the records.
 func size(records []Record) int {
 	const perRecord, perHeader = 64, 32
 	n := 0

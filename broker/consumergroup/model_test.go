@@ -23,18 +23,18 @@ type machine struct {
 	wall        api.Milliseconds
 	catalogue   Catalogue
 	lastTopic   api.TopicID
-	// since has the owner of each partition, and the epoch in which that member became the owner,
-	// as of the last command.
+	// The since map holds each partition's owner and the epoch in which that member became the
+	// owner, as of the last command.
 	since map[Partition]owner
 	// epochs has the highest epoch that the test has seen of each member.
 	epochs map[MemberID]Epoch
 	// committed has the last accepted offset of each partition.
 	committed map[Partition]api.Offset
-	// sequences has the last commit number of each member.
+	// sequences holds the sequence number of each member's last offset commit.
 	sequences map[MemberID]uint64
 	tokens    map[string]MemberID
-	// heard has the last owner of each partition, and (in the field since) the highest epoch in
-	// which that owner could read the partition.
+	// The heard map holds each partition's last owner. Here owner.since is the highest epoch in
+	// which that member could read the partition.
 	heard map[Partition]owner
 }
 
@@ -216,9 +216,9 @@ func (m *machine) Expire(t *rapid.T) {
 	}
 }
 
-// Topics creates, extends or deletes topics, and proposes the new catalogue to the group. Then it
-// applies the previous catalogue, as a leader with stale metadata might. The group must ignore that
-// one.
+// Topics creates, extends or deletes topics, and proposes the new topic list (Catalogue) to the
+// group. Then it applies the previous list, as a leader with stale metadata might. The group must
+// ignore the stale list.
 func (m *machine) Topics(t *rapid.T) {
 	old := m.catalogue
 	m.catalogue = Catalogue{Version: old.Version + 1, Began: api.GroupID(m.live.Level())}
@@ -252,7 +252,8 @@ func (m *machine) Topics(t *rapid.T) {
 	}
 }
 
-// Again applies the latest catalogue once more. This begins a generation if one is due.
+// Again applies the latest topic list a second time. This starts a new generation if a rebalance is
+// pending.
 func (m *machine) Again(t *rapid.T) {
 	before := m.live.groups[name]
 	if before == nil {

@@ -24,9 +24,9 @@ type topicNews struct {
 	// because a member may be waiting.
 	stale  map[string]bool
 	urgent bool
-	// proposed are the groups whose new topics are proposed and not applied yet. refused are the
-	// groups whose new topics were refused with GROUPS_FULL, each with the state's size in bytes at
-	// that time.
+	// proposed is the set of groups whose new topic list is proposed but not applied yet. refused
+	// maps each group whose update failed with GROUPS_FULL to the state's size in bytes at that
+	// time; the update is retried once the state is smaller.
 	proposed map[string]bool
 	refused  map[string]int
 }
@@ -130,9 +130,9 @@ func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 	return says
 }
 
-// addedSince counts the partitions of t that are newer than a consumer group. began is the highest
-// raft group id when the consumer group was created, so newer partitions have higher ids. If began
-// is 0 (unknown), the result is 0.
+// addedSince counts the partitions of t that were created after a consumer group. Raft group ids
+// only grow, so it compares each partition's id with began, the highest id in use when the consumer
+// group was created. If began is 0 (unknown), the result is 0.
 func addedSince(began api.GroupID, t *meta.Topic) (n int32) {
 	for _, p := range t.Partitions {
 		if began != 0 && p.Group > began {

@@ -28,7 +28,8 @@ type Log interface {
 	// Confirm makes sure that State includes everything that was committed before the call. Then it
 	// calls the function done, with an error if that failed.
 	Confirm(done func(*api.Error))
-	// Serves reports whether State includes everything that was committed before this node led.
+	// Serves reports whether State includes everything that was committed before this node became
+	// the leader.
 	Serves() bool
 	State() *partition.State
 	Store() *segment.Store
@@ -44,7 +45,7 @@ type Partition struct {
 	// waiting are the fetches that wait for records.
 	waiting []*fetch
 	// appended counts the bytes of commands with records that were applied since the node started.
-	// grown: appended has grown since the last Look.
+	// grown is set if that count has increased since Look last checked the waiting fetches.
 	appended int64
 	grown    bool
 }
@@ -100,7 +101,7 @@ type fetch struct {
 	enough int64
 	// waits: the fetch is in the partition's list of waiting fetches.
 	waits bool
-	// late: the wait is over, so the fetch is answered with the records that there are, or none.
+	// late: the fetch may wait no longer, and is answered with whatever records are available.
 	late bool
 	// reading: the fetch reads records, or waits for its turn to read. Meanwhile it ignores new
 	// records.
@@ -120,8 +121,8 @@ func Check(q *api.FetchRequest) *api.Error {
 }
 
 // Fetch answers with committed records. If there are none, it waits for new ones as long as the
-// request allows, and then answers without records. The function answer must not keep the records,
-// because their memory is used again.
+// request allows, and then answers without records. The answer callback must not retain the
+// records, because their buffer is reused.
 func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(*api.Response)) {
 	f := &fetch{
 		partition: p, client: client, answer: answer, offset: api.Offset(q.GetOffset()),
@@ -189,8 +190,8 @@ func (f *fetch) answerIfReady() {
 
 // read reads whole batches from f.offset on, up to maxBytes or the end of the segment. If it
 // reaches the end of the log with fewer than minBytes, the fetch keeps waiting until its timeout.
-// Otherwise read answers, even with fewer bytes, because waiting would not enlarge the answer. The
-// callback over releases the memory that was reserved for the disk read.
+// Otherwise read answers, even with fewer bytes, because waiting would not enlarge the answer. It
+// calls over() to release the memory that was reserved for the disk read.
 func (f *fetch) read(over func()) {
 	p := f.partition
 	store, end, appended := p.Store(), p.State().End(), p.appended
@@ -229,9 +230,9 @@ func (f *fetch) failed(store *segment.Store) {
 	}
 }
 
-// join copies the batches of frames into one answer: always the first batch, and then as many as
-// fit. It sets their offsets, which are 0 on the disk, and returns the offset that follows the last
-// record. The next call overwrites the answer.
+// join concatenates the record batches stored in the given log frames, for a fetch response: always
+// the first batch, then as many as fit in limit bytes. It fills in their base offsets, which are 0
+// on disk. next is the offset after the last record. out is valid only until the next call.
 func (r *Reader) join(frames []segment.Frame, limit int) (out []byte, next api.Offset) {
 	out = r.joined[:0]
 	for _, frame := range frames {

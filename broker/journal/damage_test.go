@@ -38,7 +38,7 @@ func newWrittenJournal(t *testing.T, updates int) (fx *fixture, before, after mo
 	return fx, before, after
 }
 
-// place is a byte of a file.
+// place is the position of a byte in a file.
 type place struct {
 	name string
 	at   int64
@@ -76,7 +76,7 @@ func (fx *fixture) chain() (batches [][]place) {
 		for k := range n {
 			at := l.at + int64(k/chunk*sector)
 			if k%chunk == 0 {
-				places = append(places, place{names[l.slot], at}) // the sector's tag byte
+				places = append(places, place{names[l.slot], at}) // byte 0 holds the sector's type
 			}
 			places = append(places, place{names[l.slot], at + 1 + int64(k%chunk)})
 		}
@@ -119,8 +119,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// openWithFlip opens the journal with one bit flipped, and expects the state want or the error
-// wantErr.
+// openWithFlip opens the journal with one bit flipped at p. Open must return wantErr, and if that
+// is nil, the recovered state must match the given model.
 func (fx *fixture) openWithFlip(p place, want model, wantErr error) {
 	fx.t.Helper()
 	saved := map[string]*memFile{}
@@ -227,7 +227,7 @@ func TestJudge(t *testing.T) {
 		name  string
 		found []b
 		want  string // "number/salt" of each valid batch, or "damaged"
-		seen  []b    // batches that sync marks on the disk prove to have been synced
+		seen  []b    // batches known to be synced, because the previous file holds their header
 	}{
 		{"nothing", nil, "", nil},
 		{"one run", []b{{1, 5, 1, 0, 1}, {2, 5, 1, 1, 1}}, "1/5 2/5", nil},

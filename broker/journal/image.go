@@ -28,11 +28,11 @@ type Image struct {
 	// elements in use are never overwritten.
 	entries []*raftpb.Entry
 	bytes   int
-	// firstFile is the oldest journal file that is needed to rebuild the image. It is nil until the
-	// image's first update is written.
+	// firstFile is the oldest journal file that is needed to recover this group's state. It is nil
+	// until the group's first update is written.
 	firstFile *file
-	// checkpointRoll is the journal's count of opened files (rolls) at the group's last checkpoint.
-	// NeedCheckpoint uses it to ask the group for at most one checkpoint per new file.
+	// checkpointRoll is how many files the journal had opened at the time of the group's last
+	// checkpoint. NeedCheckpoint uses it to request at most one checkpoint per new file.
 	checkpointRoll uint64
 }
 
@@ -76,8 +76,8 @@ func (i *Image) Entries(lo, hi api.Index, maxBytes uint64) []*raftpb.Entry {
 	return from[:n:n]
 }
 
-// Term returns the term of an entry that the image holds, or of the entry after which the log
-// began. It returns false for any other index.
+// Term returns the term of an entry that is held in memory, or of the snapshot or initial state
+// that the log starts from (Base). It returns false for any other index.
 func (i *Image) Term(index api.Index) (api.Term, bool) {
 	if index >= i.First() && index <= i.Last() {
 		return api.Term(i.entries[index-i.First()].GetTerm()), true
@@ -85,14 +85,14 @@ func (i *Image) Term(index api.Index) (api.Term, bool) {
 	return i.Base.Term, index == i.Base.Index
 }
 
-// errMisfit means that an update contradicts the image: for example, it leaves a gap in the log or
-// lowers the term.
+// errMisfit means that an update contradicts the group's current state: for example, it leaves a
+// gap in the log or lowers the term.
 var errMisfit = errors.New("impossible update")
 
 // maxIndex is the highest index that is accepted, so that sums of indexes do not overflow.
 const maxIndex = 1 << 62
 
-// check returns errMisfit if an update does not fit the image.
+// check returns errMisfit if an update contradicts the group's current state.
 func (i *Image) check(u *Update) error {
 	first, last, term := i.First(), i.Last(), i.Hard.Term
 	if in := u.Install; in != nil {
@@ -126,7 +126,7 @@ func (i *Image) mustSync(u *Update) bool {
 	return u.fields() != hasHard || u.Hard.Term != i.Hard.Term || u.Hard.Vote != i.Hard.Vote
 }
 
-// describeMisfit describes the image and an update that does not fit it.
+// describeMisfit formats the group's state and an update that contradicts it, for an error message.
 func (i *Image) describeMisfit(u *Update) string {
 	s := fmt.Sprintf("replica %d (%d destroyed), first %d, last %d, term %d", i.Replica, i.Destroyed, i.First(), i.Last(), i.Hard.Term)
 	if u.Install != nil {
@@ -144,7 +144,7 @@ func (i *Image) describeMisfit(u *Update) string {
 	return s
 }
 
-// apply carries out an update that passed check.
+// apply applies an update, which the check method must have accepted.
 func (i *Image) apply(u *Update) {
 	if u.Install != nil {
 		i.install(*u.Install)
@@ -172,7 +172,7 @@ func (i *Image) install(in Install) {
 	i.entries, i.bytes = nil, 0
 }
 
-// replace drops the held entries from the first given index on, and appends the given ones.
+// replace appends entries, after dropping any existing ones at or above the index of entries[0].
 func (i *Image) replace(entries []*raftpb.Entry) {
 	keep := int(api.Index(entries[0].GetIndex()) - i.First())
 	if keep < len(i.entries) {
@@ -200,7 +200,7 @@ func (i *Image) destroy(id api.ReplicaID) {
 	i.entries, i.bytes = nil, 0
 }
 
-// asUpdates returns the updates that rebuild the image.
+// asUpdates returns the journal updates that rebuild the group's current state from scratch.
 func (i *Image) asUpdates() []Update {
 	updates := []Update{{Group: i.Group, reset: true, Destroyed: i.Destroyed}}
 	state := Update{

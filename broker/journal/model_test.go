@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// modelGroup is a slow but obvious model of a group's image.
+// modelGroup is a slow but obvious model of Image, the journal's state for one raft group.
 type modelGroup struct {
 	replica, destroyed api.ReplicaID
 	folder             uint64
@@ -20,7 +20,7 @@ type modelGroup struct {
 	entries            map[api.Index]string // "term:type:data"
 }
 
-// model is what every group's image should be.
+// model holds the expected journal state of every raft group.
 type model map[api.GroupID]*modelGroup
 
 func (m model) clone() model {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Config is the number of a topic config. Saved states contain these numbers, so they never change.
+// Config identifies a topic config. The values are stored on disk, so they must never change.
 type Config byte
 
 // These configs have the names and meanings of Kafka's topic configs.
@@ -156,7 +156,7 @@ func checkConfigs(list []*api.TopicConfig) *api.Error {
 	return nil
 }
 
-// configsOf are the configs that a request sets.
+// configsOf returns the topic configs that a request sets.
 func configsOf(request *api.Request) []*api.TopicConfig {
 	switch body := request.GetBody().(type) {
 	case *api.Request_CreateTopic:
@@ -167,8 +167,8 @@ func configsOf(request *api.Request) []*api.TopicConfig {
 	return nil
 }
 
-// checkLevel refuses values that need a higher level. Nodes of older releases would refuse them
-// when they apply the command, and would then have another state than the new nodes.
+// checkLevel refuses config values that need a higher cluster level. Nodes of older releases would
+// refuse them when applying the command, so their state would diverge from that of newer nodes.
 func checkLevel(level api.Level, list []*api.TopicConfig) *api.Error {
 	for _, one := range list {
 		c, value, err := parseConfig(one)

@@ -26,8 +26,8 @@ func (g *raftGroup) commit(id api.GroupID, voters, learners []uint64) {
 	g.reports = append(g.reports, replicaChangedRequest(id, g.index, g.voters, g.learners))
 }
 
-// clusterMachine simulates the raft groups of a cluster, and has two replicas of the meta group.
-// These are live, which never restarts, and saved, which restarts again and again.
+// clusterMachine simulates the raft groups of a cluster. It keeps two replicas of the metadata:
+// "live" never restarts, and "saved" is repeatedly saved and restored.
 type clusterMachine struct {
 	live, saved *State
 	groups      map[api.GroupID]*raftGroup
@@ -55,7 +55,7 @@ func (m *clusterMachine) apply(t *rapid.T, request *api.Request) *api.Response {
 	return m.enter(t, encodeAt(t, m.live.Level(), 0, request))
 }
 
-// enter applies a log entry to the replicas live and saved, and checks that their responses match.
+// enter applies a log entry to both metadata replicas, and checks that their responses match.
 func (m *clusterMachine) enter(t *rapid.T, data []byte) *api.Response {
 	live, saved := m.live.Apply(data).Response, m.saved.Apply(data).Response
 	if describe(live) != describe(saved) {
@@ -347,7 +347,7 @@ func (m *clusterMachine) group(t *rapid.T) (api.GroupID, *raftGroup) {
 	return id, m.groups[id]
 }
 
-// node draws a node, or 0.
+// node returns a random node id, which may be 0 (no node).
 func (m *clusterMachine) node(t *rapid.T, label string) api.NodeID {
 	i := rapid.IntRange(0, len(m.live.Nodes())).Draw(t, label)
 	if i == 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// poolWorkers is how many calls for files in one top folder can run at the same time.
+// poolWorkers limits the concurrent disk calls within one top-level folder, such as journal/.
 const poolWorkers = 8
 
 // mergeMax limits the bytes of queued appends that are copied together, to be written in one call.
@@ -46,7 +46,7 @@ func (c *call) isBarrier() bool {
 	return c.kind == list || c.kind == remove && env.IsFolder(c.name)
 }
 
-// changesNames reports whether the call may create or remove a name.
+// changesNames reports whether the call may create or remove a directory entry.
 func (c *call) changesNames() bool { return c.kind == create || c.kind == remove }
 
 // fileQueue is the queue of calls for one file or folder, with the state of that file.
@@ -59,12 +59,12 @@ type fileQueue struct {
 	// Only the worker that owns the queue uses the following fields.
 	file   File            // open, or nil
 	size   int64           // of the open file
-	place  *linked.Element // of the open file, in pool.open
+	place  *linked.Element // this queue's element in pool.open, while the file is open
 	failed error           // the first failed call since the last sync
 	broken error           // a failed sync, after which the state of the file is unknown
 }
 
-// pool is the set of workers that serve one top folder, with the files that they keep open.
+// pool holds the workers and open files of one top-level folder, such as journal/ or groups/.
 type pool struct {
 	ready   []*fileQueue // to be served, in turn
 	workers int          // at most poolWorkers
@@ -112,9 +112,9 @@ func (d *Disk) pool(name string) *pool {
 	return p
 }
 
-// waitForOthers makes a call wait for earlier calls in other queues. If a folder above the call's
-// file is to be listed or removed, the call waits for that. A call on a folder also waits for calls
-// on files and folders below it; lastBefore chooses these calls.
+// waitForOthers makes c wait for conflicting earlier calls in other queues. Every call waits for a
+// pending listing or removal of an ancestor folder. A call on a folder also waits for calls on the
+// folder's contents (see lastBefore).
 func (d *Disk) waitForOthers(c *call, l *fileQueue) {
 	for _, b := range d.barriers {
 		if b.name != c.name && strings.HasPrefix(c.name, b.name) {
@@ -135,8 +135,8 @@ func (d *Disk) waitForOthers(c *call, l *fileQueue) {
 	}
 }
 
-// lastBefore returns the last call in l for which c, a call on a folder above l's file, must wait.
-// The sync of a folder waits only for creations and removals.
+// lastBefore returns the last call in l that must finish before c starts, or nil. c is a call on a
+// folder that contains l's file. A folder sync waits only for creations and removals.
 func (l *fileQueue) lastBefore(c *call) *call {
 	for _, b := range slices.Backward(l.calls) {
 		if c.kind != syncAll || b.changesNames() {

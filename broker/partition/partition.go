@@ -42,7 +42,9 @@
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
 //
-// Package codec defines the encodings. Equal states give equal bytes.
+// The age of the log is the time since it began, which retention uses as its clock. A span is a run
+// of consecutive batches. "Level" is the cluster level (api.Level). Package codec defines the
+// encodings. Equal states give equal bytes.
 package partition
 
 import (
@@ -61,7 +63,7 @@ type Tag = command.Tag
 
 // State is the state of one partition.
 type State struct {
-	// level is the highest level of commands that the log may contain; it never decreases.
+	// level is the log's cluster level: the newest command format allowed. It never decreases.
 	level api.Level
 	// Records from start up to, but not including, end can be read; 0 <= start <= end.
 	start, end api.Offset
@@ -74,7 +76,7 @@ type State struct {
 	spans spans
 }
 
-// New returns the state of an empty partition, at a level (see api.Level). Its segments roll at
+// New returns the state of an empty partition at the given cluster level. Its segments roll at
 // segmentBytes, and retention deletes nothing.
 func New(level api.Level, segmentBytes uint64) *State {
 	return &State{
@@ -100,8 +102,8 @@ const NoOffset api.Offset = -1
 type Outcome struct {
 	// Tag of the proposal; zero if the entry holds no command.
 	Tag Tag
-	// Code is OK, or the reason why the command was refused. Even a refused command can raise the
-	// age of the log, and retention may then drop records.
+	// Code is OK, or the reason why the command was refused. Even a refused command can advance the
+	// retention clock (the log's age), and so cause records to expire.
 	Code api.Code
 	// Message explains an error to the client. It is "" if Code is OK.
 	Message string
@@ -116,8 +118,8 @@ type Outcome struct {
 	LogStart api.Offset
 }
 
-// Apply carries out one entry of the log. raft's own empty entries change nothing. If the bytes are
-// no command, the outcome's code is INVALID_REQUEST.
+// Apply carries out one entry of the log. raft's own empty entries change nothing. If data is not a
+// valid command, the outcome's code is INVALID_REQUEST.
 func (s *State) Apply(data []byte) Outcome {
 	out := Outcome{Base: NoOffset}
 	if len(data) > 0 {
@@ -217,8 +219,8 @@ func codeOf(err error) api.Code {
 	return api.Code_CORRUPT_BATCH
 }
 
-// ErrState: the bytes are no saved state of a partition. They are damaged, or of another version.
-// Copy them again from another replica.
+// ErrState means that a partition's saved state cannot be decoded: it is damaged, or has another
+// format version. Copy it again from another replica.
 var ErrState = errors.New("malformed partition state")
 
 // Versions of saved states.
@@ -273,7 +275,8 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-// readLevel reads the version of a saved state, and its level.
+// readLevel reads the format version at the start of a saved state, and returns the state's cluster
+// level.
 func readLevel(r *codec.Reader) (api.Level, error) {
 	switch version := r.Byte(); {
 	case version == versionWithoutLevel:

@@ -87,14 +87,14 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// isPlainHeartbeat reports whether a message must be sent as a few numbers instead of as a whole
-// raft message.
+// isPlainHeartbeat reports whether m is a heartbeat or heartbeat response without a context. A
+// batch must encode these compactly, as a list of integers instead of a full raft message.
 func isPlainHeartbeat(m *raftpb.Message) bool {
 	beats := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
 	return beats && len(m.GetContext()) == 0
 }
 
-// Heartbeats are sent as a few numbers. No field of raft's heartbeats may be lost. If a later
+// The compact encoding of heartbeats must preserve every field that raft sets in them. If a later
 // version of raft adds a field to them, this test fails.
 func TestHeartbeatsOfRaft(t *testing.T) {
 	a, b := node(t, 1), node(t, 2)

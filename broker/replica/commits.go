@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// heldCommits are appends without entries that wait for the leader's next tick, at most one for
-// each follower.
+// heldCommits are empty appends (MsgApp without entries) that wait for the leader's next tick, at
+// most one for each follower.
 //
 // After each commit, raft sends such an append to tell the new commit index, and the follower
 // answers it. That doubles the messages of a produce, although no client waits for a follower to
@@ -18,8 +18,9 @@ import (
 // The appends are delayed and not dropped, because raft also uses them to find lost messages.
 type heldCommits []*raftpb.Message
 
-// holdCommit delays m until the next tick if m is an empty append that announces the commit of a
-// command. It reports whether it did. Any append replaces the one held for the same follower.
+// holdCommit delays m until the next tick if m is an empty MsgApp that only announces the commit of
+// a command. It reports whether it delayed m. Any MsgApp supersedes the one that is being delayed
+// for the same follower.
 func (r *Replica) holdCommit(m *raftpb.Message) bool {
 	if !r.cfg.HoldCommits || m.GetType() != raftpb.MsgApp {
 		return false

@@ -44,8 +44,8 @@ func TestConfChangesAreAppliedAsByRaft(t *testing.T) {
 	})
 }
 
-// drawChange draws a change that is allowed in a configuration. In a joint configuration, only the
-// change that leaves it is allowed.
+// drawChange generates a random membership change for conf. If conf is a joint configuration, it
+// returns the only change allowed: leaving joint consensus.
 func drawChange(t *rapid.T, conf *raftpb.ConfState) *raftpb.ConfChangeV2 {
 	if len(conf.GetVotersOutgoing()) > 0 {
 		return &raftpb.ConfChangeV2{}

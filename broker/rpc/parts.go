@@ -8,12 +8,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// maxParts limits how many messages, texts and byte strings a client's message may contain. An
-// empty part takes two bytes in the encoded message, but several hundred bytes in memory. So
-// without this limit, one message could take more than a gigabyte.
+// maxParts limits the number of parts (nested messages, strings and byte slices) in a client's
+// message. An empty part takes two bytes in the encoded message, but several hundred bytes in
+// memory. So without this limit, one message could take more than a gigabyte.
 const maxParts = 1 << 18
 
-// unmarshalLimited decodes a message, unless it has more than maxParts parts.
+// unmarshalLimited decodes a message, unless it contains more than maxParts nested messages,
+// strings and byte slices.
 func unmarshalLimited(b []byte, m proto.Message) error {
 	left := maxParts
 	if subtractParts(b, m.ProtoReflect().Descriptor(), &left); left < 0 {
@@ -22,8 +23,9 @@ func unmarshalLimited(b []byte, m proto.Message) error {
 	return proto.Unmarshal(b, m)
 }
 
-// subtractParts subtracts the number of parts in an encoded message from left. It stops when left
-// is negative. Malformed data is ignored here, because the decoder reports it.
+// subtractParts counts the parts (nested messages, strings and byte slices) of an encoded message
+// against the budget *left, and stops once that is negative. Malformed data is ignored here,
+// because the decoder reports it.
 func subtractParts(b []byte, m protoreflect.MessageDescriptor, left *int) {
 	fields := m.Fields()
 	for len(b) > 0 && *left >= 0 {
@@ -44,7 +46,7 @@ func subtractParts(b []byte, m protoreflect.MessageDescriptor, left *int) {
 				part, _ = protowire.ConsumeBytes(part)
 				subtractParts(part, field.Message(), left)
 			case field.IsPacked():
-				*left -= len(part) / 16 // one part per 16 bytes, which decode to at most 128
+				*left -= len(part) / 16 // 16 packed bytes take at most 128 bytes in memory
 			}
 		}
 		b = b[n:]

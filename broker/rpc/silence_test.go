@@ -54,11 +54,11 @@ func (c *forgotten) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A proxy forgets the connection of a link. The link then ends long before gRPC's keepalive
-// notices. The test tries a client's link, which expects answers, and a peer's link, which gets
-// none.
+// A proxy starts to silently drop all data on a link's connection. The link must end long before
+// gRPC's keepalive notices. The test tries a client's link, which expects answers, and a peer's
+// link, which gets none.
 func TestForgottenConnections(t *testing.T) {
-	t.Parallel() // it waits
+	t.Parallel() // the test mostly waits for timeouts
 	s := serve(t).answerAll()
 	f := &forgetful{}
 	a := s.asker(nil)
@@ -86,9 +86,9 @@ func TestForgottenConnections(t *testing.T) {
 }
 
 // A node that is frozen for a while loses no link. The client probes it on the old connection and
-// on a new one, and keeps the link because both are answered together when the node resumes.
+// on a new one, and keeps the link because both probes are answered together when the node resumes.
 func TestStandstill(t *testing.T) {
-	t.Parallel() // it waits
+	t.Parallel() // the test mostly waits for timeouts
 	s := serve(t).answerAll()
 	f := &forgetful{}
 	a := s.asker(nil)
@@ -102,7 +102,8 @@ func TestStandstill(t *testing.T) {
 	}
 }
 
-// Sent bytes add up in unheard, and any received byte resets it to 0, which prevents a probe.
+// silence.unheard counts the bytes sent since data last arrived. Receiving any byte resets it to 0,
+// so that a working connection is not probed.
 func TestNoSuspicion(t *testing.T) {
 	s := &silence{timer: time.NewTimer(time.Hour)}
 	s.noteSent(10)

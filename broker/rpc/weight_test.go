@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// The weight of a request counts everything in the request. Otherwise requests could take more
-// memory in the inbox than allowed.
+// A request's estimated memory size (weight) must cover all of its fields. Otherwise requests could
+// take more memory in the inbox than allowed.
 func TestWeightIsOfAllThatIsThere(t *testing.T) {
 	metadata := &api.MetadataRequest{}
 	for range 100 {

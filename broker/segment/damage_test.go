@@ -158,7 +158,8 @@ func manifestOf(whole map[string][]byte) (manifest []File) {
 	return manifest
 }
 
-// An import checks every byte, even in old segments, of which Open reads only the state frames.
+// Importing a log from another replica verifies every byte, even in old segments, where Open reads
+// only the first frame.
 func TestImportChecksEveryByte(t *testing.T) {
 	whole, _ := smallLog(t)
 	manifest := manifestOf(whole)
@@ -190,7 +191,8 @@ func TestImportChecksEveryByte(t *testing.T) {
 	}
 }
 
-// copyFrom gives an import the next bytes that it asks for, but at most the given number.
+// copyFrom plays the source replica: it feeds im the file ranges that im requests, up to the given
+// number of bytes.
 func copyFrom(whole map[string][]byte, im *Import, bytes int) {
 	for bytes > 0 {
 		segment, position, length, ok := im.Next(min(bytes, 64))
@@ -202,8 +204,9 @@ func copyFrom(whole map[string][]byte, im *Import, bytes int) {
 	}
 }
 
-// An import can switch to a peer whose log is longer or shorter. The import then copies the rest
-// from that peer. It refuses the switch if it is complete, or has copied more than the peer has.
+// An Import (a log copy in progress) can switch to a peer whose log is longer or shorter. The
+// import then copies the rest from that peer. It refuses the switch if it is complete, or has
+// copied more than the peer has.
 func TestImportContinues(t *testing.T) {
 	whole, _ := smallLog(t)
 	all := manifestOf(whole)
@@ -244,7 +247,8 @@ func TestImportContinues(t *testing.T) {
 	}
 }
 
-// An import refuses to switch to a peer if the bytes copied so far do not fit the peer's files.
+// An Import (a log copy in progress) refuses to switch to a peer whose files do not match what it
+// has copied so far.
 func TestImportContinuesItsOwnLogOnly(t *testing.T) {
 	whole, _ := smallLog(t)
 	all := manifestOf(whole)
@@ -274,8 +278,8 @@ func TestLogWithoutFilesIsDamaged(t *testing.T) {
 	}
 }
 
-// If the synced position is zero, only the first state frame must be valid. The log then ends
-// before the first invalid frame.
+// If the synced position is zero, only the first frame of the first segment must be valid. The log
+// then ends before the first invalid frame.
 func TestZeroPositionKeepsWhatIsThere(t *testing.T) {
 	whole, _ := smallLog(t)
 	d := diskOf(whole)
@@ -341,7 +345,8 @@ func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 	}
 }
 
-// A state frame counts as damaged if it does not match the frames before it.
+// The frame that opens a segment (its state frame) counts as damaged if it contradicts the entries
+// of the previous segment.
 func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 	whole, synced := smallLog(t)
 	d := diskOf(whole)
@@ -372,7 +377,8 @@ func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 }
 
 // Open fails if any segment but the oldest is deleted. All entries here have the same term, so Open
-// can detect a gap only from the state frames, each of which counts its predecessor's entries.
+// can detect a gap only from each segment's first frame, which records how many entries the
+// previous segment has.
 func TestMissingSegmentIsNoticed(t *testing.T) {
 	d := newDisk(1)
 	s := Create(d.log(), firstState)
@@ -444,7 +450,7 @@ func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	}
 }
 
-// An old segment is truncated right after its state frame, so no frame in it is invalid. Scrub must
+// An old segment is truncated right after its first frame, so no frame in it is invalid. Scrub must
 // still report it, because the next segment does not begin where this one ends.
 func TestScrubFindsAFileOfItsStateAlone(t *testing.T) {
 	whole, synced := smallLog(t)

@@ -8,18 +8,20 @@ import (
 )
 
 const (
-	// Each segment has a sparse in-memory index, whose entries (points) start minPointSpacing bytes
-	// apart. At maxPoints, every other point is dropped, and the spacing doubles.
+	// Each segment has a sparse in-memory index. Its entries (points) are initially minPointSpacing
+	// bytes apart. When there are maxPoints of them, every other one is dropped, and the spacing
+	// doubles.
 	minPointSpacing = 4 << 10
 	maxPoints       = 4096
-	// maxIndexed is how many old segments may have index points.
+	// maxIndexed is how many old segments may keep their sparse index in memory.
 	maxIndexed = 8
 )
 
 // place is the beginning of a frame in a file.
 type place struct {
 	position int64
-	// index and offset are the Index and Base that the frame at this position must have.
+	// index and offset are the raft index and base offset that the frame at this position must
+	// have.
 	index  api.Index
 	offset api.Offset
 }
@@ -27,14 +29,15 @@ type place struct {
 // segment is one file of the log.
 type segment struct {
 	name string
-	// index and base are the Index and Base of the state frame.
+	// index and base are the raft index and base offset in the file's first frame. The index also
+	// names the file.
 	index api.Index
 	base  api.Offset
-	// previous is the index of the previous segment, even if retention has dropped that segment. It
-	// is 0 if the log began with this one.
+	// previous is the raft index that names the previous segment, even if retention has dropped
+	// that segment. It is 0 if the log began with this one.
 	previous api.Index
-	// state is the length of the state frame. length is the length of the whole file. synced is how
-	// many bytes of the file are known to be synced.
+	// state is the length of the file's first frame, which holds the saved state. length is the
+	// length of the whole file. synced is how many bytes of the file are known to be synced.
 	state, length, synced int64
 	// points are a sparse index, like Kafka's offset index, but only in memory. Two points are
 	// about pointSpacing bytes apart. In an old segment, points are added when the file is read.
@@ -44,7 +47,8 @@ type segment struct {
 	edge place
 }
 
-// newSegment returns a segment without entries. Its state frame takes the given number of bytes.
+// newSegment returns a segment that holds only its first frame, the saved state. bytes is that
+// frame's encoded length.
 func newSegment(folder string, state *Frame, bytes int64) *segment {
 	g := &segment{
 		name: fileName(folder, state.Index), index: state.Index, base: state.Base, previous: previousSegment(state),
@@ -101,8 +105,8 @@ func (g *segment) seek(beyond func(place) bool) place {
 	return g.points[n-1]
 }
 
-// touch notes that an old segment was used. Only the maxIndexed segments that were used last keep
-// their index points.
+// touch marks an old segment as recently used. Only the maxIndexed most recently used segments keep
+// their sparse index in memory.
 func (s *Store) touch(g *segment) {
 	if g == s.active() {
 		return
@@ -118,7 +122,7 @@ func (s *Store) touch(g *segment) {
 }
 
 // DropCaches frees memory if nothing was read or appended since the last call. It drops the cached
-// copies of the newest frames, and the index points of old segments.
+// copies of the newest frames, and the sparse indexes of old segments.
 func (s *Store) DropCaches() {
 	if !s.used {
 		s.tail.empty()

@@ -70,8 +70,8 @@ func TestRepair(t *testing.T) {
 	}
 }
 
-// A repair refuses a copy of another file of the same log. It also refuses a copy if the file would
-// have to end in the middle of a frame.
+// A repair refuses a copy of another file of the same log. It also refuses a copy if the expected
+// file length falls in the middle of a frame.
 func TestMendFromAnotherFile(t *testing.T) {
 	whole, _ := smallLog(t)
 	names := slices.Sorted(maps.Keys(whole))
@@ -186,8 +186,8 @@ func TestWrongLengthIsFound(t *testing.T) {
 	}
 }
 
-// A log whose oldest files are missing still opens. Missing returns the newest of the missing
-// files. Once that file is repaired, Prepend adds it to the log.
+// A log whose oldest files are missing still opens. Store.Missing returns the newest of those
+// files. Once that file is repaired, Store.Prepend adds it to the log.
 func TestOldestFilesMissing(t *testing.T) {
 	whole, synced := smallLog(t)
 	less := maps.Clone(whole)

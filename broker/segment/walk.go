@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// One load reads minLoadBytes to maxLoadBytes of a file. A longer frame is loaded whole.
+	// Bounds on the size of one disk read. A frame longer than maxLoadBytes is still read whole.
 	minLoadBytes = 64 << 10
 	maxLoadBytes = 1 << 20
 )
@@ -23,20 +23,21 @@ type walk struct {
 	end int64
 	// term is the term of the previous frame, or 0 if unknown. Terms never decrease.
 	term api.Term
-	// load is how many bytes one load reads.
+	// load is the size of each disk read, in bytes.
 	load int
 	// visit gets the next frames, the place where they begin, and their encoded bytes (raw). It
 	// returns false to end the walk.
 	visit func(at place, raw []byte, frames []Frame) bool
-	// fits, if not nil, reports whether visit would take a frame of this length. If not, the walk
-	// ends without loading the frame.
+	// fits is an optional callback that reports whether the caller has room for a frame of this
+	// length. If it returns false, the walk ends without reading the frame.
 	fits func(bytes int) bool
 	// done is called once, at the end of the walk. An error means damage: the frame at w.at cannot
 	// be read, or is not the expected one.
 	done func(error)
 }
 
-// loadNext loads the bytes from w.at on. It loads at least need bytes, if the file has them.
+// loadNext reads the next chunk of the file, starting at w.at. need is the chunk's minimum size in
+// bytes, unless the file ends sooner.
 func (w *walk) loadNext(need int) {
 	length := min(int64(max(need, w.load)), w.end-w.at.position)
 	if length == 0 || w.fits != nil && !w.fits(need) {
@@ -58,7 +59,8 @@ func (w *walk) loadNext(need int) {
 	})
 }
 
-// loaded passes the complete frames of the loaded bytes to visit, and continues after them.
+// loaded handles a finished disk read. It passes the complete frames in data to the w.visit
+// callback, and starts the next read after them.
 func (w *walk) loaded(data []byte, asked int64) {
 	start := w.at
 	frames, need, err := w.frames(data)

@@ -70,9 +70,9 @@ func addCompletions(cmd *cobra.Command) {
 	}
 }
 
-// complete returns a shell completion function that offers names fetched from the cluster. It
-// offers none once the number of arguments reaches most; 0 means no limit. It prints no errors,
-// because the user is still typing.
+// complete returns a shell completion function that offers names fetched from the cluster. The
+// second parameter is the maximum number of arguments to complete, or 0 for no limit. It prints no
+// errors, because the user is still typing.
 func complete(names listNames, most int) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
 		c, err := connectionOf(cmd)
@@ -88,7 +88,7 @@ func complete(names listNames, most int) cobra.CompletionFunc {
 	}
 }
 
-// connectionOf returns a connection with the values of a command's flags and environment variables.
+// connectionOf reads the connection settings from a command's flags and environment variables.
 func connectionOf(cmd *cobra.Command) (*connection, error) {
 	var c connection
 	var errs []error

@@ -96,7 +96,7 @@ type groupOffsetView struct {
 
 	id      uint64 // of the topic
 	deleted bool   // the topic is deleted
-	added   bool   // added to the topic later, so the group reads it from its log start
+	added   bool   // the partition is newer than the group, which reads it from its log start
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -180,7 +180,7 @@ func (p *groupOffsetView) ask(ctx context.Context, cl *client.Client, o *explana
 	p.measure(start, end)
 }
 
-// measure sets the end and the lag of the partition.
+// measure sets p.End and p.Lag, given the partition's log start and end offsets.
 func (p *groupOffsetView) measure(start, end int64) {
 	p.End = &end
 	next := start

@@ -46,10 +46,11 @@ func serve(ctx context.Context, cfg server.Config, monitor string) error {
 
 // Pauses while the disk of a node is full.
 const (
-	// roomPause is the first pause, and the pause between two checks of the free space.
+	// roomPause is the initial delay before restarting a node whose disk was full, and the interval
+	// between checks of the free space.
 	roomPause = time.Second
-	// longestPause is the longest pause. The pause doubles each time if the disk refuses writes
-	// despite free space, or if the node stops again soon after a restart.
+	// longestPause caps the delay before a restart. The delay doubles whenever the disk refuses
+	// writes despite free space, or the node stops again soon after a restart.
 	longestPause = time.Minute
 	// trialBytes is the size of the test file that shows whether the disk accepts writes.
 	trialBytes = 1 << 20
@@ -63,7 +64,7 @@ func (p *pauses) next() time.Duration {
 	return p.last
 }
 
-// resetAfter makes the next pause short again if the node ran for a long time.
+// resetAfter resets the restart backoff if the node ran for at least longestPause.
 func (p *pauses) resetAfter(life time.Duration) {
 	if life >= longestPause {
 		p.last = 0

@@ -38,7 +38,8 @@ func TestRealGroup(t *testing.T) {
 	g.recording.judge(t)
 }
 
-// testTime returns how long a test injects faults: REPRISE_TEST_SECONDS, or shortest by default.
+// testTime returns how long a test injects faults: REPRISE_TEST_SECONDS, or the given duration if
+// that is unset.
 func testTime(t *testing.T, shortest time.Duration) time.Duration {
 	t.Helper()
 	text := os.Getenv("REPRISE_TEST_SECONDS")
@@ -62,7 +63,7 @@ type groupRun struct {
 	topicID    uint64
 	partitions int
 	folder     string
-	// members holds the running member processes. lives also holds those that have ended.
+	// members holds the running member processes; the lives slice holds all that were ever started.
 	members []*life
 	lives   []*life
 	// onlooker repeatedly reads the committed offsets.

@@ -41,7 +41,7 @@ type node struct {
 	kind Kind
 	// The text of a form without elements is text[from:to].
 	from, to int32
-	// size is the number of nodes of the form, itself included.
+	// size is the number of nodes in this node's subtree, including itself.
 	size int32
 }
 
@@ -131,8 +131,8 @@ func (f Form) Get(keyword string) Form {
 }
 
 // AppendJSON appends the form as JSON. Keywords, and symbols that JSON does not have, become
-// strings; nil becomes null. If the key of a map is a list or a map, its quotes and backslashes are
-// left out.
+// strings; nil becomes null. A map key that is itself a list or a map becomes a string: its JSON
+// text without quotes and backslashes.
 func (f Form) AppendJSON(b []byte) []byte {
 	switch f.Kind() {
 	case None:

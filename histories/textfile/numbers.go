@@ -28,8 +28,8 @@ func WholeNumbers(text []byte) []byte {
 	return append(changed, text[copied:]...)
 }
 
-// Numbers beyond these bounds stay as they are, because 1e999999999 would become a billion digits.
-// No field has numbers of more than 64 bits.
+// WholeNumbers does not expand numbers beyond these bounds into digits, because 1e999999999 would
+// become a billion digits. No field has numbers of more than 64 bits.
 const (
 	longestNumber   = 40
 	longestExponent = len("+99")

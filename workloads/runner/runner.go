@@ -63,8 +63,9 @@ type Runner struct {
 // new process id.
 type slot struct {
 	process histories.Process
-	// acted: the slot has a process in the history, so the fields process and stood are valid.
-	// Otherwise the next operation begins a new process. busy: an operation is under way.
+	// acted is set while the slot has a process id in the history, which makes slot.process and
+	// slot.stood valid. Otherwise the next operation allocates a new id. busy is set while an
+	// operation is in flight.
 	acted, busy bool
 	// stood[p] is the offset after the last record that the process received from partition p.
 	stood map[place]api.Offset
@@ -114,8 +115,8 @@ func (r *Runner) Start(client *core.Client) {
 	r.step()
 }
 
-// Crash records that the client has crashed. The operations under way get an unknown outcome. Start
-// continues with a new client core.
+// Crash records that the client has crashed. The operations under way get an unknown outcome. To
+// resume, call Start with a new core.Client.
 func (r *Runner) Crash() {
 	r.life++
 	for _, s := range r.slots {

@@ -77,7 +77,7 @@ func (d describer) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// The page about the client lists every metric with its labels, and no other.
+// docs/go-client.md must list exactly the metrics that the client exports, with their labels.
 func TestMetricsAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/go-client.md")
 	if err != nil {

@@ -56,8 +56,8 @@ func (s *scene) batchCounts() (counts []int) {
 	return counts
 }
 
-// stream produces count random values of the given size in one burst, and expects each to end with
-// the code want. Appended values must keep their order.
+// stream produces count random values of the given size in one burst, and expects each produce to
+// end with the given result code. Appended values must keep their order.
 func (s *scene) stream(mode core.Mode, count, bytes int, want api.Code) {
 	s.Helper()
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, bytes)

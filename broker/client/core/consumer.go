@@ -54,7 +54,7 @@ type Consumer struct {
 	// ownsUntil is the time that was last passed to the Owns callback.
 	ownsUntil env.Time
 	timer     timers.Timer
-	// closed receives the result of Close.
+	// closed is the callback that was passed to Close.
 	closed    func(*api.Error)
 	isStopped bool
 }
@@ -199,8 +199,8 @@ func (k *Consumer) commitLater(positions func() []position, done func(*api.Error
 
 // Close gives up all partitions as after a revocation, and stops the consumer. The member leaves
 // the group, but a static member stays. The records of the last poll do not count as processed,
-// because the application may have failed. If they are processed, call Done first. The given
-// function receives the error of the last commit.
+// because the application may have failed. If they are processed, call Done first. The done
+// callback is called with the error of the last commit.
 func (k *Consumer) Close(done func(*api.Error)) {
 	if k.isStopped || k.closing {
 		k.client.callInNextFlush(func() { done(closedConsumer(k.options.Group)) })
@@ -218,8 +218,9 @@ func closedConsumer(group string) *api.Error {
 	return api.Errorf(api.Code_SHUTTING_DOWN, "the consumer of group %q is closed", group)
 }
 
-// pump does everything that is possible now, and sets the timer for the next step. Every call of
-// the application, every answer and every timer ends with a call of pump.
+// pump advances the consumer: it starts any heartbeat, revocation, fetch or commit that is due,
+// answers a waiting poll, and sets the timer for the next deadline. It runs after every call from
+// the application, every response and every timer.
 func (k *Consumer) pump() {
 	if k.isStopped {
 		return
@@ -290,8 +291,8 @@ func (k *Consumer) notifyOwns() {
 	k.ownsUntil = until
 }
 
-// setTimer schedules the next pump for the consumer's earliest deadline, such as a heartbeat, a
-// retry, or the end of the lease.
+// setTimer schedules a wake-up for the consumer's earliest deadline, such as a heartbeat, a retry,
+// or the end of the lease.
 func (k *Consumer) setTimer(now env.Time) {
 	if k.isStopped {
 		return

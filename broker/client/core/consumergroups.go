@@ -159,7 +159,8 @@ func (l *groupListing) addShard(shard api.Partition, r Result) {
 	l.done(r)
 }
 
-// startAtCoordinator starts an operation at the coordinator of a consumer group.
+// startAtCoordinator starts an operation at the coordinator of a consumer group. texts lists the
+// request's other strings, such as topic names, which must be valid UTF-8.
 func (c *Client) startAtCoordinator(group string, texts []string, o *operation, timeout env.Time) {
 	if err := checkGroupName(group, texts...); err != nil {
 		c.refuse(o.done, err)

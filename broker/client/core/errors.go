@@ -9,7 +9,7 @@ import (
 )
 
 // notSent makes a local error response for a request that never left the client. It uses NOT_READY,
-// because that code is definite and retriable.
+// because that code means that the request had no effect and may be retried.
 func notSent(format string, args ...any) *api.Response {
 	return localError(api.Code_NOT_READY, format, args...)
 }
@@ -27,8 +27,9 @@ func tooManyTopics() *api.Error {
 	return api.Errorf(api.Code_OVERLOADED, "the client uses %d topics at once, its bound", maxTopics)
 }
 
-// finalError returns the error of an operation, and whether it is definite. err is the error of the
-// last attempt. doubt is the error of an earlier attempt with an unknown outcome, or nil.
+// finalError returns the error of an operation, and whether the operation definitely had no effect.
+// err is the error of the last attempt. doubt is the error of an earlier attempt with an unknown
+// outcome, or nil.
 func finalError(err, doubt *api.Error) (*api.Error, bool) {
 	if doubt == nil {
 		return err, err.Code.Definite()

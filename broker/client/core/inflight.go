@@ -91,7 +91,7 @@ func (w *partitionWriter) chooseNode(now env.Time) (env.Endpoint, bool) {
 }
 
 // isLeader reports whether a node leads the partition, as far as the client knows. While the leader
-// is unknown it returns false, which makes send stop after one batch.
+// is unknown it returns false, so that the writer sends only one batch at a time.
 func (w *partitionWriter) isLeader(node env.Endpoint) bool {
 	k := w.client.cluster
 	p := k.topics[w.key.topic].partition(w.key.partition)
@@ -153,8 +153,8 @@ func (w *partitionWriter) sendBatch(b *inflightBatch, to env.Endpoint, now env.T
 	w.client.silence.watch(b.attempt, leaderWatch{topic: b.request.Topic, partition: w.key.partition, repeatable: w.key.mode == Idempotent})
 }
 
-// sendUnacknowledged sends a batch that gets no answer. No answer can name a new leader either, so
-// the client regularly looks the leader up.
+// sendUnacknowledged sends a batch with acks=0. The client gets no response that could redirect it
+// to a new leader, so it refreshes the topic's metadata periodically.
 func (w *partitionWriter) sendUnacknowledged(to env.Endpoint, now env.Time) bool {
 	c := w.client
 	known := w.isLeader(to)
@@ -228,7 +228,7 @@ func (w *partitionWriter) handleGap(b *inflightBatch) {
 		w.failBatch(b, b.last)
 		return
 	}
-	// If an earlier attempt may have appended the batch, it fails, because sending it under a new
+	// Fail the batch if an earlier attempt may have appended it, because resending it under a new
 	// producer id or epoch could duplicate it. Otherwise settleBroken returns it to the queue.
 	if b.doubt != nil {
 		w.failBatch(b, b.last)
@@ -291,11 +291,11 @@ func (b *inflightBatch) notAppended() bool {
 	return b.doubt == nil && (b.attempt == nil || b.attempt.held)
 }
 
-// expire ends the calls whose deadline has passed.
+// expire fails those Produce calls in the batch whose deadline has passed.
 //
-// If the batch was definitely not appended, its other calls return to the queue. Otherwise the
-// batch is retried unchanged for them, because the broker recognizes it by its sequence and length.
-// The outcome of the expired calls then stays unknown.
+// If the batch was definitely not appended, the unexpired calls return to the queue. Otherwise the
+// batch is retried with the expired records still in it, because the broker recognizes a retry by
+// its sequence number and length. The outcome of the expired calls then stays unknown.
 func (b *inflightBatch) expire(w *partitionWriter, now env.Time) {
 	over := 0
 	for _, p := range b.calls {

@@ -57,7 +57,7 @@ type link struct {
 	open bool
 	// heardAt is the time of the node's last answer.
 	heardAt env.Time
-	// held are the waiting attempts, in the order in which they will be sent.
+	// held lists the requests that are waiting for the link to open, in sending order.
 	held []*attempt
 	// pinging: a ping is in flight.
 	pinging bool
@@ -125,7 +125,7 @@ func (n *networkClient) end(a *attempt, response *api.Response) {
 	a.done(response)
 }
 
-// drop stops waiting for the answer to an attempt. It does not call the attempt's function done. If
+// drop stops waiting for the answer to an attempt. It does not call the attempt's done callback. If
 // the request was already sent, it may still take effect.
 func (n *networkClient) drop(a *attempt) {
 	delete(n.inflight, a.id)
@@ -133,8 +133,8 @@ func (n *networkClient) drop(a *attempt) {
 	n.removeHeld(a)
 }
 
-// sendChange makes an attempt for a request that may change something. The request is sent when the
-// link is open.
+// sendChange sends a request that may have side effects. If the node has not yet answered on the
+// current connection, sendChange pings it and holds the request back until it does (see link).
 func (n *networkClient) sendChange(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
 	a := n.newAttempt(to, request, timeout, done)
 	l := n.links[to]
@@ -183,8 +183,8 @@ func (n *networkClient) linkOpened(node env.Endpoint) {
 	}
 }
 
-// failHeld ends the attempts that wait for the link to a node, because the node belongs to another
-// cluster.
+// failHeld fails the unsent requests that are waiting for a connection to a node. It is called when
+// the node turns out to belong to another cluster.
 func (n *networkClient) failHeld(node env.Endpoint, why *api.Response) {
 	l := n.links[node]
 	if l == nil {

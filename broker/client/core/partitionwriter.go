@@ -15,9 +15,9 @@ import (
 // partitionWriter sends the records of one partition and mode. Calls of Produce put records into a
 // queue, and the writer makes batches from it.
 //
-// In mode Idempotent, up to maxInflight batches are in flight. Their sequences have no gap. A batch
-// is retried with the same sequence until it is answered, or until the deadlines of all its calls
-// have passed.
+// In mode Idempotent, up to maxInflight batches are in flight, with consecutive sequence numbers. A
+// batch is retried with the same sequence number until it is answered, or until the deadlines of
+// all its calls have passed.
 //
 // If a batch is given up, its sequence is missing, and the broker would refuse all later batches.
 // The writer is then broken, and starts anew:
@@ -31,9 +31,9 @@ import (
 type partitionWriter struct {
 	client *Client
 	key    writerKey
-	// schedule makes the writer's pump run in the next Flush. remove removes the writer from the
-	// producer. writerTo returns the writer to another partition of the topic, or nil if there are
-	// too many writers.
+	// Callbacks into the producer: schedule asks it to run this writer in the next Flush, and
+	// remove unregisters the writer. writerTo returns the writer to another partition of the topic,
+	// or nil if there are too many writers.
 	schedule, remove func()
 	writerTo         func(api.Partition) *partitionWriter
 
@@ -41,7 +41,8 @@ type partitionWriter struct {
 	topic api.TopicID
 
 	queue []*produceCall
-	// queuedBytes is the size of the queue. lastCall is the number of the latest call.
+	// queuedBytes is the size of the queued records. lastCall is the serial number of the latest
+	// Produce call.
 	queuedBytes int
 	lastCall    uint64
 	// limit is the size of a full batch in bytes, unless the topic's max.message.bytes is lower.
@@ -57,18 +58,18 @@ type partitionWriter struct {
 
 	// inflight holds the batches that were sent and have no result yet, in sequence order.
 	inflight []*inflightBatch
-	// batches is the number of the writer's last batch. attempts counts the attempts for all
-	// batches.
+	// batches is the serial number of the writer's latest batch. attempts counts the send attempts
+	// of all its batches.
 	batches, attempts uint64
-	// requeue holds the calls of batches that were taken back after a gap in the sequence numbers.
-	// restart puts them back at the head of the queue.
+	// requeue holds the Produce calls whose records must go into new batches after a gap in the
+	// sequence numbers. The restart method puts them back at the head of the queue.
 	requeue []*produceCall
 
 	idState  idState
 	producer batch.Producer
-	// broken: a sequence is missing.
-	// needsNewID: the writer needs a new producer id, because the next epoch is not enough.
-	// topicGone: the topic was deleted, so the outcome of batches in doubt stays unknown.
+	// broken: the sequence numbers have a gap, so the broker would refuse further batches.
+	// needsNewID: the writer needs a new producer id, not just a new epoch.
+	// topicGone: the topic was deleted, so a retry cannot reveal whether a batch was appended.
 	broken, needsNewID, topicGone bool
 
 	// No attempt begins before retryAt. After a success, failures and redirects count from 0 again.
@@ -216,8 +217,8 @@ func (w *partitionWriter) settleBroken() {
 }
 
 // restart resets the writer after a gap in its sequence numbers. It puts the calls in w.requeue
-// back at the head of the queue, and makes the next send request a new producer epoch or id first.
-// No batch may be in flight.
+// back at the head of the queue. The writer must then obtain a new producer epoch or id before it
+// sends again. No batch may be in flight.
 func (w *partitionWriter) restart() {
 	if len(w.requeue) > 0 {
 		w.client.config.traceMark("client queued records again under a new identity")

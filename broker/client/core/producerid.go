@@ -50,7 +50,8 @@ func (w *partitionWriter) producerIDReceived(r Result) {
 	w.idState = idNone
 }
 
-// failQueued ends the queued calls up to the given number. Their records were never sent.
+// failQueued fails the queued Produce calls whose serial number is at most upTo. Their records were
+// never sent.
 func (w *partitionWriter) failQueued(upTo uint64, err *api.Error) {
 	kept := w.queue[:0:0]
 	for _, p := range w.queue {
