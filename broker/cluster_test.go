@@ -20,7 +20,7 @@ import (
 
 var three = []env.Endpoint{"n1:1", "n2:1", "n3:1"}
 
-// ok asks the nodes in turn until one gives a final answer, which must not be an error.
+// ok sends a request to the nodes in turn until it succeeds. A non-retriable error fails the test.
 func (c *cluster) ok(q func() *api.Request, nodes ...env.Endpoint) *api.Response {
 	c.t.Helper()
 	r := c.askUntilFinal(q, nodes...)

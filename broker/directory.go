@@ -59,8 +59,9 @@ func (d *directory) locationOf(node *meta.Node) location {
 }
 
 // isNewer reports whether the address that a node has announced is newer than its address in the
-// metadata. The caller has compared the revisions, but at cluster level 0 the metadata has none.
-// There the announcement wins unless the metadata has since changed to a third address.
+// metadata. The caller has compared the revisions, but at cluster level 0 the metadata has none. At
+// that level the announcement wins if the metadata holds either the announced address or the one
+// that it held when the announcement arrived.
 func (d *directory) isNewer(told location, node *meta.Node) bool {
 	switch {
 	case node.Revision > 0:
@@ -132,7 +133,7 @@ func (d *directory) isDeleted(id api.GroupID) bool {
 	return id != api.MetaGroup && id <= d.meta.state.LastGroup() && d.meta.state.PartitionOf(id) == nil
 }
 
-// seenNodes lists the nodes with a sighting, ascending.
+// seenNodes lists the nodes from which this node has received a message, in ascending order.
 func (d *directory) seenNodes() []api.NodeID { return slices.Sorted(maps.Keys(d.sightings)) }
 
 // silentNodes lists the nodes from which the leader of the meta group has heard nothing for
@@ -154,7 +155,7 @@ func (d *directory) noteHint(hint *api.LeaderHint) {
 	}
 }
 
-// dropHints drops the hints about groups whose topic was deleted.
+// dropHints forgets the last announced leaders of the raft groups whose topic was deleted.
 func (d *directory) dropHints() {
 	//detvet:allow maporder the same hints are dropped in any order
 	maps.DeleteFunc(d.hints, func(id api.GroupID, _ *api.LeaderHint) bool { return d.isDeleted(id) })
@@ -250,7 +251,8 @@ func (d *directory) partitionName(id api.GroupID) string {
 	return fmt.Sprintf("%s/%d", p.Topic.Name, p.Number)
 }
 
-// groupName names a raft group in messages, together with the number that files and metrics use.
+// groupName returns a raft group's name for error and log messages, such as "orders/2 (group 7)".
+// It includes the group id because file paths and metrics use it.
 func (d *directory) groupName(id api.GroupID) string {
 	if id == api.MetaGroup {
 		return "the meta group"

@@ -11,7 +11,8 @@ import (
 )
 
 // A proposal is answered when its own entry is applied. An entry from another node, or from this
-// node before a restart, may have the same number. Such an entry does not answer the proposal.
+// node before a restart, may have the same proposal number (Tag.Number). Such an entry does not
+// answer the proposal.
 func TestAnswerGoesByOriginAndNumber(t *testing.T) {
 	answered := 0
 	g := &group{waiting: map[command.Tag]func(*api.Response){{Origin: 1, Number: 7}: func(*api.Response) { answered++ }}}

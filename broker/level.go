@@ -9,11 +9,12 @@ import (
 )
 
 // A cluster is upgraded node by node. Meanwhile old and new nodes must derive the same state from
-// the same logs. So each new kind of command has a level. A log may contain the command only when
-// the cluster has reached this level:
+// the same logs. So each new kind of command requires a cluster level, a version number like
+// Kafka's metadata.version. A log may contain the command only when the cluster has reached this
+// level:
 //
-//	each node tells the highest level that its release knows, in each batch of messages
-//	   | the meta group's leader has heard all nodes
+//	each node sends the highest level that its release supports, in each batch of messages
+//	   | the meta group's leader sees that all nodes support a higher level
 //	   v
 //	an entry of the meta group's log raises the cluster's level
 //	   | the leader of another group sees it
@@ -22,7 +23,8 @@ import (
 //
 // Until the level is raised, nodes can go back to the earlier release.
 
-// level returns the group's level: the highest level of commands that its log may contain.
+// level returns the cluster level that the raft group has adopted. The group's log may contain only
+// commands that exist at that level.
 func (g *group) level() api.Level {
 	if g.shard != nil {
 		return g.shard.State().Level()
@@ -30,16 +32,16 @@ func (g *group) level() api.Level {
 	return g.partition.state.Level()
 }
 
-// checkLevel stops the node if a log has a higher level than this release knows. The node could not
-// understand all commands in that log, and would get a wrong state.
+// checkLevel stops the node if a log has a higher cluster level than this release supports. The
+// node could not understand all commands in that log, and would get a wrong state.
 func (h *groupHost) checkLevel(id api.GroupID, level api.Level) {
 	if level > h.cfg.Level {
 		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w", h.directory.groupName(id), level, h.cfg.Level, command.ErrNewer))
 	}
 }
 
-// raiseLevel raises the cluster's level if every node knows a higher one. Nodes that are down
-// count, too, because they may come back with an older release.
+// raiseLevel raises the cluster level if every node's release supports a higher one. Nodes that are
+// down count, too, because they may come back with an older release.
 func (r *reconciler) raiseLevel() {
 	g, state, known := r.meta.group, r.meta.state, r.cfg.Level
 	if known <= state.Level() || g.levelProposed {
@@ -69,7 +71,8 @@ func (r *reconciler) raiseLevel() {
 	})
 }
 
-// adoptLevel raises a group's level to the level of the cluster. This node must lead the group.
+// adoptLevel proposes that a raft group adopt the current cluster level, if the group is still at a
+// lower one. This node must lead the group.
 func (r *reconciler) adoptLevel(g *group) {
 	level := r.meta.state.Level()
 	if g.level() >= level || g.levelProposed {

@@ -73,7 +73,8 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 	topics := state.Topics()
 	if len(q.GetTopics()) > 0 {
 		topics = nil
-		named := make(map[api.TopicID]bool) // so that a small request cannot ask for a huge answer
+		// Skip repeated topics, or a small request could produce a huge response.
+		named := make(map[api.TopicID]bool)
 		for _, ref := range q.GetTopics() {
 			t, e := state.ResolveTopic(ref)
 			if e != nil {

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// observer reports to the operator what has changed around the node.
+// observer logs changes in the cluster, as this node sees them, for the operator.
 type observer struct {
 	*self
 	directory *directory
@@ -87,6 +87,6 @@ func (o *observer) expectedNodes() map[api.NodeID]bool {
 	return nodes
 }
 
-// noticeEvery is the number of ticks between two reports. They are rare because each report goes
-// through all groups.
+// noticeEvery is the interval, in ticks, at which the observer looks for changes to log. It is long
+// because each check visits every raft group on the node.
 const noticeEvery = 20

@@ -19,7 +19,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		n.strangers.noteStranger(from, in.GetClusterId())
 		return
 	}
-	if in.GetTo() != uint64(n.identity.Node) { // nodes have changed their addresses
+	if in.GetTo() != uint64(n.identity.Node) { // meant for a node that had this address before
 		n.trace(trace.Event{Level: trace.Mark, Name: "message for another node dropped", Detail: string(from)})
 		return
 	}
@@ -51,7 +51,8 @@ type route struct {
 	node    api.NodeID
 }
 
-// maxRoutes limits the routes of one group. The oldest is dropped first.
+// maxRoutes limits the replica-to-node mappings that a raft group learns from incoming messages.
+// The oldest is dropped first.
 const maxRoutes = 16
 
 // noteRoute notes on which node a replica is.

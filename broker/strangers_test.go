@@ -67,8 +67,8 @@ func TestRequestForAnotherCluster(t *testing.T) {
 	}
 }
 
-// All nodes are started with --init, and with the addresses of all nodes in --join. They found one
-// cluster together. A node that loses its disk joins this cluster again.
+// All nodes are started with --init, and with the addresses of all nodes in --join. They must form
+// a single cluster. A node that loses its disk joins this cluster again.
 func TestFoundUnlessThereIsACluster(t *testing.T) {
 	c := newCluster(t, 47)
 	all := func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three }

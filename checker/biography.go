@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// mostLife is the maximum number of lines of a biography.
+// mostLife is the maximum number of lines that Biography returns.
 const mostLife = 20
 
 // Biography tells the life of one record of a partition. From the moment when the record was first
@@ -27,8 +27,8 @@ func Biography(h *histories.History, key Key, offset api.Offset, value histories
 	return shorten(newPast(h).life(key, offset, value), mostLife)
 }
 
-// past indexes a history by partition, so that many biographies can be built from one pass over the
-// history.
+// past indexes a history by partition, so that the events of many records can be listed without
+// scanning the whole history for each.
 type past struct {
 	events []histories.Event
 	// operations[k] has the operations on partition k, in order of invocation.
@@ -57,7 +57,7 @@ func newPast(h *histories.History) *past {
 	return p
 }
 
-// life returns the same as Biography, but leaves out no lines in the middle.
+// life lists the events that concern one record, like Biography, but does not shorten a long list.
 func (p *past) life(key Key, offset api.Offset, value histories.Value) []string {
 	operations, leaders := p.operations[key], p.leaders[key]
 	b := biography{offset, value}
@@ -80,10 +80,11 @@ func (p *past) life(key Key, offset api.Offset, value histories.Value) []string 
 // only the first and the last, and says how many lie between them.
 type chronicle struct {
 	lines []string
-	// The field what is the summary that the current run of events shares. An event whose summary
-	// is "" is never merged into a run.
+	// The field what is the summary of the latest event. Consecutive events with the same summary
+	// are collapsed, unless the summary is "".
 	what string
-	// The field more counts the events of the run after the first one, and last is the latest.
+	// The field more counts the consecutive events that repeated the current summary, and last is
+	// the latest of them.
 	more int
 	last *histories.Event
 }
@@ -132,9 +133,9 @@ type biography struct {
 	value  histories.Value
 }
 
-// events finds the events that concern the record. told maps the index of each to a summary of what
-// a read returned, so that repeated reads can be collapsed; it is "" for produces and deletes. born
-// is the event at which the record was first sent or seen.
+// events returns the events that concern the record, as a map from event index to summary. A
+// summary says what a read returned, so that repeated reads can be collapsed; it is "" for produces
+// and deletes. The second result is the index of the event that first sent or returned the record.
 func (b *biography) events(operations []*histories.Operation) (told map[histories.Index]string, born histories.Index) {
 	told, born = make(map[histories.Index]string), histories.Never
 	for _, o := range operations {
@@ -181,7 +182,7 @@ func (b *biography) wasDeletedBy(o *histories.Operation) bool {
 	return b.offset >= 0 && (o.Call.Offset < 0 || o.Call.Offset > b.offset)
 }
 
-// findRecord searches the answer to a fetch for a record with the biography's offset or value.
+// findRecord searches the response to a fetch for a record that matches b.offset or b.value.
 func (b *biography) findRecord(o *histories.Operation) (histories.Record, bool) {
 	if o.Answer != nil {
 		for _, r := range o.Answer.Records {

@@ -13,15 +13,17 @@ import (
 type mark struct {
 	at     histories.Index
 	offset api.Offset
-	// The field by is the operation that showed the offset. It is nil if the offset comes from a
-	// member's note in the history, such as Assigned or Processed.
+	// The field by is the operation from which the offset is known. It is nil if the offset comes
+	// from a consumer event that is not an operation, such as Assigned or Processed.
 	by *histories.Operation
 }
 
-// marks is a list in order of events. Each mark has a higher offset than all earlier ones.
+// marks tracks a committed or processed offset over time. It is sorted by event index, and its
+// offsets strictly increase.
 type marks []mark
 
-// keepRising sorts a list by event, and removes each mark that is not higher than all earlier ones.
+// keepRising sorts list by event index, and keeps only the elements whose offset exceeds all
+// earlier ones.
 func keepRising(list []mark) marks {
 	slices.SortStableFunc(list, func(a, b mark) int { return cmp.Compare(a.at, b.at) })
 	highest := histories.NoOffset
@@ -34,8 +36,8 @@ func keepRising(list []mark) marks {
 	})
 }
 
-// lastBefore returns the last mark before an event. No earlier mark has a higher offset. If there
-// is no mark before the event, lastBefore returns a mark with the offset NoOffset.
+// lastBefore returns the last element of m before the given event, which has the highest offset
+// known by then. If there is none, the result's offset is NoOffset.
 func (m marks) lastBefore(event histories.Index) mark {
 	n, _ := slices.BinarySearchFunc(m, event, func(m mark, i histories.Index) int { return cmp.Compare(m.at, i) })
 	if n == 0 {

@@ -27,8 +27,8 @@ type rank int64
 
 const noUpper rank = math.MaxInt64
 
-// item is one operation in the sweep. It took effect between invoke and deadline, at a rank from
-// low to high.
+// An item is one operation in the linearizability check. It took effect at a time in [invoke,
+// deadline], and at a log position in [low, high].
 //
 // The fields upper and lower serve to compare two items x and y. If x.upper is below y.lower, x
 // took effect before y. Then y must not have completed before x was invoked. For a read, lower is
@@ -47,9 +47,9 @@ type item struct {
 // that x took effect before y.
 type violation struct{ x, y *item }
 
-// sweep finds pairs of operations whose order in real time contradicts their order in the log (see
-// violation). For each class of the later operation (append, fetch, list) it returns only the first
-// violation in log order. pairs counts the pairs of items that it checked.
+// sweep finds pairs of operations whose order in real time contradicts their order in the log. It
+// groups these violations by the kind of the operation invoked later (append, fetch, ListOffsets),
+// and returns the first of each group in log order. The second result counts the pairs checked.
 func sweep(items []item) (violations []violation, pairs int64) {
 	byUpper := make([]*item, len(items))
 	for i := range items {
@@ -59,7 +59,7 @@ func sweep(items []item) (violations []violation, pairs int64) {
 	slices.SortFunc(byUpper, func(a, b *item) int { return cmp.Or(cmp.Compare(a.upper, b.upper), cmp.Compare(a.invoke, b.invoke)) })
 	slices.SortFunc(byLower, func(a, b *item) int { return cmp.Or(cmp.Compare(a.lower, b.lower), cmp.Compare(a.invoke, b.invoke)) })
 	// The loop visits each operation y in log order. Among the operations that precede y in the
-	// log, latest[c] is the one of class c that was invoked last.
+	// log, latest[c] is the one of kind c (append, fetch or ListOffsets) that was invoked last.
 	var latest [classes]*item
 	var found [classes]bool
 	below := 0
@@ -81,10 +81,10 @@ func sweep(items []item) (violations []violation, pairs int64) {
 	return violations, pairs
 }
 
-// rankItems converts a partition's appends and reads to the input of sweep. It leaves out batches
-// whose offsets are unknown or disputed. If a read contradicts itself, rankItems adds an anomaly,
-// and legal is false: the read returned an end inside a batch, or its lower bound on the end
-// exceeds its upper bound.
+// rankItems converts a partition's appends and reads to items for the linearizability check. It
+// omits batches whose offsets are unknown or disputed. It adds an anomaly and returns false if a
+// read is impossible by itself: the log end that it saw is inside a batch, or its lower bound on
+// the log end exceeds its upper bound.
 func (p *partition) rankItems(bounds []bound) (items []item, legal bool) {
 	items = make([]item, 0, len(p.sends)+len(bounds))
 	legal = true
@@ -117,12 +117,12 @@ func (s *send) deadline() histories.Index {
 	return s.Deadline()
 }
 
-// span is the range of log ends that a read may have seen, as ranks (twice the offset).
+// span is the range of log end offsets that a read may have seen, each doubled (see type rank).
 type span struct{ low, high rank }
 
-// widen converts bounds of the log's end to ranks (twice the offset). A log never ends inside a
-// batch, so a lower bound there moves up to the batch's end, and an upper bound down to its base.
-// The result inside reports whether the lower bound was moved.
+// widen converts a lower and an upper bound on the log end offset to a span. A log never ends
+// inside a batch, so a lower bound there moves up to the batch's end, and an upper bound down to
+// its base offset. The second result reports whether the lower bound was moved.
 func (p *partition) widen(least, most api.Offset) (s span, inside bool) {
 	_, least, inside = p.batchAt(least)
 	s = span{rank(2 * least), noUpper}
@@ -133,8 +133,8 @@ func (p *partition) widen(least, most api.Offset) (s span, inside bool) {
 	return s, inside
 }
 
-// readItem converts a read to an input of sweep. If the read contradicts itself, readItem adds an
-// anomaly, and ok is false.
+// readItem converts a read to an item for the linearizability check. If the read contradicts
+// itself, readItem adds an anomaly, and ok is false.
 func (p *partition) readItem(b *bound) (x item, ok bool) {
 	s, inside := p.widen(b.least, b.most)
 	x = item{
@@ -155,7 +155,7 @@ func (p *partition) readItem(b *bound) (x item, ok bool) {
 	return x, true
 }
 
-// insideBatch reports a read that returned an end inside a batch.
+// insideBatch adds an anomaly for a read that returned a log end offset in the middle of a batch.
 func (p *partition) insideBatch(b *bound) {
 	s := p.sends[p.slots[b.least].send]
 	p.add(Anomaly{

@@ -7,34 +7,32 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Porcupine checks a small partition with the time intervals that the operations have in the
-// history. For a large partition this would take too long. So porcupine checks only some parts of
-// its log in this way, called windows.
+// Running porcupine on the operations' recorded start and end times is too slow for a large
+// partition. There it is done only for a few short ranges of offsets, called windows.
 const (
-	// windowOffsets is the length of a window in offsets.
+	// windowOffsets is the number of offsets in each range that porcupine checks.
 	windowOffsets = 16
-	// windows is how many evenly spaced windows are checked in a log with no known violation.
+	// windows is how many evenly spaced offset ranges are checked in a log with no known violation.
 	windows = 3
 )
 
-// window is the part of a history in which the end of the log grows from the offset low to the
-// offset high. An end outside this range is clamped to low or high. If the whole history has a
-// legal order, each window has one too. If a read returned an end that was too low, every window
-// that contains this end is illegal.
+// A window is the part of a history in which the log end offset grows from low to high. Log end
+// offsets outside this range are clamped to it. If the whole history is linearizable, so is each
+// window. If a read returned a stale log end offset, no window that contains it is linearizable.
 type window struct {
 	p         *partition
 	low, high api.Offset
 	list      []porcupine.Operation
-	// before and after stand in for all operations outside the window, because they constrain the
-	// order the most. before is the last to begin of those that saw a log end <= low. after is the
-	// first to complete of those that saw a log end >= high.
+	// Of the operations outside the window, only the two that constrain the order most are kept.
+	// The field before is the last to begin among those that saw a log end <= low. The field after
+	// is the first to complete among those that saw a log end >= high.
 	before, after *porcupine.Operation
 }
 
-// searchWindows cross-checks the sweep (sweep.go): it runs porcupine on a few windows of the log,
-// with the operations' recorded times. The windows are spread evenly if the sweep found the
-// partition legal, and otherwise lie where the sweep found violations. It returns whether porcupine
-// agrees with the sweep on every window.
+// searchWindows cross-checks the checker's own linearizability verdict (sweep.go). It runs
+// porcupine on a few ranges of offsets, with the operations' recorded times. The ranges lie at the
+// violations found, or are spread evenly if there are none. It reports whether porcupine agrees on
+// every range.
 func (p *partition) searchWindows(bounds []bound) bool {
 	var lows []api.Offset
 	if p.report.Sweep == Linearizable {
@@ -57,7 +55,7 @@ func (p *partition) searchWindows(bounds []bound) bool {
 	return agree
 }
 
-// window collects porcupine's input for the windowOffsets offsets from low on. The range is
+// window collects porcupine's input for the offset range [low, low+windowOffsets). The range is
 // extended to whole batches at both ends.
 func (p *partition) window(low api.Offset, bounds []bound) *window {
 	w := &window{p: p}
@@ -88,9 +86,9 @@ func (p *partition) window(low api.Offset, bounds []bound) *window {
 	return w
 }
 
-// take adds operation o to the window as a read that saw a log end between least and most. o is a
-// real read, or an append outside the window. Of the operations on either side of the window, only
-// one is kept, in w.before or w.after.
+// take adds operation o to the window as a read that saw a log end offset in [least, most]. An
+// append outside the window is modeled as such a read, too. Only one operation is kept on each side
+// of the window, in w.before and w.after.
 func (w *window) take(o *histories.Operation, deadline histories.Index, least, most api.Offset) {
 	below, above := most <= w.low, least >= w.high
 	switch {

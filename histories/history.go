@@ -58,7 +58,7 @@ type Operation struct {
 	// Invoked is the index of the invocation.
 	Invoked   Index
 	InvokedAt Time
-	// Outcome is Ok, Fail or Info. An operation without a completion is Info.
+	// Outcome is Ok, Fail or Info (outcome unknown). An operation without a completion is Info.
 	Outcome Kind
 	// Completed is the index of the completion, or Never.
 	Completed   Index
@@ -80,7 +80,7 @@ func (o *Operation) Deadline() Index {
 }
 
 // Operations returns each invocation together with its completion, in order of invocation. The
-// error names the first event that breaks a rule.
+// error names the first event that breaks a rule of the history format.
 func (h *History) Operations() ([]Operation, error) {
 	operations := make([]Operation, 0, len(h.Events)/2)
 	var rules rules

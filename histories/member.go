@@ -45,7 +45,7 @@ func NewMember(r *Recorder, group string) *Member {
 	return &Member{recorder: r, group: group, spells: make(map[place]*Spell)}
 }
 
-// Assigned adds a note: the member starts to read a partition at an offset. The argument committed
+// Assigned records that the member starts to read a partition at an offset. The argument committed
 // says whether the group had committed this offset.
 func (m *Member) Assigned(at Time, topic string, partition api.Partition, offset api.Offset, committed bool) {
 	here := place{topic, partition}
@@ -73,7 +73,7 @@ func (m *Member) Processed(at Time) {
 	}
 }
 
-// Ended adds a note: the member has stopped reading a partition, because the partition was Revoked
+// Ended records that the member has stopped reading a partition, because the partition was Revoked
 // or Lost. If the period of ownership s has ended already, Ended does nothing.
 func (m *Member) Ended(at Time, op Op, s *Spell) {
 	if s == nil || m.spells[s.place] != s {

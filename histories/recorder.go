@@ -11,7 +11,7 @@ import (
 // call it.
 //
 // A call that breaks a rule is a bug of the caller, and panics. For example, a process must not
-// have two operations under way, or act again after Info.
+// have two operations under way, or act again after an operation whose outcome is unknown (Info).
 type Recorder struct {
 	keep func(Event)
 	next Index

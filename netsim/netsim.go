@@ -1,10 +1,11 @@
-// Package netsim decides what happens to messages on simulated links: when each copy arrives, if at
-// all, and whether it was damaged on the way. It has no clock and holds no messages: the caller
-// passes the time and the size, and gets arrival times.
+// Package netsim decides what happens to messages on simulated links: when each one arrives, if at
+// all, and whether it was duplicated or damaged on the way. It has no clock and holds no messages:
+// the caller passes the time and the size, and gets arrival times.
 //
 // If one fault is removed from a run, the messages on other links must not change. So random
 // numbers do not come from a stream. Each is a hash of the seed, the link, the number of the
-// message on that link, the copy and the purpose.
+// message on that link, which duplicate it is, and what is being decided (latency, loss, and so
+// on).
 //
 // What can happen, by the class of a link:
 //
@@ -34,14 +35,14 @@ const (
 
 // Delivery is the arrival of one copy of a message.
 type Delivery struct {
-	// At is never before the time of Send. Copies that arrive at the same time keep the order of
-	// their sending.
+	// At is the arrival time, never earlier than the send time. Messages with the same arrival time
+	// are delivered in the order in which they were sent.
 	At Time
 	// Damaged is the number of the bit that was flipped on the way, or Intact.
 	Damaged int64
 }
 
-// Intact marks a copy that was not damaged.
+// Intact is the value of Delivery.Damaged for a message that arrives undamaged.
 const Intact = -1
 
 // Counts says how many messages were sent, and how many were dropped, delayed, duplicated or
@@ -85,8 +86,8 @@ type link struct {
 // it is dropped, as by a full router. On a client's link it waits.
 const queueLimit = Time(2_000_000_000)
 
-// Purposes of random numbers. Add new purposes at the end: the hash contains the purpose's number,
-// so a changed number would change the runs of old seeds.
+// These constants say what a random number decides, and are hashed into that number. Add new ones
+// at the end, because renumbering would change the runs of existing seeds.
 const (
 	forLatency = iota
 	forTail
@@ -108,9 +109,10 @@ func New(seed uint64, profile Profile) *Network {
 	return &Network{seed: seed, profile: profile, links: make(map[endpoints]*link)}
 }
 
-// Send puts a message on a link, and returns the arrival times of its copies. On a Client link
-// there is one copy, or none if the connection broke. In that case, call Break: it returns the
-// times at which the two ends notice. The result of Send is valid until the next Send.
+// Send puts a message on a link, and returns its deliveries: none if it is lost, several if it is
+// duplicated. On a Client link there is one delivery, or none if the connection broke. In that
+// case, call Break: it returns the times at which the two ends notice. The result of Send is valid
+// until the next Send.
 func (n *Network) Send(now Time, from, to string, size int, class Class) []Delivery {
 	l := n.link(from, to, class)
 	d := draws{link: l.hash, number: l.sent}
@@ -144,7 +146,7 @@ func (n *Network) Break(now Time, client, node string) (atClient, atNode Time) {
 	return at[0], at[1]
 }
 
-// Counts gives the numbers of messages so far.
+// Counts returns the network's message counters.
 func (n *Network) Counts() Counts { return n.counts }
 
 func (n *Network) link(from, to string, class Class) *link {
@@ -243,7 +245,8 @@ func (n *Network) deliver(at Time, damaged int64) {
 	n.out = append(n.out, Delivery{At: at, Damaged: damaged})
 }
 
-// draws identifies the random numbers of one copy of one message.
+// draws holds the hash inputs for the random decisions about one message: its link, its sequence
+// number on that link, and which copy it is if the message was duplicated.
 type draws struct{ link, number, copy uint64 }
 
 func (d draws) draw(purpose uint64) uint64 {

@@ -22,9 +22,11 @@ const (
 	// Poll fetches from the client's position in the partition. If the records there were deleted,
 	// it asks for the log start instead.
 	Poll Action = "poll"
-	// Reread fetches from an offset inside the known log, at Part thousandths of its length.
+	// Reread fetches from an offset Op.Part thousandths of the way through the log, as far as the
+	// client knows the log's start and end.
 	Reread Action = "reread"
-	// Tail fetches at the end of the known log. Beyond fetches at that end plus Count.
+	// Tail fetches at the log end offset that the client knows. Beyond fetches Op.Count offsets
+	// past it.
 	Tail   Action = "tail"
 	Beyond Action = "beyond"
 	// Earliest asks for the log start, Latest for the end of the log.
@@ -93,8 +95,8 @@ func (o *Op) Value(i int) histories.Value {
 	return histories.Value(o.Client+1)<<40 | histories.Value(o.Number)<<8 | histories.Value(i)
 }
 
-// SentBy is the reverse of Value. It returns the client, the operation's number, and i. If no
-// workload made the value, client is -1.
+// SentBy is the inverse of Op.Value. It returns the client, the operation's number, and the
+// record's index within the operation. If no workload made the value, client is -1.
 func SentBy(v histories.Value) (client, operation, i int) {
 	if v < 1<<40 || v >= 1<<62 {
 		return -1, 0, 0

@@ -17,7 +17,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Subjects are written as Java writes them; testdata/subjects.txt has Java's results.
+// Subject formats a certificate's subject as Java's X500Principal.getName does.
+// testdata/subjects.txt holds Java's output.
 func TestSubjectsAsInJava(t *testing.T) {
 	data, err := os.ReadFile("testdata/subjects.txt")
 	if err != nil {

@@ -38,7 +38,7 @@ type patterns struct {
 	lengths []int
 }
 
-// grant is what one pattern allows and denies.
+// grant holds the operations that ACLs allow and deny on one resource name or prefix.
 type grant struct{ allow, deny mask }
 
 func (g *grant) add(o grant) { g.allow, g.deny = g.allow|o.allow, g.deny|o.deny }
@@ -90,13 +90,13 @@ func grantOf(r Rule) grant {
 }
 
 // Allows reports whether the named principal has the permission n. For a certificate's owner, which
-// may have a second name, use AllowsOwner.
+// may also have a legacy name (Principal.Former), use AllowsOwner.
 func (x *Index) Allows(principal string, n Need) bool {
 	return x.AllowsOwner(Principal{Name: principal}, n)
 }
 
-// AllowsOwner reports whether a principal has a permission. The owner of a certificate may have two
-// names. A denial for either name counts.
+// AllowsOwner reports whether p has the permission n. A certificate's owner may also have a legacy
+// name from older releases, p.Former. A DENY rule for either name denies access.
 func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	if n.Some {
 		return x.allowsSome(p, n)
@@ -159,8 +159,8 @@ func (x *Index) allowsSome(who Principal, n Need) bool {
 	return false
 }
 
-// deniedAll reports whether a single DENY rule forbids the principal n's operation on every
-// resource that name matches. name is a literal name, a prefix, or the wildcard.
+// deniedAll reports whether a single DENY rule bars the principal from n.Operation on every
+// resource that matches the given name, which is a literal name, a prefix, or the wildcard.
 func (x *Index) deniedAll(who Principal, n Need, name string, pattern api.Acl_Pattern) bool {
 	literal := pattern == api.Acl_LITERAL
 	denied := false

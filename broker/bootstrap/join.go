@@ -21,7 +21,7 @@ const (
 	searchTime = 10 * env.Second
 )
 
-// search records the replies of the nodes in Config.Join. A node that also has Config.Init set uses
+// A search holds the replies of the nodes in Config.Join. A node that also has Config.Init set uses
 // them to decide whether to found a cluster.
 type search struct {
 	since env.Time
@@ -150,7 +150,9 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 				Replica: api.ReplicaID(j.GetMetaReplica()), Token: s.token,
 			}
 			s.create(identityFile, who, func() {
-				s.Files.Remove(tokenFile) // a reused token would get the same identity
+				// Remove the token so that it cannot be reused. A later join with it would get this
+				// same identity, even if the node had lost the identity's data by then.
+				s.Files.Remove(tokenFile)
 				s.Belongs(who, true)
 				s.done()
 			})

@@ -23,8 +23,8 @@ type budget struct {
 	idle chan struct{}
 }
 
-// claim is a produce that waits for room. The channel answer receives nil when the produce gets
-// room, or ErrClosed.
+// A claim is a produce call that is waiting for buffer space. Its channel receives nil once the
+// space is reserved, or ErrClosed.
 type claim struct {
 	bytes  int
 	answer chan error
@@ -57,7 +57,7 @@ func (b *budget) acquire(ctx context.Context, bytes int) error {
 	}
 }
 
-// tryAcquire takes room if that is possible without a wait.
+// tryAcquire reserves buffer space for one produce without blocking, and reports whether it could.
 func (b *budget) tryAcquire(bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,7 +84,8 @@ func (b *budget) claim(c *claim) {
 	b.grant()
 }
 
-// withdraw takes a claim out of the queue. If the claim was granted meanwhile, it frees the room.
+// withdraw removes a waiting produce from the queue. If buffer space was reserved for it in the
+// meantime, withdraw releases that space.
 func (b *budget) withdraw(c *claim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,7 +99,7 @@ func (b *budget) withdraw(c *claim) {
 	}
 }
 
-// release frees the room that an operation took.
+// release frees the buffer space that an operation reserved.
 func (b *budget) release(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,7 +112,7 @@ func (b *budget) free(bytes int) {
 	b.grant()
 }
 
-// grant gives free room to the waiting claims.
+// grant reserves buffer space for waiting produces, oldest first, until one does not fit.
 func (b *budget) grant() {
 	for len(b.waiting) > 0 {
 		c := b.waiting[0]
@@ -141,8 +142,8 @@ func (b *budget) closeIdle() {
 	}
 }
 
-// close refuses all produces that wait for room or come later. The returned channel is closed when
-// no operation is in flight.
+// close refuses all produces that wait for buffer space or come later. The returned channel is
+// closed when no operation is in flight.
 func (b *budget) close() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -155,9 +156,9 @@ func (b *budget) close() <-chan struct{} {
 	return b.idle
 }
 
-// abandon calls changed one last time, to bring the metric of buffered bytes back to zero. It is
-// called when the client has stopped, because the produces in flight will never release their
-// bytes.
+// abandon calls the b.changed callback one last time, to bring the metric of buffered bytes back to
+// zero. It is called when the client has stopped, because the produces in flight will never release
+// their bytes.
 func (b *budget) abandon() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -14,9 +14,10 @@ import (
 // Drain configures how a node's replicas move to other nodes. If a field is zero, the default in
 // parentheses applies.
 type Drain struct {
-	// To are the nodes that may receive replicas (all other nodes that answer).
+	// To are the nodes that may receive replicas (default: all other nodes that answer).
 	To []uint64
-	// Parallel is how many replicas move at the same time (2). Each move copies the whole log.
+	// Parallel is how many replicas move at the same time (default 2). Each move copies the whole
+	// log.
 	Parallel int
 	// Progress, if set, is called with the number of replicas left, whenever it changes.
 	Progress func(left int)

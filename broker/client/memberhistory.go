@@ -20,7 +20,7 @@ func (h *History) member(group string) *memberHistory {
 	return &memberHistory{history: h, group: group, record: histories.NewMember(h.recorder, group)}
 }
 
-// recordAs runs the function note under the history's lock. The events that note records are
+// recordAs runs the callback under the history's lock. Any events that the callback adds are
 // attributed to the given member id.
 func (m *memberHistory) recordAs(member uint64, note func(*histories.Member, histories.Time)) {
 	if m == nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // operation lets goroutines wait for an asynchronous call into the client core. The result is
-// stored in the struct that embeds operation: production or pending.
+// stored in the struct that embeds operation (the type production or the type pending).
 type operation struct {
 	client *Client
 	// ctx bounds the operation; nil for no bound. Each wait for the result may have a context of
@@ -18,7 +18,8 @@ type operation struct {
 	ctx context.Context
 	// answered is set when the result is there.
 	answered signal
-	// watched is the operation's entry in Client.contexts. Only the driver's goroutine may use it.
+	// watched is the operation's entry in Client.contexts, which watches ctx for cancellation. Only
+	// the driver's goroutine may use it.
 	watched watched
 }
 
@@ -65,8 +66,8 @@ func (c *Client) timeout(ctx context.Context) env.Time {
 // Usually the core answers at once.
 const lastWord = time.Second
 
-// await waits until the result is there, ctx ends, or the client has stopped. If the operation's
-// own context, o.ctx, has ended, await waits up to lastWord longer for the core's result. It
+// await blocks until the result is ready, ctx ends, or the client stops. If the operation's own
+// context, o.ctx, has ended, the core gets a grace period (lastWord) to deliver its result. await
 // returns the context whose error the caller should report: o.ctx if that has ended, otherwise ctx.
 func (o *operation) await(ctx context.Context) context.Context {
 	if !o.isDone() {

@@ -146,8 +146,8 @@ func ownersOf(members []*candidate, topics []Topic) [][]*candidate {
 	return owners
 }
 
-// class is a set of topics that have exactly the same subscribers; among lists these subscribers.
-// In most groups all members subscribe to the same topics, so there is one class.
+// class is a set of topics that have exactly the same subscribers, held in the field among. In most
+// groups all members subscribe to the same topics, so there is one class.
 type class struct {
 	among  []*candidate
 	topics []int // indexes in the list of topics, ascending
@@ -179,7 +179,8 @@ func classesOf(members []*candidate, topics []Topic) []*class {
 	return classes
 }
 
-// each calls do for every partition of a class, ascending, with the partition's owner.
+// each visits the partitions of k's topics in ascending order, and passes each to the callback
+// together with its current owner, or nil.
 func (k *class) each(owners [][]*candidate, do func(Partition, *candidate)) {
 	for i, topic := range k.topics {
 		for n, owner := range owners[topic] {

@@ -87,7 +87,8 @@ func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame,
 	}
 	switch {
 	case at < start:
-		// Retention has deleted these records meanwhile, so the data may be wrong.
+		// Retention deleted these records during the read, so its result cannot be trusted. Search
+		// again from the new log start.
 		s.searchFrom(start)
 	case err != nil:
 		s.finish(nil, s.partition.damaged(at))
@@ -96,8 +97,8 @@ func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame,
 	}
 }
 
-// searchBatches looks in frames for the first record, from offset at on, whose time stamp is at
-// least s.time. If there is none, the search continues after these frames.
+// searchBatches looks in frames for the first record at or after the given offset whose time stamp
+// is at least s.time. If there is none, the search continues after these frames.
 func (s *seek) searchBatches(at api.Offset, frames []segment.Frame) {
 	next := at
 	for i := range frames {

@@ -19,11 +19,11 @@ type memDisk struct {
 	durable map[string]*memFile // the files whose names survive a crash
 	queue   []func()
 	failing map[string]error      // by name: the error of the file's next syncs
-	tickets map[string]env.Ticket // of the last sync of each file
+	tickets map[string]env.Ticket // by name: the request id of the file's last sync
 	full    bool
 	writes  int
-	reads   int  // loads and lists
-	badRead int  // a read fails when reads reaches this number; 0 for never
+	reads   int  // number of Load and List calls
+	badRead int  // if n > 0, the nth Load or List call fails
 	hidden  bool // List returns no files
 	short   bool // a failing read returns all but the last byte, not an error
 	thrifty bool // discard writes, so that a benchmark measures only the journal

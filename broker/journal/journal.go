@@ -27,7 +27,8 @@ type Options struct {
 	// HasSpace reports whether the disk has space for another file of this size. If not, the
 	// journal makes do with its present files.
 	HasSpace func(bytes int64) bool
-	// Salt draws a random number.
+	// Salt returns a random number. The journal uses it for Header.Salt, which distinguishes the
+	// batches written after this Open from older ones.
 	Salt func() uint64
 	// Fail is called when a write or a sync has failed. The node must then stop: it can no longer
 	// make its votes and acknowledgements durable.
@@ -41,12 +42,13 @@ type Journal struct {
 	disk   *files.Files
 	opts   Options
 	images map[api.GroupID]*Image
-	// uncounted is the size of the entries appended since OverLimit last added up all images.
+	// uncounted is the size of the entries appended since OverLimit last added up the sizes of all
+	// raft groups' entries.
 	uncounted int
 
 	// These fields describe the next batch. gathering has its encoded updates. mustSync is set once
 	// an update changes more than a commit index. waiting has the callbacks to run after the sync.
-	// newImages lists the images whose first update is in this batch.
+	// newImages lists the states of the raft groups whose first update is in this batch.
 	gathering draft
 	mustSync  bool
 	waiting   []func()
@@ -64,12 +66,13 @@ type Journal struct {
 	header          Header
 
 	salt, start  uint64
-	next, synced uint64 // numbers of batches
+	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
 	slots
 }
 
 const (
-	// minFiles is one file to write to, one that holds older batches, and one that is free.
+	// minFiles is the fewest files that a journal needs: one being written, one that holds older
+	// batches, and a free one.
 	minFiles = 3
 	// Updates that no caller waits for are written after maxIdleFlushes calls of Flush at the
 	// latest.
@@ -81,10 +84,10 @@ const (
 	maxKeptBuffer = 8 << 20
 )
 
-// Append adds an update to the next batch and applies it to the group's image. It calls done when
-// all updates so far are synced. If done is nil, the write may be put off for a while. An update
-// that holds only a commit index needs no sync of its own. The caller must not change the entries
-// afterwards.
+// Append adds an update to the next batch and applies it to the raft group's in-memory state (its
+// Image). It calls done when all updates so far are synced. If done is nil, the write may be put
+// off for a while. An update that holds only a commit index needs no sync of its own. The caller
+// must not change the entries afterwards.
 func (j *Journal) Append(u Update, done func()) {
 	if j.add(&u) {
 		j.mustSync = true
@@ -100,8 +103,8 @@ func (j *Journal) Append(u Update, done func()) {
 	}
 }
 
-// add encodes an update into the next batch and applies it to the image. It returns false if the
-// update needs no sync, because it holds only a commit index.
+// add encodes an update into the next batch and applies it to the raft group's Image. It returns
+// false if the update needs no sync, because it holds only a commit index.
 func (j *Journal) add(u *Update) (promise bool) {
 	i := j.images[u.Group]
 	if u.fields() == 0 || i == nil && u.Forget {
@@ -169,7 +172,9 @@ func (j *Journal) write() {
 	j.newImages = j.newImages[:0]
 	j.header = Header{
 		Number: j.next, Salt: j.salt, Start: j.start, Synced: j.synced, Oldest: j.oldestNeeded(),
-		Size: uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)), // with room for a sync mark
+		// The extra sector is for the marker that writeSyncMark appends to this file once the
+		// journal has moved on to the next one.
+		Size: uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)),
 	}
 	j.sealed = j.gathering.seal(j.sealed, j.header)
 	j.syncUnrecorded = j.gathering.size() > headerBytes
@@ -208,11 +213,11 @@ func (j *Journal) batchSynced(err error) {
 	}
 }
 
-// Groups lists the groups that have an image, sorted.
+// Groups lists the raft groups that have state in the journal, sorted.
 func (j *Journal) Groups() []api.GroupID { return slices.Sorted(maps.Keys(j.images)) }
 
-// Image returns the image of a group, nil if there is none. Every Append for the group changes this
-// image.
+// Image returns a raft group's state in the journal, or nil if there is none. The result is not a
+// copy: every Append for the group modifies it.
 func (j *Journal) Image(g api.GroupID) *Image { return j.images[g] }
 
 // Idle reports whether no batch is in flight and no caller waits for one.
@@ -224,8 +229,8 @@ func (j *Journal) Oldest() (batch uint64, awaited bool) {
 	return j.synced + 1, j.inFlight || len(j.waiting) > 0
 }
 
-// emptyBatch returns a buffer with only the space for a batch header. It reuses plain, unless plain
-// is larger than maxKeptBuffer.
+// emptyBatch returns a buffer with only the space for a batch header. It reuses the given buffer
+// unless its capacity exceeds maxKeptBuffer.
 func emptyBatch(plain []byte) []byte {
 	if cap(plain) > maxKeptBuffer {
 		plain = nil

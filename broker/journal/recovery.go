@@ -40,7 +40,8 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 }
 
 // recovery opens a journal in two steps. It first reads every file, to find out which batches are
-// valid. Then it reads the valid batches again, in order, and rebuilds the images from them.
+// valid. Then it reads the valid batches again, in order, and rebuilds each raft group's state from
+// them.
 type recovery struct {
 	disk    *files.Files
 	opts    Options
@@ -49,13 +50,13 @@ type recovery struct {
 
 	slots []*slot
 	found []location
-	// syncMarks has the sync marks in the files; see writeSyncMark. otherVersion: a batch has
-	// another version of the format.
+	// syncMarks holds the markers found after a file's last batch, each of which proves that the
+	// next file had a synced batch. otherVersion is set if a batch has another format version.
 	syncMarks    []Header
 	otherVersion bool
 	// torn holds the headers of batches that are not whole.
 	torn []Header
-	// chain holds the valid batches that are still needed, by number.
+	// chain holds the valid batches that are still needed, in order of sequence number.
 	chain []location
 }
 
@@ -88,8 +89,8 @@ func (r *recovery) listed(entries []env.FileInfo, err error) {
 	r.scan(0, 0, 0)
 }
 
-// scan looks for batches in the journal's files, starting at position at of r.slots[n]. The first
-// read takes at least need bytes, so that a large batch is read whole.
+// scan looks for batches in the journal's files, starting at the given position in the nth file.
+// The parameter need is the minimum size of the first read, so that a large batch is read whole.
 func (r *recovery) scan(n int, at, need int64) {
 	if n == len(r.slots) {
 		r.checkBatches()
@@ -110,9 +111,9 @@ func (r *recovery) pieceBytes() int64 {
 	return max(cmp.Or(r.opts.ReadBytes, math.MaxInt64)/sector, 1) * sector
 }
 
-// scanPiece records the batches and sync marks in data, which was read from r.slots[n] at position.
-// It returns the position of the next read. If data ends inside a batch, the next read starts at
-// that batch, and need is the batch's size.
+// scanPiece records the batches, and the markers left by writeSyncMark, that it finds in data. The
+// data was read from the nth file at the given position. It returns the position of the next read.
+// If data ends inside a batch, the next read starts at that batch, and need is the batch's size.
 func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64) {
 	for at = position; at < position+int64(len(data)); {
 		rest := data[at-position:]
@@ -191,17 +192,18 @@ func (r *recovery) fileTruncated() bool {
 	})
 }
 
-// saltShift divides a salt into halves. The upper half counts how often the journal was opened, and
-// the lower half is random.
+// saltShift divides Header.Salt into two halves. The upper half counts how often the journal was
+// opened, and the lower half is random.
 const saltShift = 32
 
-// newerSalt returns the salt of a new run. It is greater than old, the greatest salt so far.
+// newerSalt returns the Header.Salt for a journal that has just been opened. The result exceeds
+// old, the greatest salt used so far.
 func newerSalt(old, random uint64) uint64 {
 	return (old>>saltShift+1)<<saltShift | random&math.MaxUint32
 }
 
-// noSlot stands in location.slot for a sync mark. The mark proves that a batch was synced, but does
-// not say which file holds the batch.
+// noSlot is the location.slot of a batch header that comes from a marker left by writeSyncMark.
+// Such a marker proves that the batch was synced, but does not say which file holds it.
 const noSlot = -1
 
 // validBatches returns the valid batches that are still needed, in order. It returns false if one
@@ -216,8 +218,8 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 			cmp.Compare(a.slot, b.slot), cmp.Compare(a.at, b.at))
 	})
 	// The batches are sorted by run, newest first; a run is one opening of the journal, identified
-	// by its salt. A run numbers its batches from Start on, which invalidates older runs' batches
-	// with such numbers. floor is the lowest Start among the newer runs.
+	// by its salt. A run numbers its batches upward from Header.Start, which invalidates older
+	// runs' batches with such numbers. floor is the lowest Start among the newer runs.
 	valid := make(map[uint64]location)
 	floor, synced := uint64(math.MaxUint64), uint64(0)
 	for k, l := range found {
@@ -248,8 +250,8 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 	return chain, true
 }
 
-// replay applies the valid batches r.chain[n:] to the images. It loads consecutive batches of one
-// file together, up to pieceBytes.
+// replay applies the valid batches r.chain[n:] to the raft groups' states. It loads consecutive
+// batches of one file together, up to pieceBytes.
 func (r *recovery) replay(n int) {
 	if n == len(r.chain) {
 		r.findFreeSlots()
@@ -283,9 +285,9 @@ func (r *recovery) replay(n int) {
 	})
 }
 
-// apply applies the updates of a batch to the images, and returns false if the batch is invalid. It
-// skips the updates of a group that has no image yet: a later batch either has a full copy of that
-// image, or deletes the group.
+// apply applies the updates of a batch to the raft groups' states, and returns false if the batch
+// is invalid. It skips the updates of a group that has no state yet: a later batch either holds a
+// full copy of that state, or deletes the group.
 func (r *recovery) apply(l location, f *file, data []byte) bool {
 	b, _, err := DecodeBatch(data)
 	if err != nil || b.Header != l.Header {

@@ -9,8 +9,8 @@
 // Nodes, topics, groups, replicas and producers are numbered from 1, ascending, and
 // no number is given out twice.
 //
-// A command is the head of package command, then the fields of its request, in the encodings of
-// broker/codec:
+// A command consists of the common header (see package command), then the fields of its request, in
+// the encodings of broker/codec:
 //
 //	1 create topic     name, partitions, replication factor, segment bytes, configs,
 //	                   silent nodes
@@ -32,7 +32,7 @@
 //	73 delete ACLs     filters
 //	80 raise level     level, the highest node id that the leader knows
 //
-// and from level 1 on
+// and from cluster level 1 on
 //
 //	81 join            token, address, highest level that the node knows
 //	82 update node     node, token, address, revision of the address
@@ -41,6 +41,9 @@
 // list is a count and its elements. Voters, learners and silent nodes are numbers. A config is its
 // name and its value, as the client wrote them. An ACL or filter is its principal, operation,
 // resource, name, pattern and permission, with the numbers of api.Acl.
+//
+// Silent nodes are those that the leader has not heard from lately. The decoy is the secret from
+// which fake credentials for unknown users are derived; see access.Decoy.
 //
 // A saved state is
 //

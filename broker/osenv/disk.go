@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Disk carries out the calls of one process on an FS. Calls on one file run one after the other.
+// Disk implements env.Disk on top of a file system (FS). Calls on one file run one after the other.
 // Calls on different files run in parallel, with these exceptions:
 //
 //   - the sync of a folder waits for earlier creations and removals below it;
@@ -38,13 +38,14 @@ type Disk struct {
 
 	mu       sync.Mutex
 	closed   bool
-	queues   map[string]*fileQueue // by name; those with calls, an open file or an error to remember
+	queues   map[string]*fileQueue // by name: files that are open or have a call or error pending
 	pools    map[string]*pool      // by top folder; "" is for the files outside of them
 	barriers []*call               // calls for which all later calls below the same folder wait
 	made     map[string]bool       // folders that exist and are synced
 	unmade   map[string]error      // by folder: the error of its last creation, if that failed
-	// lingering has the queues whose small appends are held back to be merged, with the bytes held.
-	// lingerEnds: a timer is running that releases these appends within lingerTime.
+	// Small appends are delayed so that they can be merged. The map lingering holds the number of
+	// delayed bytes for each file. lingerEnds is set while a timer is running that will release
+	// them within lingerTime.
 	lingering  map[*fileQueue]int
 	lingerEnds bool
 	lingerTime time.Duration
@@ -52,8 +53,8 @@ type Disk struct {
 
 var _ env.Disk = (*Disk)(nil)
 
-// NewDisk makes the disk of the process that the driver will run. askFree returns the free bytes
-// of fs, as Folder.Free does.
+// NewDisk returns a Disk that operates on fs and delivers its results through the driver d. askFree
+// returns the free bytes of fs, as Folder.Free does.
 func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 	disk := &Disk{
 		fs:         &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},

@@ -4,9 +4,9 @@ package osenv
 // file descriptors are scarce. In addition, each worker may briefly have one more file open.
 const poolFiles = 256
 
-// poolFilesOf is how many files stay open in each top folder, if the process may open limit files.
-// A node has two top folders, so their files take at most about half of the limit. The rest is for
-// connections.
+// poolFilesOf returns how many files stay open in each top-level folder, given the process's file
+// descriptor limit. A node has two such folders, so their files take at most about half of the
+// limit. The rest is for connections.
 func poolFilesOf(limit int) int { return min(poolFiles, limit/4) }
 
 // SpareFiles is how many files and connections this process can open in addition to the files of a
@@ -16,7 +16,7 @@ func SpareFiles(folders int) int {
 	return limit - folders*(poolFilesOf(limit)+poolWorkers)
 }
 
-// open opens the queue's file, if it is not open.
+// open opens the file l.name, unless it is already open.
 func (d *Disk) open(l *fileQueue) error {
 	if l.file != nil {
 		d.markUsed(l)
@@ -36,7 +36,7 @@ func (d *Disk) markUsed(l *fileQueue) {
 	l.pool.open.MoveToBack(l.place)
 }
 
-// noteOpen notes the open file of a queue.
+// noteOpen stores a newly opened file in l, and marks it as the most recently used.
 func (d *Disk) noteOpen(l *fileQueue, file File, size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -2,5 +2,6 @@
 
 package osenv
 
-// begin does nothing, because no clock that counts suspensions can be read without cgo.
+// begin does nothing on this platform: reading a clock that keeps running while the machine is
+// suspended would require cgo.
 func (s *suspension) begin() {}

@@ -142,8 +142,8 @@ func (p *producer) hasPassed(info batch.Info, out *Outcome) bool {
 	return true
 }
 
-// find looks for a batch in p.batches. Its first sequence number and its number of records must
-// both match.
+// find returns the base offset of the recent batch with the given first sequence number and record
+// count, and whether p.batches has such a batch.
 func (p *producer) find(first api.Sequence, count int32) (api.Offset, bool) {
 	for _, b := range p.batches {
 		if b.sequence == first && b.count == count {
@@ -160,7 +160,7 @@ func (b appended) next() api.Sequence {
 	return (b.sequence + api.Sequence(b.count)) & math.MaxInt32
 }
 
-// record notes a batch that admit accepted.
+// record adds an accepted batch to its producer's recent batches, for duplicate detection.
 func (t *producers) record(info batch.Info, base api.Offset, now api.Milliseconds) {
 	p := t.Use(info.Producer, now)
 	if p.epoch != info.Epoch {
@@ -194,8 +194,8 @@ func (p *producer) append(b []byte) []byte {
 	return b
 }
 
-// readProducers reads the producers of a saved state. end is the end of the log, and now the time
-// of the log's clock.
+// readProducers decodes the producer table of a saved state, and reports whether it is valid. It
+// checks the entries against the log end offset (end) and the time of the log's clock (now).
 func readProducers(r *codec.Reader, end api.Offset, now api.Milliseconds) (producers, bool) {
 	const leastBytes = 7
 	t := newProducers()

@@ -10,8 +10,9 @@ func holdingCluster(t *testing.T) *cluster {
 	return c
 }
 
-// With HoldCommits, a record costs four messages: an append to each of the two followers, and their
-// responses. The followers stay one commit behind until the leader's next tick.
+// With Config.HoldCommits, the leader piggybacks the commit index on its next append. So a record
+// costs four messages: an append to each of the two followers, and their responses. The followers
+// stay one commit behind until the leader's next tick.
 func TestCommitTravelsWithTheNextAppend(t *testing.T) {
 	c := holdingCluster(t)
 	leader, follower := c.nodes[0], c.nodes[1]
@@ -32,7 +33,8 @@ func TestCommitTravelsWithTheNextAppend(t *testing.T) {
 }
 
 // A follower misses the append of the last record, and must catch up although no more records come.
-// Only an empty append reveals the gap, so HoldCommits may delay such appends but not drop them.
+// Only an empty append reveals the gap, so a leader that delays empty appends to save messages
+// (Config.HoldCommits) must still send them eventually.
 func TestHeldCommitFindsALostAppend(t *testing.T) {
 	c := holdingCluster(t)
 	leader, follower := c.nodes[0], c.nodes[2]

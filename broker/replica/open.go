@@ -22,9 +22,9 @@ const (
 	firstTerm  api.Term  = 1
 )
 
-// Bootstrap makes the log of a founding replica. The log is one segment, with the machine's present
-// state and the founders as voters. Its bytes are the same on each founder. Bootstrap calls done
-// when the journal has synced that the replica exists.
+// Bootstrap creates the log of one of a new raft group's initial replicas, the founders. The log is
+// one segment, with the state machine's current state and the founders as voters. Its bytes are the
+// same on each founder. Bootstrap calls done once the replica is durably recorded in the journal.
 func Bootstrap(cfg Config, founders []api.ReplicaID, done func(*Replica)) {
 	const folder = 1
 	clearFolder(cfg, folder, func() {
@@ -82,7 +82,7 @@ const openAttempts = 4
 type logOpener struct {
 	cfg          Config
 	attemptsLeft int
-	onRepair     func() // nil once it was called
+	onRepair     func() // called when the first repair starts, then set to nil
 	done         func(*Replica, error)
 }
 
@@ -130,8 +130,8 @@ func (o *logOpener) repair(image *journal.Image, err error) {
 	})
 }
 
-// run starts raft for a replica whose machine has applied its whole log. Every applied entry was
-// first synced in the journal. So if the last applied entry is missing there, the journal is
+// run starts raft for a replica whose state machine has applied its whole log. Every applied entry
+// was first synced in the journal. So if the last applied entry is missing there, the journal is
 // damaged.
 func (o *logOpener) run(r *Replica, image *journal.Image) {
 	if r.Applied() > image.Last() || r.appliedTerm > image.Hard.Term {
@@ -143,8 +143,8 @@ func (o *logOpener) run(r *Replica, image *journal.Image) {
 	o.done(r, nil)
 }
 
-// reportLost tells the host that the log is lost. It repeats this as long as the host needs the
-// log.
+// reportLost tells the node that the replica's log cannot be recovered, and repeats the report as
+// long as the node still needs that log.
 func (o *logOpener) reportLost(times int) {
 	if o.cfg.Copier.NeedsLog(o.cfg.Group) {
 		o.cfg.Copier.LogLost(o.cfg.Group)
@@ -152,7 +152,7 @@ func (o *logOpener) reportLost(times int) {
 	}
 }
 
-// startReplica makes a replica whose machine already has the state at the end of the log.
+// startReplica creates and starts a replica whose state machine has already applied the whole log.
 func startReplica(cfg Config, store *segment.Store, folder uint64, conf *raftpb.ConfState, term api.Term) *Replica {
 	r := newReplica(cfg, store, folder)
 	r.conf, r.appliedTerm = conf, term
@@ -170,8 +170,8 @@ func newReplica(cfg Config, store *segment.Store, folder uint64) *Replica {
 	return r
 }
 
-// replayer rebuilds the machine and the configuration from a log. It restores the last state frame,
-// and then applies the entries that follow this frame.
+// replayer rebuilds the state machine and the raft configuration from a log. It restores the last
+// saved state, and then applies the entries after it.
 type replayer struct{ r *Replica }
 
 // RestoreState implements segment.Replayer.
@@ -202,8 +202,8 @@ func (p replayer) ApplyFrame(frame segment.Frame) error {
 	return nil
 }
 
-// replay rebuilds the machine and the configuration from tail, which holds the last saved state and
-// the entries after it.
+// replay rebuilds the state machine and the raft configuration from tail, which holds the last
+// saved state and the entries after it.
 func (r *Replica) replay(tail segment.Tail) error {
 	p := replayer{r}
 	if err := p.RestoreState(tail.State); err != nil {
@@ -218,7 +218,7 @@ func (r *Replica) replay(tail segment.Tail) error {
 	return nil
 }
 
-// replayed is called when the machine has the state at the end of the log.
+// replayed is called once the state machine has applied the whole log.
 func (r *Replica) replayed() {
 	// A crash may have interrupted the start of the next segment, so start it again.
 	r.rollIfFull()
@@ -263,7 +263,7 @@ func folderName(cfg Config, number uint64) string {
 	return fmt.Sprintf("%s%d-%d/", cfg.Folder, cfg.ID, number)
 }
 
-// logIn describes the replica's log with the given number.
+// logIn returns the segment.Log for one of the replica's numbered log folders.
 func logIn(cfg Config, number uint64) segment.Log {
 	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache}
 }

@@ -99,7 +99,7 @@ func (l *listener) Close() error {
 // accepted is a connection from a client or a peer.
 type accepted struct {
 	net.Conn
-	// trusted: a link or call on the connection was authenticated.
+	// trusted is set once a gRPC stream or unary call on the connection has authenticated.
 	trusted atomic.Bool
 	// heard counts the bytes read before the connection was trusted. Only Read uses it.
 	heard int
@@ -132,7 +132,8 @@ func (c *accepted) Close() error {
 	return c.Conn.Close()
 }
 
-// RemoteAddr implements net.Conn. It returns an origin, which contains the connection itself.
+// RemoteAddr implements net.Conn. The returned address also points back to c, so that a gRPC
+// handler can find its connection.
 func (c *accepted) RemoteAddr() net.Addr { return origin{c.Conn.RemoteAddr(), c} }
 
 // origin is a remote address that also points to its connection. gRPC exposes only the address to a

@@ -75,7 +75,7 @@ func requestMessage(q *api.Request) *api.Message {
 // caller is a client that waits for the answer to one Call.
 type caller struct {
 	visitor  *clientAccess
-	answered chan *api.Response // buffered, so that answer never blocks
+	answered chan *api.Response // buffered, so that sending the response never blocks
 }
 
 func (c caller) answer(r *api.Response) {
@@ -126,8 +126,8 @@ type session struct {
 	visitor  *clientAccess
 	out      *outbox
 	refusing bool         // the link will end soon
-	pending  atomic.Int64 // requests without an answer; at most maxPending
-	owed     atomic.Int64 // requests whose answer is not in the outbox yet; see drain
+	pending  atomic.Int64 // requests that the node has yet to answer; limited by maxPending
+	owed     atomic.Int64 // like pending, but decremented only once the response is queued
 	drains   atomic.Bool  // the client has said that it will send no further request
 	watch    watch
 }

@@ -195,8 +195,7 @@ type identity struct {
 }
 
 // clientAccess says who the client on a link is, and what it may do. Only the goroutine that reads
-// the link may use it. Other goroutines may use only the fields who and waiting, and the method
-// filter.
+// the link may use it. Other goroutines may use only its atomic fields and its filter method.
 type clientAccess struct {
 	gate *gate
 	// from is the remote address.
@@ -210,11 +209,12 @@ type clientAccess struct {
 	// refused is the error with which authentication has failed for good. The link will end soon.
 	refused *api.Error
 	login   *conversation
-	// granted caches permissions of the client. at is the view from which they were derived.
+	// granted caches the client's permissions. The field at is the snapshot of users and ACLs from
+	// which they were derived.
 	at      *indexed
 	granted map[access.Need]struct{} // at most maxGranted
-	// told: the node has already warned that an ACL matches this client only by the legacy name of
-	// its certificate (access.Principal.Former).
+	// told is set once the node has warned that an ACL matches this client only by the legacy name
+	// of its certificate (access.Principal.Former).
 	told bool
 }
 

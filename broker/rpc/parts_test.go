@@ -48,13 +48,14 @@ func TestPartsOfAMessage(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// The limit applies only to requests: a Responses message may have more parts.
+	// The limit on nested messages and strings applies only to requests, not to responses.
 	if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(empties(maxParts + 1))}, &Responses{}); err != nil {
 		t.Errorf("another message: %v", err)
 	}
 }
 
-// A message with too many parts ends its link, and the node receives nothing of it.
+// A message with too many nested messages closes the client's stream, and none of its requests
+// reaches the node.
 func TestLinkOfTooManyParts(t *testing.T) {
 	s := serve(t)
 	link := s.link()
@@ -70,7 +71,8 @@ func TestLinkOfTooManyParts(t *testing.T) {
 	}
 }
 
-// BenchmarkUnmarshal measures the cost of counting parts before decoding.
+// BenchmarkUnmarshal measures the cost of counting a request's nested messages and strings before
+// decoding it.
 func BenchmarkUnmarshal(b *testing.B) {
 	for _, size := range []int{100, 100_000} {
 		m := &Requests{Requests: []*api.Request{{Id: 7, Body: &api.Request_Produce{Produce: &api.ProduceRequest{

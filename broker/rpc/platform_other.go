@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// giveUpAfter does nothing here; keepalive probes find a dead connection.
+// giveUpAfter does nothing on this platform; keepalive probes find a dead connection.
 func giveUpAfter(net.Conn, time.Duration) {}

@@ -171,7 +171,7 @@ func (r *renewed) OverrideServerName(string) error {
 	return errors.New("TLS: the server's name is that of its address")
 }
 
-// warn writes a warning at the start if other nodes will refuse this node's certificate.
+// warn logs a warning at startup if other nodes will refuse this node's certificate.
 func (n *Network) warn() {
 	own, ok := n.peers.credentials.(*renewed)
 	if !ok || own.files.CA == "" || own.files.Requested && (n.gate.PeerSecret != "" || !n.gate.Required) {

@@ -13,7 +13,7 @@ import (
 )
 
 // disk is an env.Disk in memory that can crash. A crash loses a random part of what was not synced.
-// Callbacks run only in the methods run and step.
+// Callbacks fire only when the test calls disk.run or disk.step.
 type disk struct {
 	rng *prng.Stream
 	// visible has the files that the process sees. durable has the files whose names are synced.
@@ -23,7 +23,7 @@ type disk struct {
 	// failSync is the name of a file whose next sync fails. Its unsynced writes then never become
 	// durable, but reads still return them, as from the page cache.
 	failSync string
-	// failLoad makes loads fail from the failLoad-th one on. 0 means that no load fails.
+	// If failLoad is n > 0, the nth call of Load and all later ones fail.
 	failLoad int
 	// failed[name] is the error of a failed call, such as the removal of a missing file. The next
 	// sync of this name returns the error.
@@ -34,7 +34,7 @@ type disk struct {
 type file struct {
 	// visible is the contents that loads show, and durable the synced contents.
 	visible, durable []byte
-	// unsynced has the writes since the last sync. calls is the number of writes before them.
+	// unsynced holds the writes since the last sync. The field calls counts the earlier writes.
 	unsynced []op
 	calls    int
 	failed   error
@@ -206,7 +206,7 @@ func (d *disk) Remove(name string) {
 	}
 }
 
-// Sync makes the earlier writes durable, but only when step or run completes it.
+// Sync makes the earlier writes durable, but only once the test calls d.step or d.run.
 func (d *disk) Sync(t env.Ticket, name string) {
 	settle := d.sync(name)
 	d.answers = append(d.answers, func() { d.files.Synced(t, settle()) })
@@ -233,8 +233,8 @@ func (d *disk) sync(name string) func() error {
 	return func() error { return f.sync(through) }
 }
 
-// sync makes the file's writes durable up to write number through. Writes are counted from the
-// file's creation or the last crash.
+// sync makes the file's writes durable up to the given sequence number. Writes are numbered from
+// the file's creation or the last crash.
 func (f *file) sync(through int) error {
 	for ; f.calls < through && len(f.unsynced) > 0; f.calls++ {
 		f.durable = f.unsynced[0].apply(f.durable)

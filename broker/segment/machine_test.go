@@ -41,7 +41,8 @@ func (l *log) next(i api.Index) api.Offset {
 	return l.entry(i).nextOffset()
 }
 
-// state returns the state for the entry at index i. It is arbitrary, but the same in each call.
+// state returns a fake state machine snapshot as of index i. Its contents are arbitrary, but always
+// the same for the same i.
 func (l *log) state(i api.Index) State {
 	rng := prng.New(uint64(i))
 	machine := make([]byte, rng.Below(400))
@@ -126,7 +127,7 @@ func newMachine(t *rapid.T) *machine {
 	return m
 }
 
-// checkpoint makes a checkpoint that succeeds. The functions in meanwhile run before it ends. If
+// checkpoint makes a checkpoint that succeeds. The given callbacks run while it is in progress. If
 // mark is true, the journal records the checkpoint.
 func (m *machine) checkpoint(t *rapid.T, mark bool, meanwhile ...func(*rapid.T)) {
 	failure := errors.New("no answer")

@@ -5,8 +5,8 @@ import "github.com/reprise-mq/reprise/broker/api"
 // scrub is the progress of the search for damage in files that nobody reads. At the end of the log,
 // the search begins again.
 type scrub struct {
-	// segment is the index of the file to check next. If retention has dropped this file, Scrub
-	// checks the file after it. at is the place in the file where Scrub continues.
+	// segment is the raft index that names the next file to check. If retention has dropped that
+	// file, Scrub checks the one after it. The field at is the position in the file to resume from.
 	segment api.Index
 	at      place
 	term    api.Term
@@ -16,7 +16,7 @@ type scrub struct {
 }
 
 // OnDamage sets the function that starts the repair of a damaged file; see Repair. The function
-// gets the file's index.
+// gets the raft index by which the segment file is named.
 func (s *Store) OnDamage(found func(api.Index)) { s.onDamage = found }
 
 // reportDamage calls onDamage for a damaged file, if the log still has it.
@@ -84,8 +84,8 @@ func (s *Store) checkEnd(g *segment, at place) error {
 	return nil
 }
 
-// scrubbedTo is called when the file g was checked up to a place. The scrub continues at this
-// place. If the file is damaged or ends there, the scrub continues with the next file.
+// scrubbedTo records that segment g has been checked up to the given position, and continues from
+// there. If g is damaged or ends there, it continues with the next segment.
 func (s *Store) scrubbedTo(g *segment, at place, term api.Term, err error) {
 	if err != nil {
 		s.reportDamage(g)

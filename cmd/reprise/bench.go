@@ -155,8 +155,9 @@ func (b *bench) measureAll(ctx context.Context) error {
 	return b.compare(best, perBatch)
 }
 
-// compare prints how fast this machine syncs and replicates data without a broker, and compares
-// best, the broker's records per second, with that. perBatch is the number of records in a batch.
+// compare prints how fast this machine syncs and replicates data without a broker, and what
+// fraction of that rate the broker reached. The parameters are the broker's records per second and
+// its records per batch.
 func (b *bench) compare(best, perBatch float64) error {
 	folder, err := osenv.OpenFolder(filepath.Join(b.cluster.Data(), "bare"))
 	if err != nil {

@@ -64,7 +64,7 @@ type groupConsumer struct {
 	outage outage
 }
 
-// consumeGroup reads as a member of a group until enough records are printed.
+// consumeGroup prints records as a member of a consumer group, until --max is reached or ctx ends.
 func (f *consumeFlags) consumeGroup(ctx context.Context, cl *client.Client, reset core.ResetPolicy, out, log io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -99,7 +99,7 @@ func (f *consumeFlags) consumeGroup(ctx context.Context, cl *client.Client, rese
 	return g.run(f.timeout)
 }
 
-// run prints and commits records until there are enough, or the command is stopped. The last commit
+// run prints and commits records until --max is reached or the command is stopped. The last commit
 // may then take up to timeout.
 func (g *groupConsumer) run(timeout time.Duration) error {
 	err := g.follow()

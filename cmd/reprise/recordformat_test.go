@@ -67,7 +67,7 @@ func TestFormatOfInput(t *testing.T) {
 	}
 }
 
-// A produce accepts JSON that other programs wrote, if each line is a record.
+// The produce command accepts JSON that other programs wrote, if each line is a record.
 func TestJSONOfOthers(t *testing.T) {
 	f := produceFlags{format: "json", key: "", headers: []string{"by=me"}}
 	in, err := f.input()

@@ -84,7 +84,7 @@ func readPassword(flag, file string) (string, error) {
 	return line, nil
 }
 
-// firstLine reads the first line, without its end.
+// firstLine reads the first line, without its line terminator.
 func firstLine(from io.Reader) (string, error) {
 	line, err := bufio.NewReader(textfile.NewReader(from)).ReadString('\n')
 	if errors.Is(err, io.EOF) {

@@ -220,7 +220,7 @@ func (r *Reader) readBody(c byte, depth int) (Kind, error) {
 		return Keyword, r.readSymbol()
 	case '#':
 		return r.readTagged(depth)
-	case '\\': // a character, which may be a bracket
+	case '\\': // a character literal, such as \a or \]
 		next, err := r.from.ReadByte()
 		if err != nil {
 			return None, io.ErrUnexpectedEOF

@@ -90,7 +90,7 @@ func TestAccessRequests(t *testing.T) {
 	} {
 		s.script(func(api.NodeID, *api.Request) (*api.Response, bool) { return answers[i], true })
 		s.expect(s.await(func(done func(core.Result)) { start("ann", good, done) }), api.Code_OK, true)
-		// An answer of the wrong type does not count.
+		// A response of the wrong type must make the operation fail.
 		s.requests = nil
 		s.script(func(api.NodeID, *api.Request) (*api.Response, bool) { return answers[(i+1)%len(answers)], true })
 		if r := s.await(func(done func(core.Result)) { start("ann", good, done) }); r.Err == nil {

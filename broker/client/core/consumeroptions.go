@@ -51,7 +51,7 @@ type ConsumerOptions struct {
 	Assignor api.Assignor
 	// AutoCommit is the interval between commits of processed records; 0 disables them.
 	AutoCommit env.Time
-	// Reset is the reset policy (default earliest).
+	// Reset says where to start in a partition with no committed offset (default ResetEarliest).
 	Reset ResetPolicy
 	// FetchBytes limits one fetch from a partition (default 1 MiB). FetchWait is how long the leader
 	// may wait for records before it answers (default 500 ms). BufferedBytes limits the fetched
@@ -91,12 +91,13 @@ const (
 	// partitions. Together they span about 3 s, long enough for the present owners to learn from a
 	// regular heartbeat that they must give partitions up.
 	maxEarlyHeartbeats = 16
-	// minFetchBytes is the lowest limit for one fetch, however many partitions share the buffer.
+	// The fetch size shrinks as more partitions share the buffer, but not below minFetchBytes.
 	minFetchBytes = 4 << 10
 	// closeTimeout limits the last commit of a closing consumer, and its request to leave the
 	// group.
 	closeTimeout = 5 * env.Second
-	// recordOverhead is added to the size of each buffered record's key, value and headers.
+	// recordOverhead estimates the bytes of memory that a buffered record or header takes beyond
+	// its key and value.
 	recordOverhead = 64
 	// defaultPollRecords is the limit for a poll whose max is not positive.
 	defaultPollRecords = 500

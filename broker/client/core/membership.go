@@ -43,7 +43,8 @@ type memberState struct {
 	// sendAt is when the next request is due.
 	sendAt   env.Time
 	failures int
-	// earlyHeartbeats is how many early heartbeats may still be sent; see heartbeatEarly.
+	// earlyHeartbeats is how many more heartbeats a new member may send ahead of schedule, to get
+	// its first partitions sooner.
 	earlyHeartbeats int
 	// subscriptionChanged: the topics have changed since the last join.
 	subscriptionChanged bool
@@ -188,9 +189,10 @@ func (m *membership) applyAnswer(sent env.Time, answer *api.MembershipResponse) 
 	m.assignment.setEpochs(answer)
 }
 
-// topicPartitions converts a list of partitions. The result is sorted and has no duplicates. If the
-// client does not know the name of a topic yet, the name stays empty, and the partition cannot be
-// read. Once the client knows the name, it asks the coordinator for the list again.
+// topicPartitions converts a partition list from the coordinator to the client's own type. The
+// result is sorted and has no duplicates. If the client does not know the name of a topic yet, the
+// name stays empty, and the partition cannot be read. Once the client knows the name, it asks the
+// coordinator for the list again.
 func (m *membership) topicPartitions(list []*api.GroupPartition) []TopicPartition {
 	var all []TopicPartition
 	for _, g := range list {
@@ -263,8 +265,8 @@ func (m *membership) endIfExpired(now env.Time) {
 }
 
 // end ends the membership. The member loses all partitions immediately, and the consumer joins
-// again. If leave is true, the coordinator is told. A static member never tells it, because it
-// should get its partitions back when it joins again.
+// again. If leave is true, it sends LeaveGroup to the coordinator. A static member never sends it,
+// because it should get its partitions back when it joins again.
 func (m *membership) end(leave bool) {
 	if leave && m.options.Instance == "" {
 		m.toLeave = m.id

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// No error tells the client that nodes were replaced. So the client regularly asks for the list of
-// nodes. With traffic, it asks a node that has just answered. Without traffic, it asks any node,
-// and less often.
+// Nodes can be replaced without the client seeing any error, so the client regularly asks for the
+// list of nodes. With traffic, it asks a node that has just answered. Without traffic, it asks any
+// node, and less often.
 func TestNodesAreKept(t *testing.T) {
 	for _, work := range []func(s *scene, done func(core.Result)){
 		func(s *scene, done func(core.Result)) { s.send(core.Idempotent, "a", done) },
@@ -134,8 +134,8 @@ func TestPartitionThatMovedAwayIsFound(t *testing.T) {
 	}
 }
 
-// Records without acknowledgement get no answer that could correct a wrong leader. A removed node
-// still runs and may name a wrong one. The client finds the new leader anyway.
+// A producer with acks=0 never gets a NOT_LEADER response. It must still find a partition's new
+// leader, even while a removed node keeps running and serves stale metadata.
 func TestUnacknowledgedFollowsItsLeader(t *testing.T) {
 	for removed := api.NodeID(1); removed <= 3; removed++ {
 		s := newScene(t, core.Config{})
@@ -206,8 +206,8 @@ func TestAddressOfNobody(t *testing.T) {
 	}
 }
 
-// strand makes the node live lead everything, and the node gone unreachable. The remaining node,
-// removed, answers from stale metadata, and names gone as the leader.
+// strand sets up three nodes: "live" leads every raft group, "gone" is unreachable, and "removed"
+// answers from stale metadata that names "gone" as the leader.
 func (s *scene) strand(removed, gone, live api.NodeID) {
 	s.world.LeadMeta(live)
 	for _, p := range s.world.Topic("t").Partitions {

@@ -69,7 +69,7 @@ const (
 	StartOffset
 	// StartTime begins with the first record whose timestamp is Value or later.
 	StartTime
-	// StartLast begins with the last Value records.
+	// StartLast begins with the last n records, where n is Start.Value.
 	StartLast
 )
 
@@ -166,8 +166,8 @@ func (r *Reader) pump() {
 	r.setTimer(now)
 }
 
-// answer ends the poll in progress if there are records, an error or the end to report, or if the
-// poll's time is over.
+// answer completes the poll in progress if there are records or an error to return, if the poll has
+// timed out, or if a Reader with UntilEnd has read everything.
 func (r *Reader) answer(now env.Time) {
 	if len(r.troubles) > 0 {
 		r.nextError = r.troubles[0].Err
@@ -180,7 +180,7 @@ func (r *Reader) answer(now env.Time) {
 	}
 }
 
-// isFinished reports whether all records up to the end were handed out.
+// isFinished reports whether UntilEnd is set and polls have returned all the requested records.
 func (r *Reader) isFinished() bool {
 	return r.request.UntilEnd && r.topic != 0 && !slices.ContainsFunc(r.assignment.partitions, func(p *ownedPartition) bool { return !p.isFinished() })
 }

@@ -86,8 +86,8 @@ func (s *story) applyFate(fate string, id api.NodeID, q *api.Request) (*api.Resp
 	return nil, false
 }
 
-// doubtful returns an answer that leaves open whether a change has happened. For a read it returns
-// nil.
+// doubtful returns an error response that leaves the client unsure whether q took effect. It
+// returns nil if q is read-only.
 func doubtful(q *api.Request) *api.Response {
 	if coretest.Changes(q) {
 		return errorResponse(api.Code_LEADERSHIP_LOST)

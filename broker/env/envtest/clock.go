@@ -33,7 +33,7 @@ func testMonotonic(t *testing.T, w World) {
 }
 
 // wakeIn asks for wake-ups after the given delays. Each request replaces the one before. wakeIn
-// returns the time of the last request.
+// returns the time at which it made the last request.
 func (b *bench) wakeIn(delays ...env.Time) (now env.Time) {
 	b.host.Do(func() {
 		for _, delay := range delays {

@@ -21,8 +21,8 @@ var noise = func() []byte {
 	return b
 }()
 
-// record returns the partition and the value of record i. The value is a slice of noise, and must
-// not be modified.
+// record returns the partition and the value of record i. The value points into a shared buffer of
+// random bytes, and must not be modified.
 func (t *trial) record(i int) (int32, []byte) {
 	size, partitions := t.options.RecordBytes, int(t.options.Partitions)
 	at := i * size % (len(noise) - size)
