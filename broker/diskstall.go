@@ -21,7 +21,8 @@ type diskStall struct {
 }
 
 // watch is called once a tick. When a sync has taken StallTicks, the node hands over the leadership
-// of all its groups. After twice that time it freezes the groups that it still leads.
+// of all its groups. After twice that time it stops the ticks and messages of the groups that it
+// still leads, so that the other replicas elect a new leader.
 func (s *diskStall) watch() {
 	batch, waiting := s.journal.Oldest()
 	if !waiting || batch != s.batch {

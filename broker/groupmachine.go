@@ -68,7 +68,7 @@ func (m groupMachine) LogStart() api.Offset {
 	return start
 }
 
-// becomePartition makes the raft group a partition with records.
+// becomePartition sets the raft group's state machine to that of an ordinary topic partition.
 func (g *group) becomePartition(state *partition.State) {
 	g.partition, g.shard = newPartitionMachine(g, state), nil
 }

@@ -46,7 +46,8 @@ func TestConsumerGroups(t *testing.T) {
 		c.ok(func() *api.Request { return produce("t", 0, records(t, batch.NoProducer, "x")) }, three...)
 	}
 	c.ok(committing(a, 2, a.GetKeeps()[0]), three...)
-	// The coordinator's node is a follower of t/0, and needs two ticks to learn of the last commit.
+	// The coordinator's node is a follower of partition t/0, and needs two ticks to learn the
+	// partition's latest raft commit index.
 	c.Run(2 * broker.DefaultConfig().Tick)
 	want("behind", broker.ConsumerGroupView{State: broker.GroupStable, Members: 1, Lag: 3})
 	b := c.ok(joining("b"), three...).GetMembership()

@@ -17,8 +17,8 @@ type memoryShares struct {
 	// fetches limits the records that fetches are reading from the disk. At the limit, further
 	// fetches queue.
 	fetches int
-	// recovery limits the size of one journal read at startup. The other three shares add up to all
-	// of the memory, but the share of the fetches is still unused at that time.
+	// recovery limits the size of one journal read at startup. The three limits above already add
+	// up to MemoryBytes, so recovery borrows the memory for fetches, which is unused at startup.
 	recovery int
 }
 

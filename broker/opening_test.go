@@ -39,7 +39,8 @@ func (r *reads) most() (most int) {
 	return most
 }
 
-// watchReads restarts a node, without a scrub, and records its reads.
+// watchReads restarts a node and records its segment reads. It disables background checksum
+// verification, which would add reads of its own.
 func (c *cluster) watchReads(name env.Endpoint) *reads {
 	c.Hosts[name].Kill()
 	seen := &reads{}

@@ -49,7 +49,7 @@ func (n *Node) Pause(times int, then func()) { n.host.RetryLater(times, then) }
 // Deprecated: only replicas call it.
 func (n *Node) Transmit(group api.GroupID, m *raftpb.Message) { n.host.Transmit(group, m) }
 
-// Waits does what NeedsLog of replica.Copier does.
+// Waits is equivalent to replica.Copier.NeedsLog.
 //
 // Deprecated: only replicas call it.
 func (n *Node) Waits(id api.GroupID) bool { return n.host.NeedsLog(id) }

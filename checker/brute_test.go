@@ -36,9 +36,9 @@ func bruteLegal(h *histories.History) bool {
 	return b.search(make([]bool, len(b.operations)), nil)
 }
 
-// search extends a partial order: done marks the operations placed so far, and log is the log after
-// them. It tries every operation that can come next, and reports whether one of them leads to a
-// legal order of all operations.
+// search tries to complete a sequence of operations: done marks the operations placed so far, and
+// log is the log after them. It tries every operation that can come next, and reports whether one
+// of them leads to a legal order of all operations.
 func (b *brute) search(done []bool, log []histories.Value) bool {
 	key := fmt.Sprint(done, log)
 	if b.dead[key] {

@@ -20,12 +20,12 @@ type progress struct {
 	handed  []*histories.Operation
 	// spells are the periods in which members owned the partition, in order of their start.
 	spells []spell
-	// spellsOf[m] has the indexes of member m's spells.
+	// spellsOf maps a member id to that member's periods of ownership, as indexes into spells.
 	spellsOf map[uint64][]int
-	// The field processed has the members' notes of how far they have processed the partition.
+	// The field processed lists the offsets up to which members reported having processed records.
 	processed []mark
-	// tells: the history has Processed notes for this group. Without them, a record counts as
-	// processed when a member receives it.
+	// The field tells is true if the history has Processed events for this group. Without them, a
+	// record counts as processed when a member receives it.
 	tells bool
 	// The field known has the offsets that were certainly committed. asked[o] is the event that
 	// invoked the first commit of offset o; failed commits do not count.
@@ -41,12 +41,12 @@ type commit struct {
 	offset api.Offset
 }
 
-// spell is a period in which a member owns the partition: from the note Assigned to the note
-// Revoked or Lost.
+// spell is a period in which a member owns the partition: from an Assigned event to the matching
+// Revoked or Lost event.
 type spell struct {
 	member uint64
-	// The field ended is histories.Never if the history has no note of the spell's end, because the
-	// member died or the run was over.
+	// The field ended is histories.Never if the history does not record the end of the ownership,
+	// because the member died or the run was over.
 	began, ended histories.Index
 	lost         bool
 	// The field from is the offset at which the member started to read; the field done is one past
@@ -56,7 +56,8 @@ type spell struct {
 	committed bool
 }
 
-// gatherGroups collects the operations and notes of consumer groups, by group and partition.
+// gatherGroups collects the operations of consumer groups and their members' events (Assigned,
+// Processed, Revoked, Lost), by group and partition.
 func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 	type place struct {
 		group string
@@ -223,7 +224,7 @@ func (p *progress) checkOwners() {
 	}
 }
 
-// checkNeverEnded checks owners for which the history has no Revoked or Lost note. A takeover from
+// checkNeverEnded checks owners for which the history has no Revoked or Lost event. A takeover from
 // such an owner is legal only if it has died, so a fetch by it after the takeover is an anomaly.
 func (p *progress) checkNeverEnded() {
 	reported := make(map[*spell]bool)
@@ -286,8 +287,9 @@ func (p *progress) checkCommits() {
 	}
 }
 
-// setsFirstOffset reports whether a commit sets the group's first offset. If the group has no
-// committed offset, a member commits the start that its reset policy gives, before it reads.
+// setsFirstOffset reports whether a commit initializes the group's offset. If the group has no
+// committed offset, a member picks a start offset by its reset policy (earliest or latest), and
+// commits it before reading.
 func (p *progress) setsFirstOffset(c *commit) bool {
 	if known := p.known.lastBefore(c.Invoked); known.offset >= 0 && known.offset != c.offset {
 		return false
@@ -433,9 +435,9 @@ func fetchedRecords(o *histories.Operation) []histories.Record {
 	return o.Answer.Records
 }
 
-// mayBeTrimmed returns the highest log start that is possible. It assumes that every delete of
-// unknown outcome took effect. If one of these deletes all records, the result is unbounded
-// (noMost).
+// mayBeTrimmed returns an upper bound on the log start offset, by assuming that every DeleteRecords
+// of unknown outcome took effect. If one of them asked to delete all records, there is no bound,
+// and the result is the maximum offset.
 func (p *partition) mayBeTrimmed() api.Offset {
 	start := p.highestLogStart()
 	for _, o := range p.deletes {

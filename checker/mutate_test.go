@@ -15,8 +15,8 @@ import (
 // mutation makes a legal history of one partition illegal in one way.
 type mutation struct {
 	name string
-	// apply changes the history and the facts. It returns false if this history has nothing that
-	// the mutation can change.
+	// apply changes the history and the log contents that go with it. It returns false if this
+	// history has nothing that the mutation can change.
 	apply func(m *mutator) bool
 	// want: the anomalies that the checker must report.
 	// also: further anomalies that it may report.

@@ -19,14 +19,15 @@ const (
 	// exponentially with the number of concurrent operations, so it is limited to mostRaw
 	// operations.
 	mostRaw = 120
-	// At most mostRawWild operations of a raw search are produces with an unknown offset.
+	// rawSearch skips a partition with more than mostRawWild produces whose offset is unknown.
 	mostRawWild = 6
 	// A search of n operations may take stepsAtLeast + n*stepsPerOperation steps.
 	stepsPerOperation = 20
 	stepsAtLeast      = 500_000
 	// Porcupine searches a large partition in pieces of pieceSize operations. A piece can be
 	// longer, because operations with the same call time stay together. Porcupine's memory grows
-	// with the square of a piece's length, so a piece above mostPiece (200 MB) is not searched.
+	// with the square of a piece's length, so a piece of more than mostPiece operations, which
+	// would need over 200 MB, is not searched.
 	pieceSize = 100
 	mostPiece = 40_000
 )
@@ -45,8 +46,8 @@ type move struct {
 }
 
 // model returns porcupine's model of a log whose end is initially at the offset begin. The function
-// free reports whether a produce with an unknown offset may take a given offset. Each step lowers
-// the budget by 1.
+// free reports whether a produce with an unknown offset may take a given offset. Each step of the
+// search decrements *budget; once that is used up, all steps fail.
 func model(begin api.Offset, free func(api.Offset) bool, budget *int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return begin },
@@ -66,8 +67,8 @@ func model(begin api.Offset, free func(api.Offset) bool, budget *int) porcupine.
 	}
 }
 
-// apply carries out the move on a log that ends at a given offset. It returns the new end, and
-// whether the move is possible.
+// apply applies the operation to a log with the given end offset. It returns the new end offset,
+// and whether the operation is legal at that point.
 func (m *move) apply(end api.Offset, free func(api.Offset) bool) (api.Offset, bool) {
 	switch {
 	case m.size == 0:
@@ -136,8 +137,8 @@ func (p *partition) searchFrom(begin api.Offset, list []porcupine.Operation, fre
 	return p.searchWithin(&left, begin, list, free)
 }
 
-// searchWithin runs porcupine with the steps that are left of a budget, and subtracts those that it
-// takes.
+// searchWithin runs porcupine for at most *left search steps, and subtracts the steps it took from
+// *left.
 func (p *partition) searchWithin(left *int, begin api.Offset, list []porcupine.Operation, free func(api.Offset) bool) Judgement {
 	budget := *left
 	legal := porcupine.CheckOperations(model(begin, free, left), list)
@@ -151,21 +152,21 @@ func (p *partition) searchWithin(left *int, begin api.Offset, list []porcupine.O
 	return Illegal
 }
 
-// searchPieces runs porcupine piece by piece on operations whose intervals were narrowed by
-// tighten. The log begins empty. The list is cut by call time: a piece has the operations called up
-// to some moment, the next piece those called after it.
+// searchPieces sorts the operations by call time, splits them into consecutive pieces, and runs
+// porcupine on each piece in turn, starting from an empty log. The function tighten must already
+// have narrowed the operations' time intervals.
 //
 // The result is the same as for the whole log. First, the pieces allow no wrong order: each
 // operation of the second piece is called after all those of the first, so it can take effect after
 // them.
 //
-// Second, no legal order is lost. Let r be the end of the log after the first piece. After tighten,
+// Second, no legal order is lost. Let r be the log end offset after the first piece. After tighten,
 // appends are called in order of their offsets, so those of the first piece come before those of
-// the second. A read that must have seen an end below r is called no later than the last append
-// before r, so it is in the first piece. A read that must have seen an end above r is called no
-// earlier than the first append after r, so it is in the second piece. Every other read may have
-// seen r. If a legal order of the whole log has such a read on the wrong side of r, the read can be
-// moved to r.
+// the second. A read that must have seen an end offset below r is called no later than the last
+// append before r, so it is in the first piece. A read that must have seen an end offset above r is
+// called no earlier than the first append after r, so it is in the second piece. Every other read
+// may have seen r. If a legal order of the whole log has such a read on the wrong side of r, the
+// read can be moved to r.
 func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 	slices.SortStableFunc(list, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	left := stepsAtLeast + stepsPerOperation*len(list)
@@ -200,9 +201,10 @@ func pieceLength(list []porcupine.Operation) int {
 	return n
 }
 
-// secondOpinion returns porcupine's judgement of the partition. That is raw, the result of
-// rawSearch, if raw is conclusive. Otherwise porcupine searches a simplified history, in which
-// every produce has an offset (see fillHoles) and operations overlap less (see tighten).
+// secondOpinion returns porcupine's judgement of the partition. If the search of the unmodified
+// history was conclusive, it returns that result (raw). Otherwise porcupine searches a simplified
+// history, in which every produce has an offset (see fillHoles) and operations overlap less (see
+// tighten).
 func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {
 	if raw == Linearizable || raw == Illegal {
 		p.report.Raw = true
@@ -218,8 +220,8 @@ func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {
 // tighten narrows the interval of every operation to the time in which it can have taken effect.
 // Offsets give a partial order of the operations (see rank). An operation takes effect after all
 // its predecessors in this order were invoked, and before any successor returned. tighten returns
-// false if an interval becomes empty, or if no end of the log fits a read. Then the history is
-// illegal.
+// false if an interval becomes empty, or if a read's result matches no possible log end offset.
+// Then the history is illegal.
 func (p *partition) tighten(list []porcupine.Operation) bool {
 	type entry struct {
 		low, high    rank

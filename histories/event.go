@@ -19,8 +19,8 @@ type Time int64
 // Process is the number of a client process. The first client process of a run has number 0.
 type Process int64
 
-// Nemesis is the process number of all notes. Jepsen uses this name for the process that injects
-// faults.
+// Nemesis is the process number of events that belong to no client operation, such as faults.
+// Jepsen uses this name for the process that injects faults.
 const Nemesis Process = -1
 
 // Value is the number that a record carries. Each record that clients send carries a different
@@ -33,7 +33,8 @@ const Unreadable Value = -1
 // NoOffset stands for an offset that the client was not told.
 const NoOffset api.Offset = -1
 
-// Kind says whether an event begins an operation, ends it, or is a note.
+// Kind says whether an event begins an operation, ends it, or is a standalone note, such as a fault
+// or a change of leader.
 type Kind uint8
 
 // Kinds of events.
@@ -55,10 +56,11 @@ var kindNames = [...]string{Invoke: "invoke", Ok: "ok", Fail: "fail", Info: "inf
 // String returns the kind's name as it is written in a history.
 func (k Kind) String() string { return name(kindNames[:], int(k)) }
 
-// Op is the kind of an operation or a note.
+// Op says what an event is about: a client operation such as Produce, or an occurrence such as
+// Fault.
 type Op uint8
 
-// The operations come first, then the kinds of notes.
+// Values of Op. Client operations come first; those from Fault on are for standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -96,7 +98,7 @@ var opNames = [...]string{
 // String returns the operation's name as it is written in a history.
 func (o Op) String() string { return name(opNames[:], int(o)) }
 
-// Phase tells whether a note marks the beginning or the end of a fault.
+// Phase tells whether an event marks the beginning or the end of a fault.
 type Phase uint8
 
 // Phases of a fault.

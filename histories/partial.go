@@ -2,8 +2,8 @@ package histories
 
 import "github.com/reprise-mq/reprise/broker/api"
 
-// ProcessedBefore adds a note: the member has processed its records of a partition below an offset,
-// but not yet the later ones.
+// ProcessedBefore records in the history that the member has processed a partition's records below
+// the given offset, but not yet the later ones.
 func (m *Member) ProcessedBefore(at Time, topic string, partition api.Partition, offset api.Offset) {
 	s := m.Reads(topic, partition)
 	if s == nil || offset <= s.done || offset > s.next {

@@ -61,8 +61,8 @@ func TestBadLines(t *testing.T) {
 	}
 }
 
-// An editor or a shell may change a file's encoding, line ends or numbers. The history is then
-// still read as the same events.
+// An editor or a shell may change a file's encoding, line endings or number notation (5.0 for 5).
+// The history is then still read as the same events.
 func TestFilesAsSaved(t *testing.T) {
 	const clean = sendLine + sentLine
 	want, err := histories.Read(strings.NewReader(clean))
@@ -85,8 +85,8 @@ func TestFilesAsSaved(t *testing.T) {
 	}
 }
 
-// Operations returns each operation with its answer. An operation with an unknown outcome has the
-// deadline Never.
+// Operations returns each operation with its answer. An operation with an unknown outcome may take
+// effect at any later time, so its Deadline is Never.
 func TestOperations(t *testing.T) {
 	var h histories.History
 	r := histories.NewRecorder(h.Append)

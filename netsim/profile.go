@@ -28,8 +28,9 @@ type Profile struct {
 	// BytesPerSecond is the bandwidth of each direction of a link. 0 means unlimited.
 	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
 
-	// Loss, Duplicate, Reorder and Damage are chances on peer links. A reordered message or a
-	// second copy is delayed by up to ReorderLimit, so later messages may overtake it.
+	// Loss, Duplicate, Reorder and Damage are probabilities, per million messages between nodes. A
+	// reordered message or a second copy is delayed by up to ReorderLimit, so later messages may
+	// overtake it.
 	Loss         int64 `json:"loss,omitempty"`
 	Duplicate    int64 `json:"duplicate,omitempty"`
 	Reorder      int64 `json:"reorder,omitempty"`

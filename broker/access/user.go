@@ -88,6 +88,7 @@ type View struct {
 	// Users are in the order of their names, and Rules in the order of Rule.Compare.
 	Users []User
 	Rules []Rule
-	// Decoy is a secret. Nodes use it to make up credentials for users that do not exist.
+	// Decoy is the secret from which nodes derive fake credentials for unknown user names, so that
+	// a login attempt does not reveal whether a user exists.
 	Decoy string
 }

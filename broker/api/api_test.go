@@ -78,9 +78,9 @@ func heartbeats(beats, answers int) *Message {
 	return &Message{Body: &Message_Peer{Peer: peer}}
 }
 
-// A PeerBatch flattens its heartbeats into one list of integers, HeartbeatNumbers for each, and its
-// heartbeat answers likewise. DecodeFrame must reject a frame if either list ends in a partial
-// item.
+// A PeerBatch encodes its heartbeats as one flat list, with a fixed number of integers per
+// heartbeat. Heartbeat responses are encoded the same way. DecodeFrame must reject a frame if
+// either list ends in the middle of an item.
 func TestHalfAHeartbeatIsNoFrame(t *testing.T) {
 	for beats := range 2*HeartbeatNumbers + 1 {
 		for answers := range 2*HeartbeatAnswerNumbers + 1 {

@@ -68,8 +68,8 @@ type Sequence int32
 // during an upgrade.
 type Level uint64
 
-// HighestLevel is the highest level that this release knows. Releases that report no level know
-// level 0.
+// HighestLevel is the highest cluster level (log format version) that this release supports. A
+// release that reports no level supports only level 0.
 const HighestLevel Level = 1
 
 // Milliseconds of the wall clock since the Unix epoch.

@@ -21,7 +21,7 @@ type cursor struct {
 func (c *cursor) open(offsetDelta int32) api.Milliseconds {
 	length := c.number()
 	c.end = c.at + length
-	if length == 0 || c.data[c.at] != 0 { // the attributes
+	if length == 0 || c.data[c.at] != 0 { // a record begins with an attributes byte, always 0
 		c.fail()
 		return 0
 	}

@@ -101,9 +101,9 @@ type Client struct {
 	mu sync.Mutex
 	// spread has a partitioner for each topic. It chooses the partition of records that name none.
 	spread map[string]*partitioner
-	// told holds, by topic name and partition, the topic's id at the time when the client last
-	// returned an offset. With it the client notices if a caller passes that offset back after the
-	// topic was deleted and created again.
+	// The field told maps a topic name and partition to the id that the topic had when the client
+	// last returned an offset of that partition. It lets the client detect a stale offset: one that
+	// a caller passes back after the topic was deleted and created again.
 	told map[string]map[int32]api.TopicID
 }
 
@@ -165,9 +165,9 @@ func (c *Client) trouble(with env.Endpoint) (why string, lasting bool) {
 	return t.Why, t.Lasting
 }
 
-// coreBuffer is the core's own limit for buffered bytes. It is twice the budget (Config.Buffer) or
-// twice the largest batch, whichever is more, so that the core has room for every produce that the
-// budget admits.
+// coreBuffer returns the limit on buffered bytes for the underlying core.Client, given
+// Config.Buffer as budget. The limit is twice the budget or twice the largest batch, whichever is
+// more, so that core.Client has room for every produce that Config.Buffer admits.
 func coreBuffer(budget int) int {
 	return 2 * max(min(budget, math.MaxInt/2), batch.MaxBytes)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// One call appends records with many keys, and waits until all are safe.
+// One call appends records with many keys, and waits until all are acknowledged.
 func Example_produceBatch() {
 	withOrders(produceBatch)
 	// Output: 100 orders are safe

@@ -23,7 +23,7 @@ type (
 
 	// TopicPartition is a partition of a topic.
 	TopicPartition = core.TopicPartition
-	// AssignedPartition is a partition that a member of a group got.
+	// AssignedPartition is a partition that was assigned to a member of a consumer group.
 	AssignedPartition = core.AssignedPartition
 	// DisplacedPartition is a partition in which a consumer group could not resume at its offset,
 	// for example because the records there were deleted.

@@ -249,7 +249,7 @@ func TestCommitUnderWayAtClose(t *testing.T) {
 	}
 }
 
-// If the program has no client, Subscribe makes one. The member's Close also closes that client.
+// The package-level Subscribe creates its own Client. Closing the subscription closes that client.
 func TestSubscribeWithoutClient(t *testing.T) {
 	k, _ := groupCluster(t)
 	ctx := within(t, time.Minute)

@@ -43,8 +43,8 @@ func (l *large) join(token string, id MemberID, assignor Assignor, topics []stri
 	return l.do(EncodeJoin(tag, now, name, Join{Member: id, Token: token, Session: 10_000, Rebalance: 60_000, Assignor: assignor, Topics: topics}))
 }
 
-// catalogueOf returns a catalogue and the names of its topics. All topics have the same number of
-// partitions.
+// catalogueOf returns the metadata and the names of the given number of generated topics, each with
+// the given number of partitions.
 func catalogueOf(topics, partitions int) (Catalogue, []string) {
 	c, names := Catalogue{Version: 1}, []string(nil)
 	for n := range topics {
@@ -82,8 +82,9 @@ func TestLargeGroups(t *testing.T) {
 	}
 }
 
-// This test times the assignment for 400 members, each subscribed to a different pseudo-random half
-// of the topics (the primes only scramble). Range runs first, then Sticky.
+// This test times the partition assignment for 400 members, each subscribed to a different
+// pseudo-random half of the topics. It uses the Range assignor first, then Sticky. The prime
+// numbers in the code are just a cheap hash.
 func TestLargeGroupOfManyMinds(t *testing.T) {
 	const members, topics, partitions = 400, 400, 100
 	l := &large{T: t, State: New(0, 1<<20)}

@@ -134,7 +134,7 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-// readLevel reads the head of a saved state, and its level.
+// readLevel reads the header of a saved state, and returns the cluster level recorded in it.
 func readLevel(r *codec.Reader) (api.Level, error) {
 	switch mark, version := r.Byte(), r.Byte(); {
 	case mark != stateMark:

@@ -9,13 +9,15 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// largeBytes is the minimum size of entry data that a draft references instead of copying.
+// largeBytes is the size from which an entry's data is referenced, not copied, while a journal
+// batch is being built.
 const largeBytes = 1 << 10
 
-// draft is a batch that is still being gathered. The data of large entries is copied only once,
-// when seal puts it into sectors.
+// draft is a journal batch under construction. It only references the data of large entries, so
+// that this data is copied just once, when the method seal encodes the batch for the disk.
 type draft struct {
-	// plain has room for the header, and then the records without the data of large entries.
+	// The field plain holds the batch as encoded so far: space reserved for the header, followed by
+	// the records. The data of large entries is left out.
 	plain []byte
 	// inserts has the data of the large entries, in order. insertedBytes is their total length.
 	inserts       []insert
@@ -49,7 +51,8 @@ func (d *draft) appendData(b, data []byte) []byte {
 	return b
 }
 
-// pieces yields the bytes of the batch in order, from a position in its header on.
+// pieces yields the encoded batch as consecutive slices. It starts at the given byte offset, which
+// must lie within the batch header.
 func (d *draft) pieces(from int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, in := range d.inserts {
@@ -62,7 +65,8 @@ func (d *draft) pieces(from int) iter.Seq[[]byte] {
 	}
 }
 
-// seal completes the batch, and returns it in tagged sectors. It overwrites the memory of buffer.
+// seal fills in the batch header, and returns the batch in its on-disk form: whole sectors, each
+// beginning with a tag byte that says whether it is the batch's first. It overwrites buffer.
 func (d *draft) seal(buffer []byte, h Header) []byte {
 	d.writeHeader(h)
 	size := int(sectors(d.size()))

@@ -34,7 +34,7 @@ type machine struct {
 	settled  int
 	later    []Update
 	promised int // number of updates that must survive a crash
-	relied   int // number of updates that must be synced before the next call of done
+	relied   int // number of updates that must be durable when the last Append calls back
 	term     api.Term
 }
 
@@ -56,7 +56,8 @@ func newMachine(t *rapid.T, marks map[string]int) *machine {
 	return m
 }
 
-// open opens the journal, with crashes on the way, and compares it with the model.
+// open opens the journal and compares it with the model. At random, it crashes in the middle of
+// recovery and starts over.
 func (m *machine) open(t *rapid.T) {
 	for {
 		var err error

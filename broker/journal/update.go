@@ -37,8 +37,8 @@ type Checkpoint struct {
 // effect in the order of the fields.
 type Update struct {
 	Group api.GroupID
-	// reset: an image begins with this update, so the group's earlier updates are void. Only the
-	// journal itself sets this field.
+	// reset is true if this update begins a full copy of the group's state, which supersedes all of
+	// the group's earlier updates. Only the journal itself sets this field.
 	reset   bool
 	Install *Install
 	Hard    *HardState
@@ -46,15 +46,16 @@ type Update struct {
 	// first of these indexes on.
 	Entries    []*raftpb.Entry
 	Checkpoint *Checkpoint
-	// Destroyed, if not 0, is the id of a replica that was destroyed for good. The image then keeps
-	// only this id. But if the group already has a newer replica here, the rest of the image stays.
+	// Destroyed, if not 0, is the id of a replica that was permanently removed. The journal records
+	// the id and discards the rest of the group's state, unless the group already has a newer
+	// replica on this node.
 	Destroyed api.ReplicaID
-	// Forget: the group's topic is deleted. The journal then removes the group's whole image, even
-	// the id of the destroyed replica.
+	// Forget means that the group's topic was deleted. The journal then discards all of the group's
+	// state, even the id of the destroyed replica.
 	Forget bool
 }
 
-// A record's field byte has one of these bits for each field that the record contains.
+// Bits of the flags byte in an encoded Update. Each says that the corresponding field is present.
 const (
 	hasInstall = 1 << iota
 	hasHard

@@ -101,7 +101,7 @@ func appendView(b []byte, v *access.View) []byte {
 	return appendRules(b, v.Rules)
 }
 
-// readView reads what appendView has written. Users and ACLs must be in ascending order.
+// readView decodes the users and ACLs of a saved state into v. Both lists must be sorted.
 func (r *loader) readView(v *access.View) {
 	const leastBytes = 5
 	f := fields{r.Reader}

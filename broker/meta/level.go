@@ -5,11 +5,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
-// raise is the command that gives the cluster a higher level.
+// raise is the command that raises the cluster level, the format version of the cluster's logs.
 type raise struct {
 	level api.Level
-	// last is the highest node id when the leader checked that all nodes support the new level. If
-	// a node has joined since, the command is refused, because that node was not checked.
+	// last is the highest node id when the leader checked that all nodes support the new cluster
+	// level. If a node has joined since, the command is refused, because that node was not checked.
 	last api.NodeID
 }
 
@@ -17,8 +17,8 @@ type raise struct {
 // other raft groups follow this level.
 func (s *State) Level() api.Level { return s.level }
 
-// EncodeRaise makes the command that raises the cluster's level. Call it only when every node has
-// told the leader that it knows the new level.
+// EncodeRaise encodes the command that raises the cluster level. Call it only when every node has
+// told the leader that it supports the new level.
 func (s *State) EncodeRaise(tag Tag, now api.Milliseconds, level api.Level) []byte {
 	b := command.Append(nil, command.Head{Kind: kindRaise, Tag: tag, Now: now})
 	return appendNumbers(b, uint64(level), uint64(s.lastNode))

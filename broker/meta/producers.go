@@ -16,8 +16,8 @@ const MaxProducers = 100_000
 // time counts from when the producer last got a new epoch.
 type producers struct {
 	logclock.Table[api.ProducerID, api.Epoch]
-	// forgotten is the highest epoch of all forgotten producers. If a producer is not in the table,
-	// its epoch is not higher than this.
+	// forgotten is the highest epoch of any producer evicted from the table. It is an upper bound
+	// on the epoch of every producer that is not in the table.
 	forgotten api.Epoch
 }
 
@@ -44,8 +44,9 @@ func (t *producers) epochs(id api.ProducerID) (low, high api.Epoch) {
 // previous epoch.
 //
 // No pair of id and epoch is ever given out twice. Otherwise a producer's new batch could be taken
-// for a duplicate of an older producer's batch. So a forgotten id gets a higher epoch than all
-// forgotten producers had. When the epochs of an id run out, a new id is given out.
+// for a duplicate of an older producer's batch. So an id that is not in the table of producers gets
+// a higher epoch than any producer evicted from that table had. When the epochs of an id run out, a
+// new id is given out.
 func (s *State) initProducer(r *api.InitProducerRequest) *api.Response {
 	id, epoch := api.ProducerID(r.ProducerId), api.Epoch(r.Epoch)
 	if id > s.lastProducer {
@@ -75,8 +76,8 @@ func (t *producers) append(b []byte) []byte {
 	return b
 }
 
-// readProducers reads the producers of a saved state. last is the highest producer id given out.
-// now is the time of the log's clock.
+// readProducers decodes the producer table of a saved state, and reports whether it is valid. No
+// producer's id may exceed last, and no producer's time of last use may be later than now.
 func readProducers(r *codec.Reader, last api.ProducerID, now api.Milliseconds) (producers, bool) {
 	const leastBytes = 3
 	t := newProducers()

@@ -23,7 +23,7 @@ type Driver struct {
 	inbox  *inbox
 	start  sync.Once
 	stop   sync.Once
-	ended  chan struct{} // closed after the last call of the process
+	ended  chan struct{} // closed once the driver will make no more calls to the process
 	waking []chan struct{}
 }
 
@@ -46,8 +46,8 @@ func (d *Driver) Start(p env.Process) {
 	d.start.Do(func() { go d.run(p) })
 }
 
-// Stop waits for the burst under way, and then makes no more calls to the process. It drops events
-// that still wait. The process itself must not call Stop.
+// Stop lets the process finish its current batch of events, and then makes no more calls to it.
+// Events that are still queued are dropped. The process itself must not call Stop.
 func (d *Driver) Stop() {
 	d.stop.Do(func() {
 		d.inbox.close()

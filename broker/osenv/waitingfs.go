@@ -61,7 +61,7 @@ func (p *waitingFS) Open(name string, create bool) (file File, size int64, err e
 	return file, size, err
 }
 
-// MakeFolder may have to wait, too, because it must open the folder above the new one.
+// MakeFolder may have to wait for a free file descriptor, because it opens the parent folder.
 func (p *waitingFS) MakeFolder(name string) error {
 	return p.wait(func() error { return p.FS.MakeFolder(name) })
 }

@@ -53,12 +53,12 @@ func TestGolden(t *testing.T) {
 		{"no limits", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, NoLimit, NoLimit}), "01040102e80703040000"},
 		{"new state", New(0, 1<<20).Save(), "02" + "00808040" + "0000" + "0000" + "0000" + "00" + "00" + "00"},
 		{"state", apply(example()...).Save(),
-			"02" + "05c8010000" + // settings of version 5: segments of 200 bytes, and no limit
-				"04d301f8a895ffbc31e9d403" + // start 4, end 211, the clock
-				"c801" + "03" + // log age 200 ms; three spans (units of retention) follow
-				"02" + "00" + "00" + "f401" + "00" + // span up to offset 6: four batches, 244 bytes
-				"04" + "00" + "00" + "f401" + "00" + // span up to offset 10: four more batches
-				"c901" + "64" + "c801" + "7a" + "e807" + // up to 211: ages 100-200, time stamp 1000
+			"02" + "05c8010000" + // settings version 5: 200-byte segments, unlimited retention
+				"04d301f8a895ffbc31e9d403" + // log start 4, log end 211, the log's clock
+				"c801" + "03" + // log age 200 ms; retention tracks three offset ranges:
+				"02" + "00" + "00" + "f401" + "00" + // up to offset 6: four batches, 244 bytes
+				"04" + "00" + "00" + "f401" + "00" + // up to offset 10: four more batches
+				"c901" + "64" + "c801" + "7a" + "e807" + // up to offset 211, written at 100-200 ms
 				"02" + // two producers
 				"01e9d403000001c8010a" + // producer 1 comes first: it has been idle longest
 				"ac02e9d403020305010601070108010901d201"}, // producer 300, epoch 2, from sequence 3
@@ -114,7 +114,8 @@ func TestRestoreRefuses(t *testing.T) {
 	if !bytes.Equal(good.Save(), saved) {
 		t.Error("a refused state left a trace")
 	}
-	// state encodes a state with no settings and an age of 0.
+	// state encodes the beginning of a saved state: the given log start and end offsets, and zero
+	// for the settings and times.
 	state := func(start, end byte) []byte { return []byte{versionWithoutLevel, 0, 0, 0, 0, start, end, 0, 0, 0} }
 	producers := func(list ...uint64) []byte {
 		b := append(state(0, 10), 1, 10, 0, 0, 1, 0)

@@ -25,10 +25,10 @@ type modelLog struct {
 
 type modelAppended struct{ end, age, time int64 }
 
-// checkLogStart checks got, the log start after a command. Retention may drop a batch once it is
-// past the time or size limit (mayGo), and must have dropped it once it is past the limit by a
-// margin (mustGo). If the command was a trim, before is its argument: an offset, or -1 for the end
-// of the log. Otherwise before is 0.
+// checkLogStart checks the log start offset (got) after a command. Retention may drop a batch once
+// it is past the time or size limit, and must have dropped it once it is past the limit by a
+// margin. For a DeleteRecords command, the last parameter is the requested offset, or -1 for the
+// end of the log. For other commands it is 0.
 func (m *model) checkLogStart(t *rapid.T, got api.Offset, before int64) {
 	start := m.start
 	if before == -1 {
@@ -111,7 +111,7 @@ func TestSpansAreBounded(t *testing.T) {
 	}
 }
 
-// Neither the wall clock of the leader nor the time stamps of records make a log older.
+// Time-based retention depends neither on the leader's wall clock nor on the records' time stamps.
 func TestRetentionKnowsNoWallClock(t *testing.T) {
 	s := New(0, 1<<20)
 	s.Apply(EncodeSettings(Tag{}, 0, Settings{Version: 1, SegmentBytes: 1 << 20, RetentionTime: 1000, RetentionBytes: NoLimit}))

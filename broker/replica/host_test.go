@@ -163,7 +163,7 @@ func (d stallingDisk) Sync(ticket env.Ticket, name string) {
 	}
 }
 
-// process passes the results of disk calls to the files.Files of the node's current process.
+// process is an env.Process that forwards disk completions to a files.Files.
 type process struct {
 	env.Process
 	files *files.Files

@@ -13,7 +13,7 @@ import (
 )
 
 // Pump carries out what raft has ready: it sends messages, gives new entries to the journal, and
-// applies committed entries to the machine. The host calls Pump once after a burst of events.
+// applies committed entries to the state machine. The host calls Pump once after a burst of events.
 func (r *Replica) Pump() {
 	if r.closed {
 		return
@@ -114,8 +114,8 @@ func (r *Replica) transmit(m *raftpb.Message) {
 	}
 }
 
-// apply runs committed entries through the machine and appends them to the segments. The segments
-// need no sync, because the journal keeps the entries until a checkpoint.
+// apply runs committed entries through the state machine and appends them to the segments. The
+// segments need no sync, because the journal keeps the entries until a checkpoint.
 func (r *Replica) apply(m *raftpb.Message) {
 	for _, entry := range m.GetEntries() {
 		r.applyEntry(entry)

@@ -69,8 +69,8 @@ func (l line) String() string {
 	return strings.Join(append([]string{l.who, l.does}, l.with...), " ")
 }
 
-// tell returns the story as text, with or without the steps. If a node does the same several times
-// in a row, tell makes one line of it.
+// tell formats the output lines as text. Details such as syncs and votes are included only if steps
+// is true. Consecutive lines with the same node and action are merged into one.
 func (s story) tell(steps bool) string {
 	var told story
 	for _, l := range s {
@@ -99,8 +99,8 @@ func (n *node) step(does string, with ...string) {
 	n.add(line{who: n.String(), does: does, with: with, step: true})
 }
 
-// add appends a line to the test's output. If the script has set a trap on this line's text, the
-// node named in the trap loses power now.
+// add appends a line to the test's output. A script can schedule a node's power failure for the
+// moment when a given line is printed (n.traps); add triggers that failure.
 func (n *node) add(l line) {
 	if n.dying {
 		return
@@ -113,8 +113,8 @@ func (n *node) add(l line) {
 	}
 }
 
-// tellUpdate adds an output line for each part of a journal update; does is "writes" or "syncs". It
-// adds nothing until the replica is open.
+// tellUpdate adds an output line for each part of a journal update, with the given verb ("writes"
+// or "syncs"). It adds nothing until the replica is open.
 func (n *node) tellUpdate(does string, u journal.Update) {
 	if !n.hasOpenReplica() {
 		return
@@ -219,7 +219,7 @@ func names(ids []uint64) string {
 	return strings.Join(list, " ")
 }
 
-// notes maps the trace events of a replica to the words that the story prints for them.
+// notes maps the names of a replica's trace events to their wording in the test's output.
 var notes = map[string]string{
 	"snapshot copy begun":      "begins to copy the log",
 	"snapshot copy goes on":    "goes on with the copy",
@@ -231,7 +231,7 @@ var notes = map[string]string{
 	"became leader":            "", // no line, because node.Changed prints one
 }
 
-// note adds a line to the story for each trace event of the replica.
+// note adds a line to the test's output for a trace event of the replica.
 func (n *node) note(e trace.Event) {
 	words, known := notes[e.Name]
 	switch {

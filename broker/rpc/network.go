@@ -20,9 +20,9 @@ type Network struct {
 	server  *grpc.Server
 	peers   dialer
 	gate    *gate
-	secure  bool // by TLS
-	// places limits the number of connections. full is called once, when the limit is first
-	// reached.
+	secure  bool // whether the server uses TLS
+	// The field places is the maximum number of open connections. The callback full is called once,
+	// when that limit is first reached.
 	places int
 	full   func()
 	// observer is called for every answered request; nil for none.
@@ -71,10 +71,11 @@ func (n *Network) DialBy(dial func(context.Context, string) (net.Conn, error)) {
 	n.peers.connect = dial
 }
 
-// report tells the Guard that a client or peer was rejected, or that a peer rejects this node.
+// report calls the Guard.Report callback when this node rejects a client or peer, or is rejected by
+// a peer.
 func (n *Network) report(what, who, why string) { n.gate.Report(what, who, why) }
 
-// GuardBy sets the Guard. Call it before Serve.
+// GuardBy configures authentication and authorization. Call it before Serve.
 func (n *Network) GuardBy(g Guard) (err error) {
 	n.gate, err = newGate(g)
 	return err

@@ -6,12 +6,12 @@
 // Between two nodes there are two streams. Each node opens one, and sends all its messages on it,
 // answers included.
 //
-// A single Call is a link of its own, which breaks when the caller gives up.
+// Each unary RPC (Call) is a link of its own, which breaks when the caller gives up.
 //
 // Send only encodes and queues a message, so it never blocks. Each stream has a goroutine that
 // sends the queue in one write, up to a limit. So a busy link has fewer and larger writes. This
-// needs no extra format: several encoded protobuf messages in a row are one message with a longer
-// list.
+// needs no extra framing, because concatenated protobuf messages decode as one message whose
+// repeated field has all their elements.
 //
 // A link may begin with an authentication (see Guard). Then each request is checked against the
 // ACLs. The package retries nothing.
@@ -32,7 +32,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Limits of a link.
+// Limits on messages, queues, streams and connections.
 const (
 	// MaxMessage is the largest size of a message, in bytes. A larger message breaks its link.
 	MaxMessage = 32 << 20
@@ -47,20 +47,20 @@ const (
 	pauseQueued = 8 << 20
 	// maxPending limits the unanswered requests of a client. Further requests fail with OVERLOADED.
 	maxPending = 4096
-	// maxClients limits the links and single calls of clients at a node.
+	// maxClients limits how many client streams and unary RPCs a node serves at once.
 	maxClients = 16384
 	// maxDialed limits the links that a process opens.
 	maxDialed = 1024
 	// maxConnections limits a node's connections from clients and peers.
 	maxConnections = maxClients + maxDialed
-	// maxStreams limits the links and calls on one connection. Further links and calls wait at the
-	// client.
+	// maxStreams limits the concurrent streams and unary RPCs on one connection. Further ones wait
+	// at the client.
 	maxStreams = 128
-	// maxHeaders limits the headers of a link or call, in bytes.
+	// maxHeaders limits the HTTP/2 headers of a stream or unary RPC, in bytes.
 	maxHeaders = 16 << 10
 )
 
-// Times of a link.
+// Timeouts and retry delays.
 const (
 	// dialTimeout is how long a link may take to open. After a timeout, the next link may take
 	// twice as long, up to maxDialTimeout.
@@ -70,8 +70,8 @@ const (
 	// twice as long each time, up to retryMax. If the peer connects to the node, the wait is over.
 	retryMin = 50 * time.Millisecond
 	retryMax = time.Second
-	// An idle link is closed after idleTime at the earliest, and after twice that time at the
-	// latest. A connection is closed idleTime after its last link has ended.
+	// An idle gRPC stream is closed after idleTime at the earliest, and after twice that time at
+	// the latest. The underlying connection is closed idleTime after its last stream has ended.
 	idleTime = time.Minute
 	// drainTime is how long Close waits for clients to take their last answers.
 	drainTime = time.Second
@@ -83,7 +83,7 @@ const (
 	aliveTimeout = 3 * time.Second
 )
 
-// Buffers of a connection, in bytes.
+// Sizes of the HTTP/2 flow-control window and of gRPC's read and write buffers, in bytes.
 const (
 	windowSize = 16 << 20
 	bufferSize = 256 << 10

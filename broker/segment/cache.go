@@ -6,13 +6,14 @@ type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
 
-	// turns is a FIFO queue of the tails that may hold frames; the first is emptied next. bytes is
-	// their total size.
+	// turns is the eviction queue: the per-log caches that may hold frames, with the next one to be
+	// emptied first. bytes is their total size.
 	turns []*tail
 	bytes int
 }
 
-// newTail returns an empty tail. If c is nil, the tail gets a Cache of its own.
+// newTail returns an empty cache for the newest frames of one log, which counts against c's memory
+// limit. If c is nil, it gets a limit of its own.
 func (c *Cache) newTail() *tail {
 	if c == nil {
 		c = &Cache{MaxBytes: tailBytes}
@@ -20,7 +21,8 @@ func (c *Cache) newTail() *tail {
 	return &tail{cache: c}
 }
 
-// charge counts a change in the size of a tail, and empties tails while the cache is too full.
+// charge records that t, the cache of one log, has changed in size by the given number of bytes. It
+// then empties the logs' caches in turn until their total size is within MaxBytes.
 func (c *Cache) charge(t *tail, bytes int) {
 	c.bytes += bytes
 	if !t.listed {

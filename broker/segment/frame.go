@@ -17,7 +17,8 @@ type Kind uint8
 
 // Kinds of frames.
 const (
-	// KindState is the first frame of each segment.
+	// KindState is the first frame of each segment, called its state frame. It holds a snapshot of
+	// the state after all earlier entries.
 	KindState Kind = 1
 	// KindEntry is an entry without records. It takes no offset.
 	KindEntry Kind = 2
@@ -25,19 +26,20 @@ const (
 	KindRecords Kind = 3
 )
 
-// Frame is one entry of the log, or the state at the head of a segment.
+// Frame is the unit of storage in a segment file: either one log entry, or the state snapshot with
+// which each segment begins.
 type Frame struct {
 	Kind Kind
 	Type raftpb.EntryType
-	// Index and Term are those of the entry. A state frame has the index and term of the last entry
-	// before the segment.
+	// Index and Term are those of the entry. The snapshot at the start of a segment (KindState) has
+	// the index and term of the last entry before the segment.
 	Index api.Index
 	Term  api.Term
 	// Base is the offset of the first record. If the frame has no records, Base is the offset of
 	// the next record in the log.
 	Base api.Offset
-	// Count is the number of records. In a state frame, it is the number of entries in the previous
-	// segment.
+	// Count is the number of records. In a segment's first frame (KindState), it is the number of
+	// entries in the previous segment.
 	Count int32
 	// Data is the data of the entry. Do not change it, because the store uses the same memory.
 	Data []byte

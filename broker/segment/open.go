@@ -9,14 +9,15 @@ import (
 
 // Replayer receives the contents of a log while the log is read. An error from it ends the reading.
 type Replayer interface {
-	// RestoreState receives a state, which replaces everything before it.
+	// RestoreState receives the state snapshot at the start of a segment. It supersedes all
+	// snapshots and entries received before.
 	RestoreState(State) error
 	// ApplyFrame receives the next entry.
 	ApplyFrame(Frame) error
 }
 
-// Tail is a Replayer that keeps the last state and the entries after it. They can be replayed
-// later.
+// Tail is a Replayer that keeps the last state snapshot and the entries after it. They can be
+// replayed later.
 type Tail struct {
 	State  State
 	Frames []Frame
@@ -36,14 +37,15 @@ func (t *Tail) ApplyFrame(fr Frame) error {
 
 // Torn says what Open has cut off at the end of a log after a crash.
 type Torn struct {
-	// Any: Open has cut off something above the synced position.
+	// Any is true if Open discarded any data after the position known to be synced.
 	Any bool
-	// State: the state frame of the last segment was bad, so the whole segment was cut off.
+	// State is true if a whole segment was discarded because its first frame, the state snapshot,
+	// was invalid.
 	State bool
 }
 
-// Open opens an existing log. It passes the newest state, and the entries after it, to replayer.
-// Older states and entries may come first.
+// Open opens an existing log. It passes the newest state snapshot, and the entries after it, to
+// replayer. Older snapshots and entries may come first.
 //
 //   - Up to the position synced, everything must be valid. Otherwise the error is ErrDamaged, and
 //     nothing was changed. If synced is zero, only the first state frame must be valid.
@@ -58,8 +60,8 @@ func Open(log Log, synced Position, replayer Replayer, done func(*Store, Torn, e
 	newRecovery(log, synced, replayer, done).start()
 }
 
-// recovery reads the files of a folder, oldest first. In files older than readWholeFrom, it reads
-// only the state frame.
+// recovery reads a log's segment files, oldest first. In files older than readWholeFrom, it reads
+// only the state snapshot at the start, and skips the entries.
 type recovery struct {
 	s      *Store
 	synced Position
@@ -97,7 +99,8 @@ func (r *recovery) listed() {
 		return
 	}
 	if r.synced == (Position{}) {
-		// There is no synced position, so only the first state frame has to be valid.
+		// There is no synced position, so only the first frame of the first segment has to be
+		// valid.
 		r.readWholeFrom, r.foundSyncedEnd = r.found[0].Segment, true
 	} else if !slices.ContainsFunc(r.found, func(f File) bool { return f.Segment == r.synced.Segment }) {
 		r.failAsDamaged("segment %d is missing", r.synced.Segment)
@@ -106,15 +109,15 @@ func (r *recovery) listed() {
 	r.readHeader()
 }
 
-// fileSynced reports whether the state frame of the file being read is known to have been synced.
+// fileSynced reports whether the first frame of the file being read is known to have been synced.
 // That holds for the log's first file, and for all files up to the one with the synced position.
 func (r *recovery) fileSynced() bool {
 	return r.at == 0 || r.found[r.at].Segment <= r.synced.Segment
 }
 
-// readHeader reads the header of the current file's state frame. The frame's data is loaded only if
-// it is needed: to replay this file, or to learn at which indexes new raft terms began in the
-// previous file.
+// readHeader reads the header of the current file's first frame, the state snapshot. The frame's
+// data is loaded only if it is needed: to replay this file, or to learn at which indexes new raft
+// terms began in the previous file.
 func (r *recovery) readHeader() {
 	name := r.name()
 	r.s.f.Load(name, 0, headerBytes, func(data []byte, err error) {
@@ -131,8 +134,9 @@ func (r *recovery) readHeader() {
 	})
 }
 
-// continuesLog reports whether a state frame is the right one. It must belong to the file that is
-// being read, and continue the log where the previous file ends.
+// continuesLog reports whether h is a valid header for the first frame of the current file. The
+// frame must be a state snapshot, match the file's name, and continue the log where the previous
+// file ends.
 func (r *recovery) continuesLog(h *header) bool {
 	file := r.found[r.at]
 	if h.frame.Kind != KindState || h.frame.Index != file.Segment || int64(h.bytes()) > file.Length {
@@ -146,7 +150,7 @@ func (r *recovery) continuesLog(h *header) bool {
 		h.frame.Base >= r.s.next && h.frame.Term >= r.s.lastTerm()
 }
 
-// readStateFrame reads the whole state frame.
+// readStateFrame loads and decodes the state snapshot at the start of the current file.
 func (r *recovery) readStateFrame(h header) {
 	name := r.name()
 	r.s.f.Load(name, headerBytes, h.data, func(data []byte, err error) {
@@ -177,8 +181,8 @@ func (r *recovery) readStateFrame(h header) {
 	})
 }
 
-// matchesPrevious compares a state frame with the frames of the previous segment. If those were not
-// read, it returns true.
+// matchesPrevious reports whether the index, offset and terms in a segment's first frame agree with
+// the entries of the previous segment. If recovery skipped those entries, it returns true.
 func (r *recovery) matchesPrevious(fr *Frame, starts []termStart) bool {
 	if r.at == 0 || r.found[r.at-1].Segment < r.readWholeFrom {
 		return true
@@ -188,8 +192,8 @@ func (r *recovery) matchesPrevious(fr *Frame, starts []termStart) bool {
 		slices.Equal(starts, r.s.startsAbove(before.index))
 }
 
-// addSegment adds a segment to the store. starts, from its state frame, lists the raft terms that
-// began in the previous segment. They are needed only if recovery skipped that segment's entries.
+// addSegment adds a segment to the store. The parameter starts lists the raft terms that began in
+// the previous segment. They are needed only if recovery skipped that segment's entries.
 func (r *recovery) addSegment(h header, starts []termStart) {
 	s, fr := r.s, &h.frame
 	if r.at == 0 {
@@ -201,7 +205,7 @@ func (r *recovery) addSegment(h header, starts []termStart) {
 	s.last, s.next = fr.Index, fr.Base
 }
 
-// readEntries reads the frames after the state frame.
+// readEntries reads the current file's log entries, which follow its state snapshot.
 func (r *recovery) readEntries(state *Frame) {
 	g := r.s.active()
 	if r.beyondSynced(g.state) {
@@ -297,8 +301,9 @@ func (r *recovery) syncedLength(g *segment) int64 {
 	return 0
 }
 
-// badStateFrame handles a bad state frame. Before the synced position, the log is damaged. After
-// it, the log ends with the previous segment.
+// badStateFrame handles a segment whose first frame is invalid. If that frame is known to have been
+// synced, the log is damaged. Otherwise it is a torn write, and the log ends with the previous
+// segment.
 func (r *recovery) badStateFrame() {
 	if r.fileSynced() {
 		r.failAsDamaged("state frame of %s", r.name())

@@ -20,8 +20,9 @@ var (
 	ErrGone = errors.New("no longer in the log")
 )
 
-// stateFactor bounds the overhead of state frames. A segment is not full until its entries take
-// stateFactor times the bytes of its state frame, so that frame is at most a fifth of the file.
+// stateFactor bounds the overhead of the state snapshot at the start of each segment. A segment is
+// not full until its entries take stateFactor times the size of that snapshot, so the snapshot is
+// at most a fifth of a full file.
 const stateFactor = 4
 
 // largeDataBytes is the size from which an entry's header and data are appended separately, to
@@ -59,17 +60,17 @@ type Store struct {
 	group  api.GroupID
 	// segments has all segments in order, at least one. The last one is the active segment.
 	segments []*segment
-	// terms says where each term begins, in order. The first element always has the index First,
-	// even if its term began earlier.
+	// terms lists the index at which each raft term begins, in order. The first element always has
+	// the log's first index, s.First(), even if its term began earlier.
 	terms []termStart
 	// last is the index of the last entry, and next the offset that the next record takes.
 	last api.Index
 	next api.Offset
 	tail *tail
-	// indexed lists the old segments that may have index points, in the order of their last use.
-	// There are at most maxIndexed.
+	// indexed lists the inactive segments that may have a sparse offset index in memory, in the
+	// order of their last use. There are at most maxIndexed.
 	indexed []*segment
-	// used: something was read or appended since the last DropCaches.
+	// used is true if the log was read or appended to since the last call of DropCaches.
 	used bool
 	// nameChanges counts how often files were created or removed in the folder. syncedNameChanges
 	// is how many of these changes are synced.
@@ -81,7 +82,8 @@ type Store struct {
 	// syncError is the first error of a sync. After it no checkpoint succeeds, because nobody knows
 	// what the disk has written.
 	syncError error
-	// onDamage is called with the index in the name of a damaged file. It may be nil.
+	// onDamage, if not nil, is called when a segment is found damaged. Its argument is the raft
+	// index that identifies the segment.
 	onDamage func(api.Index)
 	scrub    scrub
 }
@@ -136,7 +138,8 @@ func (s *Store) Roll(st State) {
 	s.beginSegment(encodeState(&st, int32(s.last-before), s.termStartAt(before), s.startsAbove(before)))
 }
 
-// First is the index of the oldest state frame. Entries with a higher index can be read.
+// First returns the raft index of the state snapshot that begins the oldest segment. Entries with a
+// higher index can be read.
 func (s *Store) First() api.Index { return s.segments[0].index }
 
 // Last is the index of the last entry.
@@ -163,7 +166,7 @@ func (s *Store) active() *segment { return s.segments[len(s.segments)-1] }
 
 func (s *Store) lastTerm() api.Term { return s.terms[len(s.terms)-1].term }
 
-// beginSegment creates a segment's file, and writes the state frame to it.
+// beginSegment creates a segment's file, and writes fr, the state snapshot, as its first frame.
 func (s *Store) beginSegment(fr Frame) {
 	b := appendFrame(s.group, make([]byte, 0, fr.bytes()), &fr)
 	g := newSegment(s.folder, &fr, int64(len(b)))
@@ -207,8 +210,8 @@ func (s *Store) startsAbove(i api.Index) []termStart {
 	return s.terms[n:]
 }
 
-// find returns the position in s.segments of the segment that has the given index. If there is
-// none, it returns false, and the position where the segment would be.
+// find returns the position in s.segments of the segment whose file is named after the given raft
+// index. If there is none, it returns false, and the position where the segment would be.
 func (s *Store) find(index api.Index) (int, bool) {
 	return sort.Find(len(s.segments), func(i int) int {
 		return compare(index, s.segments[i].index)

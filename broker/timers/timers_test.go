@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// A queue gives the same timers as a sorted list, even if some are stopped or set again.
+// A Queue must return timers in the same order as a simple sorted list, even if some are stopped or
+// rescheduled.
 func TestAgainstSortedList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type entry struct {

@@ -97,7 +97,8 @@ func readSettings(file string) (settings map[string]yaml.Node, err error) {
 	return settings, nil
 }
 
-// valueOf returns a YAML value as text for a flag. The elements of a list are joined by commas.
+// valueOf returns a YAML value as text for a flag. The elements of a list are joined by commas. ok
+// is false if the value is neither a scalar nor a list of scalars.
 func valueOf(n yaml.Node) (value string, ok bool) {
 	if n.Kind == yaml.ScalarNode {
 		return n.Value, true

@@ -16,14 +16,13 @@ import (
 func TestTimes(t *testing.T) {
 	of := loadTimes(t)
 	var (
-		// missed is the longest time to notice a lost leader: two election timeouts.
+		// Noticing a lost leader takes at most two election timeouts (the variable missed).
 		tick     = of("broker.Tick")
 		missed   = 2 * tick * of("replica.electionTicks")
 		silent   = tick * of("broker.silentTicks")
 		handover = tick * of("broker.shutdownTicks")
-		// forgotten is how long it takes to notice a silently dropped connection: quietTime until a
-		// probe is sent, one headStart until a new connection is tried, and a second headStart
-		// until the old one is given up.
+		// The time to notice a silently dropped connection is the sum of three waits: until a probe
+		// is sent, until a new connection is tried, and until the old one is abandoned.
 		forgotten = of("rpc.quietTime") + 2*of("rpc.headStart")
 		dial      = of("rpc.dialTimeout")
 		keepalive = of("rpc.aliveTime") + of("rpc.aliveTimeout")

@@ -35,8 +35,8 @@ func TestRollingUpgrade(t *testing.T) {
 		// As long as one node runs the first release, the cluster's level is not raised.
 		{1, today, syscall.SIGTERM}, {2, today, syscall.SIGKILL}, {1, first, syscall.SIGKILL},
 		{3, today, syscall.SIGTERM}, {2, first, syscall.SIGTERM}, {3, first, syscall.SIGKILL},
-		// The last three steps upgrade every node. Then the level rises, which rules out a
-		// downgrade.
+		// The last three steps upgrade every node. Then the cluster level (the log format version)
+		// rises, which rules out a downgrade.
 		{3, today, syscall.SIGTERM}, {1, today, syscall.SIGKILL}, {2, today, syscall.SIGTERM},
 	} {
 		if level := c.level(); level != 0 {
@@ -60,7 +60,7 @@ func TestRollingUpgrade(t *testing.T) {
 	c.sameBytes()
 }
 
-// This pattern matches the error with which the first release refuses data of a higher level.
+// malformed matches the error with which the first release refuses data in a newer format.
 var malformed = regexp.MustCompile(`malformed (meta|partition|group) state`)
 
 // level returns the highest cluster level that a node reports.
@@ -76,9 +76,9 @@ func (c *cluster) level() (level uint64) {
 	return level
 }
 
-// refusesOld checks that the first release no longer works in a cluster whose level was raised.
-// If it is started on the data of a member, it must fail, because it cannot read this data. If it
-// is started as a new node, the other nodes must reject it.
+// refusesOld checks that the first release no longer works once the cluster has switched to a newer
+// log format. If it is started on the data of a member, it must fail, because it cannot read this
+// data. If it is started as a new node, the other nodes must reject it.
 func (c *cluster) refusesOld(first, today *release) {
 	c.t.Helper()
 	member := c.nodes[2]

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// surveyTime is how long a survey waits for nodes that do not answer.
+	// surveyTime is how long to wait for unresponsive nodes when asking all nodes for their state.
 	surveyTime = 1500 * time.Millisecond
 	// surveyPause is the pause before the nodes are asked again, for example during an election.
 	surveyPause = 200 * time.Millisecond
@@ -184,7 +184,8 @@ func (s *survey) askAsync(ctx context.Context, done chan<- func(), ask func() fu
 	}()
 }
 
-// describe asks a node for its own state, and for its metadata.
+// describe asks a node for its own state, and for its metadata. It returns a function that stores
+// the answers, or the error, in t.
 func (s *survey) describe(ctx context.Context, t *nodeReport) func() {
 	r, err := s.inquiry.ask(ctx, t.address, api.NewRequest(&api.DescribeNodeRequest{}))
 	if err != nil {
@@ -198,7 +199,8 @@ func (s *survey) describe(ctx context.Context, t *nodeReport) func() {
 }
 
 // confirm asks a node for metadata that a majority of the meta group has confirmed. On success, the
-// returned function stores the metadata in t and sets *anywhere.
+// returned function stores the metadata in t, and sets *anywhere to record that at least one node
+// has returned such metadata.
 func (s *survey) confirm(ctx context.Context, t *nodeReport, anywhere *bool) func() {
 	r, err := s.inquiry.ask(ctx, t.address, api.NewRequest(&api.MetadataRequest{Linearizable: true}))
 	return func() {

@@ -44,8 +44,8 @@ func (c *MemberConfig) name(p core.TopicPartition) string {
 	return c.Name(p)
 }
 
-// Incarnation returns the history's name for a client's own topic. n says how many times a topic of
-// this name has been created.
+// Incarnation returns the name under which the history records a topic that may be deleted and
+// created again, such as "t.2". n says how many times a topic of this name has been created.
 func Incarnation(topic string, n int) string { return incarnation(topic, n) }
 
 // Member is a member of a consumer group. It polls, works and commits until it is stopped. If its
@@ -54,14 +54,15 @@ type Member struct {
 	config   MemberConfig
 	consumer *core.Consumer
 	client   *core.Client
-	// life changes with every new core.Client. Callbacks from an earlier client are ignored.
+	// life is a generation number, incremented when the client crashes. Callbacks from an earlier
+	// generation are ignored.
 	life  int
 	polls int
 	// record writes the member's events to the history. spells holds the member's progress in each
 	// partition that it owns now. Start resets both.
 	record *histories.Member
 	spells map[core.TopicPartition]*spell
-	// open are the commits under way.
+	// open is the set of offset commits in flight, identified by their process ids in the history.
 	open map[histories.Process]bool
 	// failing: the member failed, and its consumer is being closed.
 	failing, stopped bool

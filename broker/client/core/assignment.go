@@ -95,9 +95,9 @@ func (a *assignment) notifyLost(list []TopicPartition) {
 	}
 }
 
-// setEpochs gives each newly assigned partition the member's epoch from the coordinator's answer.
-// Later answers do not change a partition's epoch, because the first one is already higher than
-// those of former owners, and so fences them. setEpochs also marks the partitions that were added
+// setEpochs stamps each newly assigned partition with the member epoch in the coordinator's answer.
+// The partition keeps that epoch while the member owns it: it is already higher than any former
+// owner's epoch, which is enough for fencing. setEpochs also marks the partitions that were added
 // after the consumer group began.
 func (a *assignment) setEpochs(answer *api.MembershipResponse) {
 	if a.closing {

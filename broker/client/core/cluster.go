@@ -39,7 +39,7 @@ type topic struct {
 	name       string
 	id         api.TopicID
 	partitions []partition
-	// batchBytes is the topic's limit for a batch; 0 if unknown.
+	// batchBytes is the topic's limit on the size of the records in one batch; 0 if unknown.
 	batchBytes int
 	// refreshing: a look-up (a request for the topic's metadata) is in flight. linearizable: that
 	// look-up is a linearizable read, so its answer cannot be stale.
@@ -80,7 +80,7 @@ func newCluster(bootstrap []env.Endpoint, random *prng.Stream) *cluster {
 	return k
 }
 
-// anyNode is the node to ask if every node can answer.
+// anyNode returns the node to use for a request that does not need a particular node.
 func (k *cluster) anyNode() env.Endpoint { return k.endpoints[k.nextEndpoint%len(k.endpoints)] }
 
 func (k *cluster) randomNode() env.Endpoint {
@@ -159,7 +159,8 @@ func (t *topic) update(info *api.TopicInfo) {
 	}
 }
 
-// maxMessageBytes is the topic's limit for the records of a batch, 0 if the answer has none.
+// maxMessageBytes returns how many bytes of records fit into one batch of the topic: its
+// max.message.bytes minus the batch overhead. It returns 0 if info has no usable limit.
 func maxMessageBytes(info *api.TopicInfo) int {
 	for _, c := range info.Configs {
 		if c.Name == "max.message.bytes" {

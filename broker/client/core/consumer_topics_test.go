@@ -89,7 +89,8 @@ func TestConsumerLatestIsWhenTheGroupBegan(t *testing.T) {
 	}
 }
 
-// A partition that is added after the group began is read from its start, whatever the policy.
+// A partition that is added after the group began is read from its start, whatever the consumer's
+// offset reset policy.
 func TestConsumerOfAnAddedPartition(t *testing.T) {
 	for _, policy := range []core.ResetPolicy{core.ResetEarliest, core.ResetLatest, core.ResetFail} {
 		s := withGroups(t)

@@ -74,7 +74,8 @@ func TestTopicNotFoundInTime(t *testing.T) {
 func TestRecordsUnsent(t *testing.T) {
 	for _, one := range []struct {
 		mode core.Mode
-		// If hit returns true for a request, the nodes give this answer, or none if it is nil.
+		// The function hit selects the requests that fail. The nodes reply to them with the field
+		// answer, or not at all if that is nil.
 		hit    func(*api.Request) bool
 		answer *api.Response
 		want   string

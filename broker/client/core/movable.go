@@ -63,7 +63,8 @@ func (w *partitionWriter) takeMovable(now env.Time) (to *partitionWriter, calls 
 
 func (p *produceCall) canMove() bool { return p.anywhere && !p.ended }
 
-// avoidUnreachable avoids the partition if the link to its leader takes too long to open.
+// avoidUnreachable marks the partition as temporarily unavailable if connecting to its leader takes
+// too long. Records that may go to any partition are then sent elsewhere.
 func (w *partitionWriter) avoidUnreachable(now env.Time) {
 	if at, waits := w.linkDeadline(); waits && now >= at {
 		w.avoidPartition(notSent("no link").Error)

@@ -52,7 +52,7 @@ const (
 type effect uint8
 
 const (
-	// notRepeatable: never retried after an attempt in doubt.
+	// notRepeatable: never retried after an attempt whose outcome is unknown.
 	notRepeatable effect = iota
 	// repeatable: a second execution changes nothing more.
 	repeatable
@@ -97,8 +97,8 @@ type operation struct {
 	// last is the error of the last attempt. doubt is the error of the last attempt whose outcome
 	// is unknown.
 	last, doubt *api.Error
-	// attempt is the last attempt. The operation waits for its answer, unless it is in a pause or
-	// looks up its topic.
+	// attempt is the most recent attempt. The operation is waiting for its response, except during
+	// a retry backoff or a metadata look-up.
 	attempt *attempt
 	ended   bool
 	done    func(Result)
@@ -128,7 +128,7 @@ func (c *Client) start(o *operation, timeout env.Time) {
 }
 
 // topicNames lists the topic names in a request to create a topic or to get metadata. The client
-// checks the names, because only UTF-8 can be encoded.
+// checks the names, because protobuf strings must be valid UTF-8.
 func topicNames(q *api.Request) []string {
 	list := []string{q.GetCreateTopic().GetName()}
 	for _, ref := range q.GetMetadata().GetTopics() {
@@ -232,7 +232,8 @@ func (o *operation) resolveTopic() bool {
 	if t != nil && t.id != 0 && o.incarnation != 0 && t.id != o.incarnation {
 		return o.topicReplaced(t)
 	}
-	// Operations on a whole topic have partition 0, which every topic has.
+	// For an operation on a whole topic, o.partition is 0, so this checks only that the topic is
+	// known.
 	if t.partition(o.partition) != nil {
 		o.topicRef.Id = uint64(t.id)
 		o.confirmed = false

@@ -91,7 +91,8 @@ func TestForgottenPartitionIsForgottenOnce(t *testing.T) {
 	s.run(11 * minute)
 	up(true)
 	s.run(19*minute - 500*env.Millisecond)
-	// Drop the first attempt of record "1", so that it is still pending at minute 30.
+	// Drop the first attempt of record "1", so that it is still pending at minute 30, when the
+	// first produce's timeout would expire.
 	s.script(answerFirst(isProduce, nil))
 	s.send(core.Idempotent, "1", func(core.Result) {})
 	s.run(env.Second)
@@ -226,8 +227,9 @@ func TestAtMostFiveInFlight(t *testing.T) {
 	}
 }
 
-// The answer to the oldest batch is lost. Until its retry is answered, the client must not send
-// more batches than the broker remembers, even if the later ones were answered.
+// The response to the oldest batch is lost. The broker detects duplicates only among a producer's
+// last few batches. So until the retry is answered, the client must not send so many batches that
+// the oldest leaves that window, even if the later ones were answered.
 func TestOldestStaysKnown(t *testing.T) {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.expect(s.produce(core.Idempotent, "0"), api.Code_OK, true)

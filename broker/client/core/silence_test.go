@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// newSilentScene returns a scene whose client has written "a" to node 1. Node 3 takes the partition
-// over after 700 ms.
+// newSilentScene returns a test fixture whose client has written "a" to node 1. Node 3 takes the
+// partition over after 700 ms.
 func newSilentScene(t *testing.T, mode core.Mode) *scene {
 	s := newScene(t, core.Config{BatchBytes: 1})
 	s.produce(mode, "a")
@@ -29,7 +29,7 @@ func (s *scene) muteUpTo(last api.NodeID) {
 
 func (s *scene) succeeds(r core.Result) { s.expect(r, api.Code_OK, true) }
 
-// expectLog runs the world for the given time. All operations must have ended by then, and
+// expectLog runs the simulation for the given time. All operations must have ended by then, and
 // partition 0 must hold the values in want.
 func (s *scene) expectLog(within env.Time, want string) {
 	s.Helper()

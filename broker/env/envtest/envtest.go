@@ -43,8 +43,8 @@ type Host interface {
 	Restart(start Start)
 }
 
-// Run tests a world. The function newWorld makes a new one for each test, and cleans up after it
-// with t.Cleanup.
+// Run runs all conformance tests against an implementation of package env. newWorld must create a
+// fresh instance for each test, and clean up after it with t.Cleanup.
 func Run(t *testing.T, newWorld func(t *testing.T) World) {
 	RunLocal(t, newWorld)
 	run(t, newWorld, networkTests)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Usage is what a process has used.
+// Usage is the CPU time and memory that a process has used.
 type Usage struct {
 	// CPU is user and system time since the start.
 	CPU time.Duration

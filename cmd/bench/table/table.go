@@ -16,7 +16,7 @@ type Figure struct {
 	Value float64
 }
 
-// Line returns the figures of one round as a line for a log.
+// Line formats the results of one benchmark run as a log line.
 func Line(figures []Figure) string {
 	var texts []string
 	for _, f := range figures {
@@ -31,7 +31,7 @@ type Table struct {
 	columns []string
 	lines   []line // in the order in which they were first added
 	samples map[cell][]float64
-	notes   map[cell]string // see Note; a note covers a whole row, so its key has no figure
+	notes   map[cell]string // why results are missing, by row and column; see Note
 }
 
 type line struct{ row, figure string }
@@ -46,7 +46,7 @@ func New(columns ...string) *Table {
 	return &Table{columns: columns, samples: make(map[cell][]float64), notes: make(map[cell]string)}
 }
 
-// Add adds the figures of one round.
+// Add records the results of one run of a benchmark (row) on a system (column).
 func (t *Table) Add(row, column string, figures ...Figure) {
 	for _, f := range figures {
 		c := cell{line{row, f.Name}, column}
@@ -64,7 +64,8 @@ func (t *Table) Note(row, column, note string) {
 	}
 }
 
-// Median returns the median of a figure's rounds, and false if there was none.
+// Median returns the median of a metric (figure) over all runs of a benchmark (row) on a system
+// (column). It returns false if there are no samples.
 func (t *Table) Median(row, figure, column string) (float64, bool) {
 	sorted := slices.Sorted(slices.Values(t.samples[cell{line{row, figure}, column}]))
 	if n := len(sorted); n > 0 {
@@ -93,7 +94,8 @@ func (t *Table) addLine(l line) {
 	}
 }
 
-// texts returns the cells of a line. The first line of a row has the row's name and notes.
+// texts returns the cells of one printed line. A benchmark's first line also shows the benchmark's
+// name, and any notes on missing results.
 func (t *Table) texts(l line, first bool) []string {
 	texts := []string{"", l.figure}
 	if first {

@@ -1,4 +1,4 @@
-// Package kgotasks solves the tasks of the Go client's examples with franz-go, a client of Kafka,
+// Package kgotasks reimplements the examples of Reprise's Go client with the Kafka client franz-go,
 // so that the manual can compare how many lines each client needs. Each function does the same as
 // the example of the same name in broker/client/example_*_test.go, and handles errors in the same
 // way.
@@ -210,7 +210,7 @@ func connectWithMetrics(brokers []string) (*kgo.Client, error) {
 	)
 }
 
-// Each task works against a simulated Kafka cluster.
+// Each franz-go example in this file must work against a fake Kafka cluster.
 func TestTasks(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "orders"))
 	if err != nil {

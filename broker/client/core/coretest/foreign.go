@@ -2,12 +2,12 @@ package coretest
 
 import "github.com/reprise-mq/reprise/broker/api"
 
-// Cluster is the id of the world's cluster.
+// Cluster is the cluster id that the fake nodes report by default.
 const Cluster = "make-believe"
 
-// SetCluster moves a node to another cluster, as if it had lost its disk and founded a new one.
-// With "" the node returns to the world's cluster. If old is true, the node ignores the cluster id
-// of requests, as older releases do.
+// SetCluster moves a node to another cluster, as if it had lost its disk and founded a new one. If
+// cluster is "", the node returns to its original cluster. If old is true, the node ignores the
+// cluster id of requests, as older releases do.
 func (w *World) SetCluster(id api.NodeID, cluster string, old bool) {
 	w.Cut(id)
 	n := w.node(id)
