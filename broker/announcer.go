@@ -24,17 +24,17 @@ type announcer struct {
 	strangers *strangers
 	// storing: the address file is being written. The node announces a new address only when the
 	// file is written. Otherwise it could crash, forget the address, and later announce another
-	// address with the same revision.
+	// address with the same revision (the version number of a node's address).
 	storing    bool
 	fileExists bool
-	// checkAt is the earliest tick at which ask may send the next request.
+	// checkAt is the earliest tick at which announcer.ask may send its next request.
 	checkAt uint64
 }
 
 // announcePause is how long the node waits before it announces its address again.
 const announcePause = env.Second
 
-// checkEvery is the least number of ticks between two requests that ask sends.
+// checkEvery is the minimum number of ticks between two requests sent by announcer.ask.
 const checkEvery = 10
 
 // watch checks regularly whether the cluster knows the node's address, and announces it if not.
@@ -51,9 +51,9 @@ func (a *announcer) watch() {
 }
 
 // announce sends this node's address to every node that it knows. It also sends each node of the
-// cluster an empty PeerBatch, which names the cluster and the receiver. If a node of another
-// cluster has that address now, the batch tells it that this cluster expects a node there (see
-// noteStranger).
+// cluster an empty PeerBatch, which names the cluster and the receiver. A receiver that has lost
+// its disk and founded a second cluster by mistake learns from this batch that its old cluster
+// still exists (see noteStranger).
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
 	for _, node := range a.meta.state.Nodes() {
@@ -95,7 +95,8 @@ func (a *announcer) checkSender(id api.NodeID, from env.Endpoint) {
 }
 
 // introduce is called when a peer announces an address, but this node has no metadata yet to verify
-// the peer's token. If the address is new, this node asks it which node is there.
+// the peer's token. If the address is new, this node sends a request there to learn which node
+// answers.
 func (a *announcer) introduce(to env.Endpoint) {
 	if !slices.Contains(a.targets(), to) {
 		a.ask(to)
@@ -157,8 +158,9 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 		}
 		a.directory.newer[id] = location{at: at, revision: revision, before: node.Address}
 	case revision == a.directory.locationOf(node).revision:
-		// Equal revisions can name different addresses, because meta stores no revisions at cluster
-		// level 0. If the reported address differs from the known one, ask which node is there.
+		// Two different addresses can have the same revision (version number), because the meta
+		// group stores no revisions at cluster level 0. If the reported address differs from the
+		// known one, send a request there to learn which node answers.
 		a.checkSender(id, at)
 	}
 }
@@ -176,8 +178,9 @@ func (a *announcer) proposeAddress(q *api.Request) {
 	}
 }
 
-// isRecorded reports whether meta has this address with this revision. At cluster level 0 only the
-// address counts, because meta has no revisions.
+// isRecorded reports whether the metadata already has the given address for the node, with at least
+// the given revision (the address's version number). At cluster level 0 the metadata stores no
+// revisions, so only the address is compared.
 func (a *announcer) isRecorded(node *meta.Node, at env.Endpoint, revision uint64) bool {
 	return env.Endpoint(node.Address) == at && (node.Revision >= revision || a.meta.state.Level() == 0)
 }

@@ -25,7 +25,7 @@ type diskSpace struct {
 	local         *localGroups
 	meta          *metaGroup
 	low, critical bool
-	// others are the nodes that have said that their disks are low.
+	// others is the set of other nodes that have reported being low on disk space.
 	others map[api.NodeID]bool
 }
 
@@ -38,14 +38,14 @@ func (s *diskSpace) heard(from api.NodeID, low bool) {
 	}
 }
 
-// watch updates low and critical, once a tick. A low disk counts as normal again only when 1.25
-// times the reserve is free, so that the state does not flap.
+// watch runs once a tick, and sets s.low and s.critical from the free disk space. s.low is cleared
+// only when 1.25 times ReserveBytes is free, so that it does not flap.
 func (s *diskSpace) watch() {
 	free, reserve := s.disk.Free(), s.cfg.ReserveBytes
 	was := s.low
 	s.low = free < reserve || was && free < reserve+reserve/4
-	// replicaKeeper creates no replicas while space is critical. Keep replicasDue set, so that it
-	// creates them once there is room.
+	// No replicas are created while disk space is critically low. Keep replicasDue set, which makes
+	// replicaKeeper try again, so that they are created once there is room.
 	s.meta.replicasDue = s.meta.replicasDue || s.critical
 	s.critical = free < reserve/2
 	switch {
@@ -82,7 +82,7 @@ func (s *diskSpace) hasRoom(group api.GroupID, r api.ReplicaID) bool {
 }
 
 // checkRoom returns an error if a raft group that this node leads can take no records. Either this
-// node's disk is low, or so many other disks are low that no majority has room.
+// node's disk is nearly full, or so many other disks are that no majority has room.
 func (s *diskSpace) checkRoom(g *group) *api.Error {
 	if s.low {
 		return api.Errorf(api.Code_STORAGE_FULL,

@@ -27,8 +27,8 @@ type groupHost struct {
 	// dirty are the replicas with raft work to do at the next flush, each once, in the order in
 	// which they asked for it.
 	dirty []*replica.Replica
-	// nonce is different after each start of the node. It makes the tags of proposals and the contexts
-	// of reads unique.
+	// nonce is different after each start of the node. It is part of the id of every proposal and
+	// ReadIndex request, so that none is mistaken for one from before a restart.
 	nonce uint64
 	// proposals is the number of the last proposal, which is part of its tag. The next proposal gets
 	// the next number.
@@ -75,11 +75,11 @@ func (h *groupHost) RetryLater(times int, then func()) {
 }
 
 // LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
-// the same node. For the meta group itself it does nothing: its replicas never give up their log.
+// the same node. For the meta group itself it does nothing: its replicas never discard their log.
 func (h *groupHost) LogLost(id api.GroupID) {
 	p := h.meta.state.PartitionOf(id)
 	if p == nil || !h.meta.hasState() {
-		return // this node's state of meta is not there yet: its log is still being opened or restored
+		return // no metadata yet: the meta group's log is still being opened or restored
 	}
 	me := uint64(h.identity.Node)
 	h.trace(trace.Event{Level: trace.Mark, Name: "replica renewed", Group: id})

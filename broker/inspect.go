@@ -149,8 +149,8 @@ type ConsumerGroupView struct {
 	Unknown int
 }
 
-// ConsumerGroups returns the consumer groups that this node coordinates, by name within each shard.
-// It changes nothing. Its cost grows with the number of committed offsets.
+// ConsumerGroups returns the consumer groups that this node coordinates, sorted by name within each
+// shard. It changes nothing. Its cost grows with the number of committed offsets.
 func (n *Node) ConsumerGroups() []ConsumerGroupView {
 	var views []ConsumerGroupView
 	for _, g := range n.local.order {
@@ -173,7 +173,7 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 	return views
 }
 
-// Meta reports whether this node knows a leader of the meta group. It also returns the cluster's
+// Meta reports whether this node knows a leader of the meta group. It also returns the cluster
 // level: the highest version of commands that the logs may contain, as far as the node knows. led
 // is false until the node has opened its own replica of the meta group.
 func (n *Node) Meta() (led bool, level api.Level) {

@@ -23,8 +23,9 @@ func describe() *api.Request {
 	return api.NewRequest(&api.DescribeNodeRequest{})
 }
 
-// The level of the cluster and of every group rises when the last node is upgraded. After that, no
-// node with the older release can join, and no upgraded node can go back to that release.
+// The cluster level (the version of the log formats) rises, in every raft group, when the last node
+// is upgraded. After that, no node with the older release can join, and no upgraded node can go
+// back to that release.
 func TestLevelFollowsTheOldestNode(t *testing.T) {
 	c := newCluster(t, 5)
 	same := func(*broker.Config) {}

@@ -62,7 +62,7 @@ func (s bootstrapHost) Belongs(who bootstrap.Identity, joined bool) {
 	}
 }
 
-// openData opens the replicas that the journal has.
+// openData opens every replica whose state is recorded in the journal.
 func (n *Node) openData() {
 	if image := n.journal.Image(api.MetaGroup); image != nil && image.Replica != n.identity.Replica {
 		n.Fail(fmt.Errorf("%w: replica %d of the meta group is this node's, and the journal is of replica %d",

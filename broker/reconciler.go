@@ -78,9 +78,9 @@ func (r *reconciler) reconcile(g *group) {
 	}
 }
 
-// reconcileReplicas takes one step towards the replicas that the meta group wants for the raft
-// group g. It returns true if g has them already. Most groups never change, so it compares again
-// only after a change.
+// reconcileReplicas moves the membership of raft group g one step towards the replicas listed in
+// the metadata, and reports whether the two already match. Most groups never change, so after a
+// match it skips the comparison until the metadata or g's raft configuration changes.
 func (r *reconciler) reconcileReplicas(g *group, p *meta.Partition) bool {
 	_, index := g.replica.Conf()
 	now := reconciledAt{r.meta.group.replica.Applied(), index}
@@ -122,7 +122,8 @@ func (r *reconciler) confirmMeta(g *group) bool {
 }
 
 // reconcileMeta moves the meta group's raft configuration towards the voters and learners listed in
-// the metadata. It also raises the cluster's level and balances the leaders.
+// the metadata. It also raises the cluster level (the version of the log formats) and balances
+// leaders across the nodes.
 func (r *reconciler) reconcileMeta(g *group) {
 	g.prefer(api.ReplicaID(r.meta.state.PreferredMeta()))
 	if !g.replica.Serves() {
@@ -220,15 +221,15 @@ const (
 	// announceEvery is the number of reconcile rounds after which a leader again tells all nodes
 	// that it leads. Nodes without a replica of the group may have missed the last announcement.
 	announceEvery = 25
-	// The first founder of a new group calls an election every campaignEvery ticks, until there is
-	// a leader or maxCampaigns is reached. One election may not be enough, because the other
-	// founders may not have created their replicas yet.
+	// The first of a new group's initial replicas calls an election every campaignEvery ticks until
+	// there is a leader, at most maxCampaigns times. One election may not be enough, because the
+	// other replicas may not have been created yet.
 	campaignEvery = 4
 	maxCampaigns  = 10
 	// lossCampaigns is how many elections a follower calls after its link to the leader broke. One
 	// election may not be enough, because the other followers may not have noticed the loss yet.
 	lossCampaigns = 3
-	// tombstoneEvery is the number of ticks between two attempts to drop the journal's marks for
-	// deleted groups (see metaGroup.tombstones).
+	// tombstoneEvery is the number of ticks between two attempts to remove the tombstones of
+	// deleted raft groups from the journal (see metaGroup.tombstones).
 	tombstoneEvery = 20
 )

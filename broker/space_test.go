@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// fillDisk fills a node's disk until room bytes are free. If room is negative, the disk is never
-// full.
+// fillDisk leaves only the given number of bytes free on a node's disk. A negative number removes
+// the limit.
 func (c *cluster) fillDisk(name env.Endpoint, room int64) {
 	c.Hosts[name].Disk.LimitFree(room)
 	c.Run(500 * env.Millisecond)
@@ -50,8 +50,8 @@ func TestFullDiskOfTheOnlyNode(t *testing.T) {
 	c.expectFine()
 }
 
-// When little free space is left above the reserve, the journal adds no file. It leaves this space
-// to records.
+// When the free disk space is only slightly above Config.ReserveBytes, the journal creates no new
+// file, and so leaves that space for records.
 func TestJournalLeavesTheReserve(t *testing.T) {
 	c := newCluster(t, 25, "n1:1")
 	c.prepareTopic("n1:1")
@@ -69,7 +69,7 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	c.fillDisk("n1:1", 1<<20)
 	c.waitFor("leader with room", func() bool { return c.partition(three...).GetLeader() != 1 })
 	c.fill(20, three...)
-	// The preferred leader does not get its leadership back while its disk is low.
+	// The preferred leader does not get its leadership back while its disk is nearly full.
 	c.Run(10 * env.Second)
 	if leader := c.partition(three...).GetLeader(); leader == 1 {
 		t.Error("leadership went back to the node without room")

@@ -10,7 +10,7 @@ import (
 )
 
 // bound is what a read tells about the end of the log: at some moment while the read was under way,
-// the end lay between the fields least and most.
+// the end offset was in the interval [least, most].
 type bound struct {
 	*histories.Operation
 	least, most api.Offset
@@ -66,10 +66,11 @@ func listBound(b *bound) {
 	}
 }
 
-// fetchBound adds what the answer to a fetch says about the end. The high watermark and the records
-// in the answer give a lower bound. If the fetch succeeded without records, the end was at most the
-// requested offset. OFFSET_OUT_OF_RANGE means that the requested offset was above the end or below
-// the log start. If it was below the log start, it was also below the end.
+// fetchBound narrows b, the range of possible log end offsets, using the answer to a fetch. The
+// high watermark and the records in the answer give a lower bound. If the fetch succeeded without
+// records, the end was at most the requested offset. OFFSET_OUT_OF_RANGE means that the requested
+// offset was above the end or below the log start. If it was below the log start, it was also below
+// the end.
 func (p *partition) fetchBound(b *bound) {
 	o := b.Operation
 	if o.Answer != nil {
@@ -147,8 +148,8 @@ func (p *partition) gatherAsked() {
 	}
 }
 
-// startMayExceed reports whether retention, or a DeleteRecords invoked before an event, may have
-// moved the log start above an offset.
+// startMayExceed reports whether retention, or a DeleteRecords invoked before the given history
+// index, may have moved the log start above an offset.
 func (p *partition) startMayExceed(offset api.Offset, before histories.Index) bool {
 	if p.retention {
 		return true

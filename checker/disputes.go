@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// sighting is a record that was seen at an offset. The field by is the operation that saw it. It is
-// nil if the record is known from the simulation's final log (Facts).
+// sighting is one observation of a value at an offset, with the operation that observed it. The
+// operation is nil if the record comes from the simulation's final log (Facts).
 type sighting struct {
 	histories.Record
 	by *histories.Operation
@@ -21,8 +21,8 @@ type sighting struct {
 // another place.
 type disputes struct {
 	*partition
-	// at[o] has the first sighting of each value that was seen at offset o. of[v] has the first
-	// sighting of value v at each offset where it was seen.
+	// at[o] has the first observation of each value that was seen at offset o. of[v] has the first
+	// observation of value v at each offset where it was seen.
 	at map[api.Offset][]sighting
 	of map[histories.Value][]sighting
 	// last[o] is the record at offset o in the simulation's final log or, failing that, in the last
@@ -30,7 +30,8 @@ type disputes struct {
 	last map[api.Offset]sighting
 }
 
-// reportDisputes reports the anomalies that follow from contradictory sightings.
+// reportDisputes reports the anomalies in which an offset was seen with several values, or a value
+// at several offsets.
 func (p *partition) reportDisputes() {
 	if len(p.contrary) == 0 {
 		return
@@ -62,8 +63,9 @@ func (p *partition) reportDisputes() {
 	}
 }
 
-// gather adds a sighting, and the earlier sightings that it contradicts. It marks the produces of
-// these values as disputed, so that the linearizability check leaves them out.
+// gather records an observation of a value at an offset, and the earlier observations that it
+// contradicts. It marks the produces of these values as disputed, so that the linearizability check
+// leaves them out.
 func (d *disputes) gather(s sighting) {
 	slot := d.slotAt(s.Offset)
 	if slot.value != s.Value {
@@ -84,7 +86,8 @@ func (d *disputes) gather(s sighting) {
 	}
 }
 
-// slotAt returns the slot of an offset, and marks it as disputed.
+// slotAt returns the partition's entry for an offset, and marks the offset as having contradictory
+// observations.
 func (d *disputes) slotAt(offset api.Offset) *slot {
 	slot := d.partition.at(offset)
 	if d.at[offset] == nil {
@@ -97,7 +100,8 @@ func (d *disputes) slotAt(offset api.Offset) *slot {
 	return slot
 }
 
-// findLast finds the last known record at each disputed offset.
+// findLast fills d.last with the last known record at each offset that has contradictory
+// observations.
 func (d *disputes) findLast() {
 	for _, o := range d.fetches {
 		if o.Answer == nil {
@@ -156,8 +160,8 @@ func (d *disputes) countStanding(places []sighting) (n int) {
 	return n
 }
 
-// partner takes two sightings of one value, and searches for another value that was seen at the
-// same two offsets. If there is one, the two values have changed places.
+// partner takes two observations of one value at different offsets, and searches for another value
+// that was seen at the same two offsets. If there is one, the two values have changed places.
 func (d *disputes) partner(first, second sighting) (histories.Value, bool) {
 	here, there := first.Offset, second.Offset
 	if len(d.at[here]) > len(d.at[there]) {
@@ -171,7 +175,7 @@ func (d *disputes) partner(first, second sighting) (histories.Value, bool) {
 	return 0, false
 }
 
-// wasSeen reports whether a value was seen at a disputed offset.
+// wasSeen reports whether a value was seen at an offset. The offset must be a key of d.at.
 func (d *disputes) wasSeen(v histories.Value, offset api.Offset) bool {
 	return d.at[offset][0].Value == v || d.known[histories.Record{Offset: offset, Value: v}]
 }

@@ -86,8 +86,9 @@ func TestSearchOfWhatIsNeverQuiet(t *testing.T) {
 	}
 }
 
-// Porcupine has to search operations that are all concurrent in one piece. Above 40,000 of them
-// (mostPiece) the checker skips the search, and the verdict must be Unknown, not Pass.
+// A history whose operations all overlap cannot be split up for porcupine's linearizability search.
+// Above 40,000 such operations (mostPiece) the checker skips the search, and the verdict must be
+// Unknown, not Pass.
 func TestSearchOfWhatIsAtOnce(t *testing.T) {
 	for n, want := range map[int]checker.Verdict{1_000: checker.Pass, 41_000: checker.Unknown} {
 		r := newReading()

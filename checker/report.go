@@ -129,8 +129,8 @@ const (
 	EndInsideBatch Name = "end-inside-batch"
 	// Nonlinearizable: no order of the operations explains their results, and no other name fits.
 	Nonlinearizable Name = "nonlinearizable"
-	// JudgesDisagree: the two linearizability checks, the sweep and porcupine, had different
-	// results, so the checker itself is wrong.
+	// JudgesDisagree: this package's own linearizability check and the porcupine library had
+	// different results, so the checker itself is wrong.
 	JudgesDisagree Name = "judges-disagree"
 	// MalformedHistory: the history breaks the rules of the format, or a workload sent one value
 	// twice.
@@ -171,31 +171,33 @@ type Counts struct {
 }
 
 // Judgement is the result of one linearizability check of a partition. There are two such checks:
-// the rank sweep (see the package doc) and porcupine.
+// this package's own ("rank sweep" in the package doc) and the porcupine library's.
 type Judgement string
 
-// Judgements.
+// Results of a linearizability check.
 const (
 	Linearizable Judgement = "linearizable"
 	Illegal      Judgement = "illegal"
 	// OutOfBudget: the check reached its search limit before it had a result.
 	OutOfBudget Judgement = "unknown"
 	// NotJudged: some offsets and values contradict each other, so there is no result for the whole
-	// partition. The sweep still checked the operations that the contradiction does not involve.
+	// partition. This package's own linearizability check still covered the operations that the
+	// contradiction does not involve.
 	NotJudged Judgement = "not judged"
 )
 
 // PartitionReport has the counts of one partition, and the results of its two linearizability
-// checks: the rank sweep (see the package doc) and porcupine.
+// checks: this package's own ("rank sweep" in the package doc) and the porcupine library's.
 type PartitionReport struct {
 	Topic     string        `json:"topic"`
 	Partition api.Partition `json:"partition"`
 	// Appends and Reads are the numbers of operations that were checked for linearizability.
 	Appends int `json:"appends"`
 	Reads   int `json:"reads"`
-	// Pairs is the number of pairs of operations whose order the sweep checked.
+	// Pairs is the number of pairs of operations whose order this package's own linearizability
+	// check has verified.
 	Pairs int64 `json:"pairs"`
-	// End is the highest end of the log that an operation shows.
+	// End is the highest log end offset that any operation has observed.
 	End api.Offset `json:"end"`
 	// Filled is the number of offsets whose records no client saw. The checker assumes that
 	// produces of unknown outcome wrote these records.
@@ -217,12 +219,12 @@ type PartitionReport struct {
 	FinalRead bool      `json:"final_read"`
 	Sweep     Judgement `json:"sweep"`
 	Porcupine Judgement `json:"porcupine"`
-	// Raw is true if porcupine searched the partition with the operations' recorded start and end
-	// times. That is too slow for a large partition, so the checker shortens the operations' time
-	// intervals first (see tighten).
+	// Raw is true if porcupine checked the operations with their original start and end times. It
+	// is false for a large partition, where that would be too slow: there the checker first narrows
+	// the operations' time intervals (see tighten).
 	Raw bool `json:"raw"`
 	// Windows is the number of short offset ranges of a large partition that porcupine searched
-	// with the recorded times, as a spot check. It is 0 if Raw is set.
+	// with the operations' original start and end times, as a spot check. It is 0 if Raw is set.
 	Windows int `json:"windows"`
 	// Steps is the number of steps in porcupine's searches.
 	Steps int `json:"steps"`
@@ -240,7 +242,8 @@ type GroupReport struct {
 	Spells int `json:"spells"`
 	Handed int `json:"handed"`
 	// Unjudged is the number of records below the committed offset that no member processed. They
-	// are no anomaly, because a DeleteRecords of unknown outcome may have deleted them.
+	// are not reported as an anomaly, because a DeleteRecords of unknown outcome may have deleted
+	// them.
 	Unjudged int `json:"unjudged,omitempty"`
 }
 
@@ -294,8 +297,8 @@ var telling = []Name{
 	InconsistentOffsets, Phantom, G1a, DefiniteError,
 }
 
-// weight returns the sort position of an anomaly's name: its index in the list telling. Names that
-// are not in the list sort last.
+// weight returns the position of an anomaly's name in the order of importance, 0 being the most
+// important. Unlisted names sort last.
 func (n Name) weight() int {
 	if i := slices.Index(telling, n); i >= 0 {
 		return i

@@ -140,8 +140,9 @@ func (j *jepsen) note(op *jepsenOp) {
 	}})
 }
 
-// lane returns the process for the i-th send or poll within a client's operation. Each needs its
-// own process, because they overlap in time.
+// lane returns the process number under which the i-th send or poll of a Jepsen operation is
+// recorded. Each needs its own number, because they overlap in time and a process has only one
+// operation in flight.
 func (j *jepsen) lane(c *jepsenClient, i int) Process {
 	for i >= len(c.lanes) {
 		c.lanes = append(c.lanes, j.spareProcess())
@@ -159,8 +160,8 @@ func (j *jepsen) record(since moment, e Event) {
 	j.events = append(j.events, e)
 }
 
-// invoke adds an event for each send of an operation that begins. The method complete adds the
-// polls, because only their answers say which partitions were read.
+// invoke adds an event for each send of an operation that begins. Its polls are added when it
+// completes, because only their answers say which partitions were read.
 func (j *jepsen) invoke(c *jepsenClient, op *jepsenOp) error {
 	c.busy, c.since, c.sends = true, j.moment, c.sends[:0]
 	for send := range op.value.Items() {

@@ -184,7 +184,8 @@ func TestLinksAreApart(t *testing.T) {
 			}
 		}
 	}
-	// There are 4 pairs of ends. Each has a peer link with 2 copies, and a client link with 1.
+	// There are 4 sender-receiver pairs, with 3 arrivals each per iteration: the peer link
+	// duplicates its message, and the client link does not.
 	if want := 100 * 4 * 3; len(arrivals) != want {
 		t.Errorf("%d different arrivals, want %d", len(arrivals), want)
 	}

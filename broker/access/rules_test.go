@@ -86,8 +86,8 @@ func TestIndexAgainstEveryRule(t *testing.T) {
 }
 
 // If Need.Some is set, the operation must be allowed exactly if it is allowed for at least one
-// name. To find such a name, the test tries each rule's name, that name with a suffix (for prefix
-// rules), and an unrelated name (for the wildcard).
+// resource name. To find such a name, the test tries each rule's name, that name with a suffix (for
+// prefix rules), and an unrelated name (for the wildcard).
 func TestSomeAgainstEveryName(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var rules []Rule

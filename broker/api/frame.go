@@ -60,7 +60,7 @@ func writeChecksum(b []byte) []byte {
 }
 
 // DecodeFrame returns the message of a frame. The message does not alias b. DecodeFrame refuses a
-// PeerBatch if one of its two lists of numbers ends in the middle of a heartbeat or answer.
+// PeerBatch that contains an incomplete heartbeat or heartbeat response.
 func DecodeFrame(b []byte) (*Message, error) {
 	if len(b) < frameHeader {
 		return nil, ErrFrame

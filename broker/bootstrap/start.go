@@ -37,8 +37,9 @@ type Config struct {
 	// has one.
 	Init bool
 	Join []env.Endpoint
-	// SegmentBytes is the default segment size of a new cluster, and Level is its level. A node
-	// that joins a cluster reports Level as the highest level that it knows.
+	// SegmentBytes is the default segment size of a new cluster. Level is the highest cluster level
+	// (version of the log formats) that this node supports. A new cluster starts at that level, and
+	// a joining node reports it to the cluster.
 	SegmentBytes uint64
 	Level        api.Level
 	Journal      journal.Options
@@ -48,11 +49,11 @@ type Config struct {
 type Host interface {
 	// Call sends a request to another node, and calls done once.
 	Call(to env.Endpoint, q *api.Request, done func(*api.Response))
-	// After calls do() when the time wait has passed.
+	// After calls the callback after the given delay.
 	After(wait env.Time, do func())
 	Fail(error)
-	// Opened receives the journal when it is open. On a new node, Opened is called before Belongs,
-	// otherwise after it.
+	// Opened is called with the journal once it is open. A new node gets this call before
+	// Host.Belongs, and a node that already has an identity gets it afterwards.
 	Opened(*journal.Journal)
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.
@@ -63,7 +64,8 @@ type Host interface {
 type World struct {
 	Files *files.Files
 	Clock env.Clock
-	// Random supplies the bytes of tokens and cluster ids. Its Read must never fail.
+	// Random is the source of new cluster ids, and of the token with which a node identifies itself
+	// when it joins. Its Read must never fail.
 	Random io.Reader
 	Trace  trace.Sink
 }
@@ -80,8 +82,8 @@ type start struct {
 	search search
 }
 
-// Start finds the node's identity, or gets one. It calls done when the node has a journal and
-// belongs to a cluster.
+// Start reads the node's identity from disk, or gets one by founding or joining a cluster. It calls
+// done when the node has a journal and belongs to a cluster.
 func Start(cfg Config, host Host, world World, done func()) {
 	s := &start{Host: host, World: world, cfg: cfg, done: done}
 	s.Files.Load(identityFile, 0, maxIdentityBytes, func(data []byte, err error) {
@@ -143,7 +145,8 @@ func (s *start) create(name string, who Identity, then func()) {
 	s.write(name, who, then)
 }
 
-// write writes an identity to its file, and calls then() when the file and its name are durable.
+// write writes an identity to its file, and calls then() when the file and its directory entry are
+// durable.
 func (s *start) write(name string, who Identity, then func()) {
 	s.Files.WriteAt(name, 0, who.encode())
 	Sync(s.Files, name, s.Fail, then)

@@ -42,8 +42,8 @@ func (b *callbacks) end(f *callback, a Appended) {
 	}
 }
 
-// close ends each callback whose record has no result yet, with an error. It returns when all
-// functions have returned, or when ctx ends.
+// close passes an error to each callback whose record has no result yet. It waits until all
+// callbacks have returned, or until ctx ends.
 func (b *callbacks) close(ctx context.Context) {
 	b.mu.Lock()
 	left := b.waiting.members()

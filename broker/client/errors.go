@@ -61,9 +61,9 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the context's error, ErrClosed or ErrTopicReplaced, if that is the cause.
 func (e *Error) Unwrap() error { return e.cause }
 
-// errorOf converts a failed result to an *Error, which wraps the context's error if there is one. A
-// retriable failure just before the deadline (within the margin verdict) also counts as
-// context.DeadlineExceeded.
+// errorOf converts a failed result to an *Error, which wraps the context's error if there is one.
+// The core times out slightly before the context's deadline, so a retriable failure within that
+// margin also wraps context.DeadlineExceeded.
 func errorOf(op string, ctx context.Context, r core.Result) error {
 	if r.Err == nil {
 		return nil

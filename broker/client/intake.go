@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/osenv"
 )
 
-// intake hands produces to the driver's goroutine. Produces that arrive while the driver is busy
+// intake passes produce calls to the driver's goroutine. Calls that arrive while the driver is busy
 // are started together, with one call of Driver.Post and one reading of the clock.
 type intake struct {
 	driver *osenv.Driver

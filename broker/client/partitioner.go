@@ -21,8 +21,8 @@ type partitioner struct {
 	partitions int32
 	// until is when the client asks again for the number of partitions.
 	until time.Time
-	// sticky is the partition for records without a key. The field left counts down the bytes until
-	// another partition is chosen.
+	// sticky is the current partition for records without a key. partitioner.left is how many more
+	// bytes go there before another partition is chosen.
 	sticky int32
 	left   int
 }
@@ -74,7 +74,7 @@ func (c *Client) partitionerOf(ctx context.Context, topic string) (*partitioner,
 }
 
 // checkPartitionCount forgets the cached number of a topic's partitions if a chosen partition does
-// not exist. The topic was then created again with fewer partitions.
+// not exist. That happens when the topic was deleted and created again with fewer partitions.
 func (c *Client) checkPartitionCount(topic string, r core.Result) {
 	if r.Err.GetCode() != api.Code_UNKNOWN_TOPIC_OR_PARTITION {
 		return

@@ -51,8 +51,8 @@ type SubscribeOptions struct {
 	Assigned func([]core.AssignedPartition)
 	Revoked  func([]core.TopicPartition)
 	Lost     func([]core.TopicPartition)
-	// Displaced is called in the same way when records were deleted before the group had read them.
-	// The group then has to continue at another position.
+	// Displaced is called inside Poll or Close when records were deleted before the group had read
+	// them. The group then has to continue at another position.
 	Displaced func(core.DisplacedPartition)
 }
 
@@ -81,13 +81,14 @@ type Subscription struct {
 	granted *lease
 
 	mu sync.Mutex
-	// events are callbacks for the next Poll, in order; news signals that there are some.
+	// events queues the user's callbacks for the next Poll to run. The news channel is signalled
+	// when one is queued.
 	events []func()
 	news   chan struct{}
-	// polled is the core's last answer. If a partition is lost before Poll returns its records, they
-	// are removed from polled.
+	// polled holds the result of the client core's last poll until Poll returns it. If the member
+	// loses a partition meanwhile, that partition's records are removed.
 	polled polled
-	// lease is the lease that the member held when it got the records that Poll returned last.
+	// lease is the member's lease on its partitions at the time it got the last Poll's records.
 	lease *lease
 }
 
@@ -294,8 +295,8 @@ func (s *Subscription) put(p polled) {
 	s.polled = p
 }
 
-// removeLost removes the records of lost partitions from the core's last answer. The partitions
-// were lost while the user's callbacks ran, and another member may own them now.
+// removeLost removes the records of lost partitions from the result that Poll is about to return.
+// The partitions were lost while the user's callbacks ran, and another member may own them now.
 func (s *Subscription) removeLost(lost []core.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

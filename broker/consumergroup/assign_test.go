@@ -148,7 +148,8 @@ func TestStickyIsEvenWhoeverWantsWhat(t *testing.T) {
 	})
 }
 
-// spreadEvenly runs the sticky assignor, and checks that the result is even.
+// spreadEvenly runs the sticky assignor, checks that the assignment is balanced, and returns the
+// owner of each partition.
 func spreadEvenly(t *rapid.T, members []*candidate, topics []Topic) map[Partition]*candidate {
 	assign(Sticky, members, topics)
 	given := make(map[Partition]*candidate)

@@ -58,9 +58,12 @@ func TestGolden(t *testing.T) {
 		{"delete", EncodeDelete(tag, now, "g"), "010801ac02e807" + "0167"},
 		{"new state", New(0, 1<<20).Save(), "4703" + "808040" + "00" + "000000" + "0000" + "00" + "00"},
 		{"state", apply(example()...).Save(),
-			"4703" + "808040" + "07" + "00009401" + "eb07eb07" + "02" + "02" + // seven commands and their bytes, the clock, two members so far, two groups
+			// After the header: the command count (7), the log's start and sizes, the clock, the
+			// last member id (2), and the group count (2).
+			"4703" + "808040" + "07" + "00009401" + "eb07eb07" + "02" + "02" +
 				"05616c6f6e65" + "00" + "00" + "eb07" + "00" + "00" + "00" + "00" + "01" + "03010500" + // group "alone": one offset
-				"0167" + "02" + "01" + "00" + "07" + "01" + "01740302" + "02" + // g: generation 2 and another due, one topic, two members
+				// Group "g": generation 2, a new assignment pending, one topic, two members.
+				"0167" + "02" + "01" + "00" + "07" + "01" + "01740302" + "02" +
 				"01" + "0178" + "0169" + "904e" + "e0d403" + "01" + "02" + "01620174" + "02" + "01" + "04" + "01" + "0300" +
 				"02" + "0179" + "00" + "904e" + "e0d403" + "00" + "02" + "01740175" + "01" + "02" + "00" + "01" + "0301" +
 				"02" + "0300010202" + "0301010202" + // member 1 owns both partitions since its epoch 2

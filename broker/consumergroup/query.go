@@ -48,9 +48,10 @@ type MemberInfo struct {
 	MemberView
 	Instance           string
 	Session, Rebalance api.Milliseconds
-	// Topics has the names of the topics that the member wants, ascending.
+	// Topics has the names of the topics that the member subscribes to, sorted.
 	Topics []string
-	// Beats counts the joins and syncs of the member.
+	// Beats counts the member's joins, and those of its heartbeats that were written to the log
+	// (see EncodeSync).
 	Beats uint64
 }
 
@@ -122,14 +123,14 @@ func (g *group) mustRevoke(m *member) bool {
 	return false
 }
 
-// Due reports whether a group is waiting for a new assignment. The next topics command (see
-// EncodeTopics) computes that assignment.
+// Due reports whether a group is waiting for a new assignment. The assignment is computed when the
+// group next gets topic metadata through the log (see EncodeTopics).
 func (s *State) Due(name string) bool {
 	g := s.groups[name]
 	return g != nil && g.due
 }
 
-// Wanted returns the names of the topics that a group's members want, ascending.
+// Wanted returns the names of the topics that a group's members subscribe to, sorted.
 func (s *State) Wanted(name string) []string {
 	if g := s.groups[name]; g != nil {
 		return slices.Sorted(maps.Keys(g.wants))

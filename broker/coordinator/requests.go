@@ -11,8 +11,8 @@ import (
 type Request struct {
 	// Topic is the topic that stores the consumer groups, as the request names it.
 	Topic *api.TopicRef
-	// Partition is the partition of Topic that the request is for. If Named is set, the name of the
-	// consumer group determines the partition instead.
+	// Partition is the partition of Topic that the request is for. Named is true if the request is
+	// about a single consumer group; its name, Group, then determines the partition instead.
 	Partition int32
 	Named     bool
 	Group     string
@@ -85,8 +85,8 @@ func (s *Shard) orFenced(who asker, response *api.Response) *api.Response {
 	return response
 }
 
-// propose proposes the command for a request. When the command is applied, the function done adds
-// the body of the response.
+// propose proposes the command for a request. If the command is applied successfully, the done
+// callback fills in the body of the response.
 func (s *Shard) propose(who asker, encode func(command.Tag, api.Milliseconds) []byte, done func(*api.Response)) {
 	s.log.Propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		data := encode(tag, now)

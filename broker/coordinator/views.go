@@ -75,7 +75,8 @@ func (s *Shard) offsets(list []consumergroup.Offset) []*api.GroupOffset {
 	return out
 }
 
-// partitionsOf converts the partitions of a request.
+// partitionsOf validates the partitions listed in a request, and converts them from their protobuf
+// form.
 func partitionsOf(list []*api.GroupPartition) ([]consumergroup.Partition, *api.Error) {
 	var out []consumergroup.Partition
 	for _, p := range list {

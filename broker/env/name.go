@@ -9,7 +9,7 @@ import (
 // effect.
 var ErrName = errors.New("name not allowed")
 
-// NameMax limits the length of a name in bytes, with all its folders.
+// NameMax is the maximum length in bytes of a file's path on a Disk.
 const NameMax = 240
 
 // CheckFile returns ErrName if a file cannot have this name. A name such as "logs/00-a" has parts
@@ -40,7 +40,7 @@ func CheckFolder(name string) error {
 	return CheckFile(file)
 }
 
-// IsFolder says whether a name is written as a folder's.
+// IsFolder reports whether name denotes a folder: it ends in a slash, or is "" for the root.
 func IsFolder(name string) bool { return name == "" || strings.HasSuffix(name, "/") }
 
 // Above returns the folder that contains a file or folder. For the root folder it returns the root

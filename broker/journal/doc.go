@@ -27,12 +27,13 @@
 //	batch    0  "rpj2"
 //	         4  CRC-32C of the header from 8 on and the records
 //	         8  length of the records
-//	        16  number    batches count from 1; all numbers are 8 bytes, little-endian
-//	        24  salt      of the run: openings so far (upper half), random (lower half)
-//	        32  start     number of the run's first batch
+//	        16  number    sequence number, from 1; all numbers are 8 bytes, little-endian
+//	        24  salt      identifies the run (the time from one Open to the next): the count
+//	                      of Opens so far (upper half), and random bits (lower half)
+//	        32  start     sequence number of the run's first batch
 //	        40  synced    last batch known to be synced when this one was written
-//	        48  oldest    first batch that matters once this one is synced
-//	        56  size      of the file at least, once this one is synced
+//	        48  oldest    oldest batch that recovery needs once this one is synced
+//	        56  size      minimum size of the file once this one is synced
 //	        64  records
 //
 // The tags are needed because records hold data from clients, which may look like the beginning of

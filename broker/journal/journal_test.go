@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// fixture is a journal on a disk in memory.
+// fixture is a journal on an in-memory disk.
 type fixture struct {
 	t     testing.TB
 	disk  *memDisk
@@ -284,7 +284,8 @@ func TestNeedCheckpoint(t *testing.T) {
 	if p := fx.j.NeedCheckpoint(); !slices.Equal(p, []api.GroupID{0, 2}) {
 		t.Fatalf("pressure %v", p)
 	}
-	// After even a small checkpoint, a group is not listed again until the next file is opened.
+	// After even a small checkpoint, NeedCheckpoint omits the group until the next journal file is
+	// opened.
 	for _, g := range fx.j.NeedCheckpoint() {
 		fx.sync(Update{Group: g, Checkpoint: &Checkpoint{Index: fx.j.Image(g).First()}})
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// slot is a file on the disk, which is kept for ever and reused.
+// slot is one of the journal's files on disk. It is reused instead of being deleted.
 type slot struct {
 	name string
 	size int64
@@ -21,10 +21,10 @@ type slot struct {
 // until the slot is freed for reuse.
 type file struct {
 	slot        *slot
-	first, last uint64 // numbers of its first and last batch
+	first, last uint64 // sequence numbers of the file's first and last batch
 	end         int64  // position after its last batch
-	// images counts the images whose oldest needed update is in this file. bytes is the size of all
-	// entries that these images hold now.
+	// images counts the raft groups whose state (Image) depends on this file and on no older one.
+	// bytes is the total size of the entries that these states now hold.
 	images int
 	bytes  int
 }
@@ -35,32 +35,36 @@ type slots struct {
 	live       []*file
 	hasCurrent bool
 	position   int64 // of the next batch in the last live file
-	// free slots are ready for use. There is always at least one, because the last free slot is
-	// only used for a batch that frees another slot.
+	// free lists the journal files that are ready for use. There is always at least one, because
+	// the last free file is only used for a batch that frees another file.
 	free []*slot
-	// count is the number of slots, and limit the maximum. noSpace: the disk has no space for
-	// another slot now.
+	// count is the number of journal files, and limit the maximum. noSpace is true while the disk
+	// has no space for another file.
 	count, limit int
 	creating     bool
 	noSpace      bool
 	nextName     int
 	rolls        uint64
-	// previous is the file before the current one, until writeSyncMark has put the sync mark there.
+	// previous is the file before the current one. It is set to nil once writeSyncMark has recorded
+	// there that the journal continues in a newer file.
 	previous *file
 
-	// needCheckpoint lists the groups whose checkpoint may help to release the oldest file. It is
-	// made anew when rolls, the number of files opened so far, has changed.
+	// needCheckpoint lists the groups whose checkpoint may help to release the oldest file. The
+	// list is recomputed after each switch to a new file; needCheckpointAt is the value of j.rolls
+	// when it was last computed.
 	needCheckpoint   []api.GroupID
 	needCheckpointAt uint64
 }
 
-// When files run short, the journal copies the images of an old file into a new one, but only if
-// they take at most 1/cheapShare of a file. Otherwise it waits for checkpoints.
+// When few files are free, the journal frees an old one by rewriting the states of the raft groups
+// that depend on it, but only if these states take at most 1/cheapShare of a file. Otherwise it
+// waits for checkpoints to shrink them.
 const cheapShare = 4
 
 // needsRoll reports whether a batch of this size does not fit into the current file.
 func (j *Journal) needsRoll(size int64) bool {
-	return !j.hasCurrent || j.position > 0 && j.position+size+sector > j.opts.FileBytes // with room for a sync mark
+	// The extra sector is for writeSyncMark, which appends one after the file's last batch.
+	return !j.hasCurrent || j.position > 0 && j.position+size+sector > j.opts.FileBytes
 }
 
 // roll opens the next file.
@@ -101,8 +105,8 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 	j.disk.Sync(f.slot.name, done)
 }
 
-// writeSyncMark leaves a mark in the previous file. It says that the current file has a synced
-// batch. If the current file is lost, recovery can only notice the loss by this mark.
+// writeSyncMark appends a marker sector to the previous file, recording that the current file has a
+// synced batch. Without this marker, recovery could not notice the loss of the current file.
 func (j *Journal) writeSyncMark() {
 	f := j.previous
 	if f == nil {
@@ -117,9 +121,9 @@ func (j *Journal) writeSyncMark() {
 	})
 }
 
-// rewriteOldImages copies into the next batch the images that depend on the oldest files, so that
-// these files can be reused. It goes on while more than half of the files are in use and the images
-// are small. If must is true, the oldest file's images are copied in any case.
+// rewriteOldImages makes the oldest files reusable: it copies the full state (Image) of each raft
+// group that depends on them into the next batch. It continues while more than half of the files
+// are in use and the states are small. If must is true, it always handles the oldest file.
 func (j *Journal) rewriteOldImages(must bool) {
 	for n, f := range j.live {
 		if !(must && n == 0) && !(j.runsShort(len(j.live)-n) && j.cheapToRewrite(f)) {
@@ -158,7 +162,7 @@ func (j *Journal) rewriteImages(f *file) {
 	}
 }
 
-// oldestNeeded returns the number of the oldest batch that is still needed.
+// oldestNeeded returns the sequence number of the oldest batch that is still needed.
 func (j *Journal) oldestNeeded() uint64 {
 	last := len(j.live) - 1
 	for _, f := range j.live[:last] {
@@ -169,7 +173,8 @@ func (j *Journal) oldestNeeded() uint64 {
 	return j.live[last].first
 }
 
-// releaseFiles frees the slots of files whose batches are all below oldest.
+// releaseFiles frees for reuse the files whose batches all have sequence numbers less than the
+// given one.
 func (j *Journal) releaseFiles(oldest uint64) {
 	for j.live[0].last < oldest {
 		j.free = append(j.free, j.live[0].slot)
@@ -238,14 +243,16 @@ func (j *Journal) NeedCheckpoint() []api.GroupID {
 	return slices.Clone(j.needCheckpoint)
 }
 
-// attach records that the image's oldest needed update is in f, which keeps f from being reused.
+// attach records that f holds the oldest update needed to recover this raft group's state, which
+// keeps f from being reused.
 func (i *Image) attach(f *file) {
 	i.firstFile = f
 	f.images++
 	f.bytes += i.bytes
 }
 
-// detach undoes attach, so that the image no longer keeps its first file from being reused.
+// detach undoes attach, so that this raft group's state no longer keeps i.firstFile from being
+// reused.
 func (i *Image) detach() {
 	if i.firstFile == nil {
 		return
@@ -259,5 +266,5 @@ func (j *Journal) traceMark(name string) {
 	j.opts.Trace(trace.Event{Level: trace.Mark, Name: name})
 }
 
-// slotName numbers the slots of a folder from 00.
+// slotName returns the path of journal file n. The files are named 00, 01 and so on.
 func slotName(folder string, n int) string { return fmt.Sprintf("%s%02d", folder, n) }

@@ -19,8 +19,8 @@ type accessMachine struct {
 	live, saved *State
 	users       map[string]access.Credential
 	rules       map[access.Rule]bool
-	// kept is an earlier result of State.Access, and said is fmt.Sprint(kept) from that time. Check
-	// prints kept again, to detect that a later command has modified it.
+	// kept is an earlier result of State.Access, and said is its fmt.Sprint text from that time.
+	// The Check method compares the two, to detect whether a later command has modified the result.
 	kept access.View
 	said string
 }

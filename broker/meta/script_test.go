@@ -20,23 +20,28 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 // TestScripts runs testdata/*.txt. Each line is a command; the answer stands below it, indented.
 // Every file begins with a cluster of node 1.
 //
-//	join token=T address=A            update node=N token=T address=A
+//	join token=T address=A
+//	update node=N token=T address=A
 //	create name=S [partitions=N] [replicas=N] [segment=N] [configs=NAME:VALUE,...]
-//	                                  [silent=N,...]
+//	       [silent=N,...]
 //	alter name=S [set=NAME:VALUE,...] [unset=NAME,...]
 //	add name=S partitions=N [silent=N,...]
 //	configs name=S
-//	delete name=S [topic=N]           producer [id=N epoch=N]
+//	delete name=S [topic=N]
+//	producer [id=N epoch=N]
 //	move name=S [partition=N] [from=N] [to=N]
 //	elect [name=S] [partition=N] node=N
 //	remove node=N
-//	user name=S salt=N                password name=S salt=N
-//	drop name=S                       users: a list of them, with their salts, and ACLs
-//	allow principal=S name=S          forget [principal=S] [name=S]
+//	user name=S salt=N
+//	password name=S salt=N
+//	drop name=S
+//	users                             lists the users, with their salts, and the ACLs
+//	allow principal=S name=S
+//	forget [principal=S] [name=S]
 //	changed [group=N] index=N voters=N,... [learners=N,...]
-//	wait minutes=N                    commands once a minute, which do nothing
-//	restart                           into another state, by Save and Restore
-//	show                              nodes, partitions, what the meta group wants
+//	wait minutes=N                    advances the time with one no-op command per minute
+//	restart                           saves the state, and restores it into a new State
+//	show                              lists nodes, partitions and the meta group's target members
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

@@ -235,8 +235,8 @@ func TestOpenFilesAreBounded(t *testing.T) {
 	}
 }
 
-// Even under a low limit on open files, the two pools of a node's disk (journal and groups) leave a
-// quarter of the file descriptors for connections.
+// Even under a low limit on open files, the files that a Disk keeps open in its two top-level
+// folders (journal/ and groups/) leave a quarter of the file descriptors for connections.
 func TestFewFilesAreSpared(t *testing.T) {
 	for _, limit := range []int{64, 150, 1024, 1 << 20} {
 		if left := limit - 2*(poolFilesOf(limit)+poolWorkers); left < limit/4 {

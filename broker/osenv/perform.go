@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// zeros fills new files, a piece at a time.
+// zeros is the buffer that is written repeatedly to zero-fill a new file.
 var zeros [256 << 10]byte
 
 // fillSync is how many bytes of zeros are written between two syncs.
@@ -22,8 +22,8 @@ const fillSync = 4 << 20
 // errRange: a size, position or length is negative.
 var errRange = errors.New("negative size or position")
 
-// perform runs one call of a queue, or several appends in a row. The calling worker must own
-// the queue.
+// perform runs one disk operation from a file's queue, or several consecutive appends. The calling
+// worker must own the queue.
 func (d *Disk) perform(l *fileQueue, calls []*call) {
 	c := calls[0]
 	err := c.check()
@@ -213,7 +213,7 @@ func (d *Disk) folderExists(name string) bool {
 	return d.made[name]
 }
 
-// remove removes a file or folder, and forgets its failed sync.
+// remove removes a file or folder, and clears any sync error remembered for it.
 func (d *Disk) remove(l *fileQueue) error {
 	d.closeFile(l)
 	if env.IsFolder(l.name) {

@@ -4,5 +4,6 @@ package osenv
 
 import "os"
 
-// roomOf returns ErrRoomUnknown, because this package cannot query the room here.
+// roomOf returns ErrRoomUnknown, because this package cannot query free disk space on this
+// platform.
 func roomOf(*os.File) (Room, error) { return Room{}, ErrRoomUnknown }

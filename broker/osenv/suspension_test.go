@@ -12,7 +12,7 @@ func TestSuspension(t *testing.T) {
 	s := suspension{clocks: func() time.Duration { return suspended }, before: suspended}
 	for _, step := range []struct{ suspended, ahead, want time.Duration }{
 		{3 * time.Hour, time.Minute, 0},
-		{4 * time.Hour, time.Minute, 0}, // the time of day has not moved, so clocks is not called
+		{4 * time.Hour, time.Minute, 0}, // no wall clock jump, so the suspend is not noticed yet
 		{4 * time.Hour, time.Minute + time.Hour, time.Hour},
 		{4*time.Hour - time.Microsecond, time.Minute, time.Hour}, // somebody sets the time of day back
 		{5 * time.Hour, time.Hour, 2 * time.Hour},

@@ -16,7 +16,7 @@ const (
 	kindSettings = 4
 )
 
-// toEnd stands for the end of the log at the time a trim is applied.
+// toEnd, as the offset in EncodeTrim, deletes all records that exist when the command is applied.
 const toEnd api.Offset = -1
 
 // EncodeProduce makes the command that appends a batch. now is the leader's wall clock. age is the
@@ -39,8 +39,8 @@ func EncodeTrim(tag Tag, now api.Milliseconds, before api.Offset) []byte {
 	return codec.AppendUvarint(b, uint64(before+1))
 }
 
-// EncodeAge makes the command that records the age of the log. When a replica applies the command,
-// it also drops the records that are too old.
+// EncodeAge makes the command that records the time elapsed since the log began, which is the clock
+// for retention. When a replica applies the command, it also drops the records that are too old.
 func EncodeAge(tag Tag, now, age api.Milliseconds) []byte {
 	b := command.Append(nil, command.Head{Kind: kindAge, Tag: tag, Now: now})
 	return codec.AppendUvarint(b, uint64(age))

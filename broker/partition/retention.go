@@ -41,16 +41,17 @@ func readSettings(r *codec.Reader) (Settings, bool) {
 	return t, t.RetentionTime >= NoLimit && t.RetentionBytes >= NoLimit
 }
 
-// Bounds of spans.
+// Limits on spans, the offset ranges that retention deletes as a whole.
 const (
 	// A span is a piece of the log that retention drops as a whole. A partition has at most
 	// maxSpans. When there are more, the two smallest neighbours are merged. If each span has 64
 	// MiB, maxSpans of them cover 256 GiB, and their state takes about 100 KB.
 	maxSpans = 4096
-	// The retention time is cut into at least spansPerRetention spans. A record may stay longer
-	// than the retention time by the length of one span.
+	// A span (an offset range that retention deletes as a whole) takes new records for at most
+	// 1/spansPerRetention of the retention time. A record may outlive the retention time by that
+	// much.
 	spansPerRetention = 8
-	// maxSpanBytes bounds the sum of all spans' bytes.
+	// maxSpanBytes caps the total log size counted in spans.bytes, so that it cannot overflow.
 	maxSpanBytes = 1 << 62
 
 	bytesPerSpan = 24
@@ -65,19 +66,20 @@ const (
 // leader continues from the age that the previous one has recorded. While there is no leader, the
 // age stands still.
 type spans struct {
-	// list contains the spans in order, without gaps, up to the end of the log. It is empty if
-	// there are no records. The first span may begin below the log start.
+	// list divides the log into consecutive offset ranges, oldest first, up to the end of the log.
+	// It is empty if there are no records. The first range may begin below the log start.
 	list []span
-	// bytes is the sum of the bytes of all spans.
+	// bytes is the total size of the batches in all the listed offset ranges.
 	bytes int64
 }
 
 type span struct {
 	end api.Offset
-	// first and last are the ages of the log when the span's first and last batches were appended.
+	// first and last are the times at which the first and last batch of this offset range were
+	// appended, measured from the log's creation (see State.Age).
 	first, last api.Milliseconds
 	bytes       int64
-	// latest is the greatest time stamp of its records.
+	// latest is the greatest record time stamp in this offset range.
 	latest api.Milliseconds
 }
 
@@ -99,7 +101,8 @@ func (s *State) Due(age api.Milliseconds) bool {
 	return s.exceedsTime(&s.spans.list[0], age) || age-s.age >= max(keep/spansPerRetention, minWritten)
 }
 
-// minWritten is the shortest interval between two periodic commands that record the log's age.
+// minWritten is the shortest interval between two periodic commands that record the elapsed time
+// for retention (see EncodeAge).
 const minWritten api.Milliseconds = 1000
 
 // Seek narrows down a search by time stamp. Starting at the offset from, it skips the spans (pieces
@@ -117,8 +120,8 @@ func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) 
 	return at, false
 }
 
-// extend adds the batch that was just appended to the last span (the unit that retention drops). If
-// this span is full, extend begins a new one.
+// extend accounts for a newly appended batch in the last span (an offset range that retention
+// deletes as a whole). If that span is full, it begins a new one.
 func (s *State) extend(info batch.Info) {
 	list := s.spans.list
 	if n := len(list); n == 0 || s.spansFull(&list[n-1]) {
@@ -132,16 +135,17 @@ func (s *State) extend(info batch.Info) {
 	s.spans.bytes += n
 }
 
-// spansFull reports whether a new span must begin: p has reached the segment size, or has been open
-// for 1/spansPerRetention of the retention time.
+// spansFull reports whether p, an offset range that retention deletes as a whole, can take no more
+// batches: it has reached the segment size, or has been open for 1/spansPerRetention of the
+// retention time.
 func (s *State) spansFull(p *span) bool {
 	keep := s.settings.RetentionTime
 	return uint64(p.bytes) >= s.settings.SegmentBytes || keep != NoLimit && s.age-p.first >= max(keep/spansPerRetention, 1)
 }
 
-// dropOldSpans drops the oldest spans. It drops a span if all records in it are too old, or if the
-// later spans have at least RetentionBytes. The last span is still being written, so it is dropped
-// only if it is too old.
+// dropOldSpans applies retention, one span (offset range) at a time, oldest first. It drops a span
+// if all records in it are too old, or if the later spans have at least RetentionBytes. The last
+// span is still being written, so it is dropped only if it is too old.
 func (s *State) dropOldSpans() {
 	for list := s.spans.list; len(list) > 0; list = s.spans.list {
 		first := &list[0]
@@ -166,7 +170,8 @@ func (s *State) exceedsBytes(p *span) bool {
 	return keep != NoLimit && s.spans.bytes-p.bytes >= keep
 }
 
-// push adds a span. If there are maxSpans already, it merges two of them first.
+// push appends an offset range to the list. If there are maxSpans already, it merges two of them
+// first.
 func (p *spans) push(next span) {
 	if len(p.list) == maxSpans {
 		p.merge()
@@ -174,8 +179,8 @@ func (p *spans) push(next span) {
 	p.list = append(p.list, next)
 }
 
-// merge joins two neighbours: the pair with the fewest bytes. If several pairs are equally small,
-// it joins the oldest pair.
+// merge joins the two adjacent offset ranges that together have the fewest bytes. If several pairs
+// are equally small, it joins the oldest pair.
 func (p *spans) merge() {
 	least := 0
 	for i := range len(p.list) - 1 {
@@ -202,8 +207,8 @@ func (p *spans) append(b []byte, start api.Offset) []byte {
 	return b
 }
 
-// readSpans reads the spans of a saved state. It needs the start, end and age of s, so read these
-// first.
+// readSpans decodes retention's list of offset ranges from a saved state, and reports whether the
+// list is valid. s.start, s.end and s.age must be decoded already.
 func readSpans(r *codec.Reader, s *State) (spans, bool) {
 	const leastBytes = 5
 	var p spans

@@ -16,15 +16,16 @@ import (
 // needs another call, because the quorum may have answered before the read arrived.
 type reads struct {
 	*state
-	// unsent lists the reads that came after the last Pump. ReadIndex has not been called for them
-	// yet.
+	// unsent holds the callbacks of the reads for which ReadIndex has not been called yet.
+	// Replica.Pump makes that call.
 	unsent []func(error)
-	// unconfirmed has the rounds that raft has not answered yet, oldest first. raft's answer, a
-	// ReadState, contains the number of the round.
+	// unconfirmed lists the ReadIndex requests that raft has not answered yet, oldest first. raft's
+	// answer, a ReadState, carries the request's sequence number.
 	unconfirmed []readRound
-	// confirmed has the rounds that raft has answered, and that wait until their index is applied.
+	// confirmed lists the ReadIndex requests that raft has answered. They wait until their read
+	// index is applied.
 	confirmed []readRound
-	// lastRound is the number of the newest round.
+	// lastRound is the sequence number of the newest ReadIndex request.
 	lastRound uint64
 	// waiting counts the reads in unsent, unconfirmed and confirmed. It is at most maxReads.
 	waiting int
@@ -38,10 +39,10 @@ type readRound struct {
 	number  uint64
 	waiting []func(error)
 	ticks   int
-	index   api.Index // raft's read index; set once the round is confirmed
+	index   api.Index // the read index; set once raft has answered the ReadIndex call
 }
 
-// Read calls done when the machine's state includes every entry that was committed before this
+// Read calls done when the state machine has applied every entry that was committed before this
 // call. done gets ErrReadLost if that cannot be confirmed, and ErrReadsFull if too many reads wait
 // already. On a follower, Read asks the leader.
 func (r *reads) Read(done func(error)) {
@@ -66,8 +67,8 @@ func (r *reads) startReads() {
 	r.raft.ReadIndex(context)
 }
 
-// confirmRead handles raft's answer for a round. It ignores answers for an earlier run of the node,
-// and for rounds that were given up.
+// confirmRead handles raft's answer to a ReadIndex request. It ignores the answer if the request
+// was made before the node restarted, or has already failed.
 func (r *reads) confirmRead(state raft.ReadState) {
 	if len(state.RequestCtx) != 16 || binary.LittleEndian.Uint64(state.RequestCtx) != r.cfg.Nonce {
 		return
@@ -84,7 +85,7 @@ func (r *reads) confirmRead(state raft.ReadState) {
 	r.releaseReads()
 }
 
-// releaseReads completes the reads of confirmed rounds whose index is applied.
+// releaseReads completes the reads whose read index is known and has been applied.
 func (r *reads) releaseReads() {
 	var late []readRound
 	ready := r.confirmed
@@ -99,7 +100,7 @@ func (r *reads) releaseReads() {
 	r.confirmed = append(late, r.confirmed...)
 }
 
-// expireReads fails the rounds that have waited too long.
+// expireReads fails the reads that have waited too long.
 func (r *reads) expireReads() {
 	if len(r.unsent) > 0 && r.raft.BasicStatus().Lead == raft.None {
 		// ReadIndex cannot be called without a leader. Move the reads to r.unconfirmed anyway, so
@@ -114,8 +115,8 @@ func (r *reads) expireReads() {
 	r.answerReads(expired, ErrReadLost)
 }
 
-// ageRounds adds a tick to the age of every round. It returns the rounds to keep. The reads that
-// have waited too long are appended to expired.
+// ageRounds adds a tick to the age of each pending ReadIndex request. It returns the requests that
+// have not timed out, and the expired slice with the callbacks of the others appended.
 func ageRounds(rounds []readRound, expired []func(error)) (kept []readRound, _ []func(error)) {
 	for _, round := range rounds {
 		round.ticks++

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// storage implements raft.Storage. New entries come from the journal's image in memory, and older
+// storage implements raft.Storage. New entries come from the journal's in-memory copy, and older
 // ones from the segments. raft must not wait for the disk. So if entries are only on disk, storage
 // makes raft try again later:
 //
@@ -109,8 +109,9 @@ func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return nil, raft.ErrCompacted
 }
 
-// Snapshot offers the whole log, up to the last applied entry. It tells raft to try again later
-// if older entries are being loaded, a configuration change is being applied, or a file is missing.
+// Snapshot returns a snapshot that lists the segment files of the whole log, up to the last applied
+// entry. It tells raft to try again later if older entries are being loaded, a configuration change
+// is being applied, or a file is missing.
 func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	r := s.r
 	_, lacks := r.missingFile()

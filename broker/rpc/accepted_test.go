@@ -18,7 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// large returns a request that is larger than strangerBytes.
+// large returns a request that is larger than an unauthenticated connection may send
+// (strangerBytes).
 func large(id uint64) *api.Request {
 	q := produce(id, api.Acks_ALL)
 	q.GetProduce().Topic = &api.TopicRef{Name: "t"}

@@ -213,7 +213,7 @@ func TestAnswersOutliveTheNode(t *testing.T) {
 	}
 }
 
-// If a node stops, the answer that it has already given to a single call still arrives.
+// If a node stops, the answer that it has already given to a unary gRPC call still arrives.
 func TestAnswersOfCallsOutliveTheNode(t *testing.T) {
 	for range 16 {
 		inbox := &notes{}
@@ -297,7 +297,7 @@ func TestSlowClientIsPaused(t *testing.T) {
 	for range many {
 		s.Send(s.sender(0), large)
 	}
-	send(2) // may still arrive: the node began this read before the outbox filled
+	send(2) // may still arrive: the node was already blocked in Recv when its outbox filled
 	send(3)
 	time.Sleep(50 * time.Millisecond)
 	if s.count() > 2 {

@@ -364,8 +364,8 @@ func TestAllowedForNothing(t *testing.T) {
 	}
 }
 
-// knownVisitor returns the access of user ann, and two requests that she may send: a fetch and a
-// produce. The ACLs for these two are among 2000 others.
+// knownVisitor returns the authorization state of a client logged in as ann, and two requests that
+// she may send: a fetch and a produce. The ACLs for these two are among 2000 others.
 func knownVisitor(t testing.TB) (*clientAccess, map[string]*api.Request) {
 	rules := []access.Rule{allow("ann", api.Acl_READ, "mine"), allow("ann", api.Acl_WRITE, "mi")}
 	rules[1].Pattern = api.Acl_PREFIXED

@@ -59,7 +59,8 @@ func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) er
 	}
 }
 
-// read authenticates a peer and delivers its frames.
+// read authenticates a peer, calls admitted() on success, and then delivers the peer's frames to
+// the inbox until the stream ends.
 func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard *peerLink, admitted func()) error {
 	batch, err := s.network.gate.admitPeer(stream)
 	if err != nil {
@@ -110,9 +111,9 @@ func (s *peerService) deliver(from env.Endpoint, frames [][]byte) error {
 // peerLink is a link that a peer has opened.
 type peerLink struct{ replaced chan struct{} }
 
-// replaceLink registers a peer's new link, and immediately reports its old link as lost. Lost names
-// only the peer, so if it were called later, when the old connection finally ends, the node would
-// take it for the loss of the new link.
+// replaceLink registers a peer's new link, and immediately reports its old link as lost. Inbox.Lost
+// identifies the peer but not the link, so if it were called later, when the old connection finally
+// ends, the node would take it for the loss of the new link.
 func (n *Network) replaceLink(from env.Endpoint, h *peerLink) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -36,7 +36,8 @@
 //	1 state    the last entry       the next offset    the number of entries
 //	           before the segment                      of the previous segment
 //	2 entry    the entry's          the next offset    0
-//	3 records  the entry's          the first record's the records in it
+//	3 records  the entry's          the offset of its  the number of its records
+//	                                first record
 //
 // The header has a checksum of its own, so it can be trusted without the data. That is why a node
 // that starts reads only the headers of old segments.

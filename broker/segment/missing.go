@@ -5,9 +5,8 @@ import "github.com/reprise-mq/reprise/broker/api"
 // The disk may lose the oldest file of a log. The other files do not show that, because retention
 // removes the oldest files, too. So the caller has to say which offset the log must still have.
 
-// Missing reports whether the log's oldest file has been lost: the log should still hold the offset
-// start, but its files begin later. It returns the file that belongs just before the remaining
-// ones.
+// Missing reports whether the log's oldest file has been lost, that is, whether the remaining files
+// begin after the given log start offset. If so, it returns the file that belongs just before them.
 func (s *Store) Missing(start api.Offset) (DamagedFile, bool) {
 	first := s.segments[0]
 	if first.base <= start || first.previous == 0 {
@@ -34,8 +33,9 @@ func (s *Store) Prepend(file DamagedFile, done func(bool)) {
 	})
 }
 
-// prepend adds a file at the beginning of the log. older is the state frame of this file. newer is
-// the state frame of the next file, and lists the terms that began in the added file.
+// prepend adds a file at the beginning of the log. The arguments older and newer are the first
+// frames (saved states) of this file and of the next one; the latter lists the raft terms that
+// began in the added file. It returns false if the two frames are inconsistent.
 func (s *Store) prepend(file DamagedFile, older, newer *Frame) bool {
 	begin := termStart{older.Index, older.Term}
 	_, starts, err := decodeState(newer, begin)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// State is the state at the beginning of a segment: the result of all entries before it.
+// State is a raft group's state at the beginning of a segment: the result of all entries before it.
 type State struct {
 	// Index and Term are those of the last entry before the segment.
 	Index api.Index
@@ -30,9 +30,9 @@ type termStart struct {
 	term  api.Term
 }
 
-// encodeState makes the state frame of a segment. The other parameters are about the previous
-// segment: count is the number of its entries, before is the index and term of its state frame, and
-// starts are the terms that began in it.
+// encodeState encodes st as the state frame, the first frame of a segment. The other parameters
+// describe the previous segment: the number of its entries, the index and term of its state frame,
+// and the raft terms that began in it.
 func encodeState(st *State, count int32, before termStart, starts []termStart) Frame {
 	b := codec.AppendUvarint(nil, uint64(len(starts)))
 	for _, s := range starts {
@@ -45,9 +45,9 @@ func encodeState(st *State, count int32, before termStart, starts []termStart) F
 	return Frame{Kind: KindState, Index: st.Index, Term: st.Term, Base: st.Next, Count: count, Data: b}
 }
 
-// decodeState returns the state of a state frame, and the terms that began in the previous segment.
-// before is the index and term of the previous state frame. If before is zero, decodeState returns
-// no terms. The state shares memory with the frame.
+// decodeState decodes a segment's first frame. It returns the saved State, which shares memory with
+// the frame, and the raft terms that began in the previous segment. The second argument is the
+// index and term of that segment's first frame; if it is zero, no terms are returned.
 func decodeState(fr *Frame, before termStart) (State, []termStart, error) {
 	r := codec.NewReader(fr.Data)
 	starts, ok := readStarts(r, before)
@@ -69,7 +69,8 @@ func decodeState(fr *Frame, before termStart) (State, []termStart, error) {
 	return st, starts, nil
 }
 
-// readStarts reads the table of terms. It returns false if the table does not ascend.
+// readStarts decodes a list of raft terms, each with the index of its first entry. It returns false
+// unless both terms and indexes increase.
 func readStarts(r *codec.Reader, before termStart) ([]termStart, bool) {
 	n := r.Count(2)
 	starts := make([]termStart, 0, n)

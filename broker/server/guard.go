@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// published stores the users and ACLs that the node has applied. The goroutines of the network read
-// them, but only the node's driver updates them.
+// published holds a snapshot of the node's users and ACLs, against which the network goroutines
+// check requests. Only the node's driver updates it.
 type published struct {
 	view atomic.Pointer[access.View]
 }
 
-// refresh publishes the users and ACLs if they have changed.
+// refresh takes a new snapshot of the node's users and ACLs if they have changed.
 func (p *published) refresh(n *broker.Node) {
 	version, ok := n.AccessVersion()
 	if last := p.view.Load(); ok && (last == nil || last.Version != version) {
@@ -26,8 +26,9 @@ func (p *published) refresh(n *broker.Node) {
 	}
 }
 
-// publishing wraps the node's network. Before it sends an answer, it publishes new users and ACLs.
-// So a removed permission stops working before any client learns of the removal.
+// publishing wraps the node's network. Before it sends an answer, it refreshes the snapshot of
+// users and ACLs against which requests are checked. So a removed permission stops working before
+// any client learns of the removal.
 type publishing struct {
 	env.Network
 	server *Server
@@ -53,8 +54,8 @@ func (s *Server) guard(auth Auth) error {
 	})
 }
 
-// confirm waits until the published users and ACLs include all changes that were committed before
-// the call.
+// confirm waits until the users and ACLs against which requests are checked include all changes
+// that were committed before the call.
 func (s *Server) confirm() *api.Error {
 	done := make(chan *api.Error, 1)
 	posted := s.driver.Post(func() {

@@ -141,7 +141,7 @@ func Start(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// openDisk makes the node's disk on the data folder.
+// openDisk sets up s.disk, through which the node accesses its data folder.
 func (s *Server) openDisk(cfg *Config) {
 	var fs osenv.FS = timedFS{s.folder, s.metrics.syncs}
 	if cfg.Disk != nil {
@@ -161,8 +161,8 @@ func (s *Server) openDisk(cfg *Config) {
 }
 
 const (
-	// dataFolders is the number of folders for which file descriptors are reserved: the journal's
-	// and the raft groups'.
+	// dataFolders is the number of top-level data folders: journal/ and groups/. Each has its own
+	// pool of file descriptors.
 	dataFolders = 2
 	// otherFiles is the number of file descriptors reserved for everything but data files and
 	// incoming connections from clients and peers, for example for outgoing connections.
@@ -173,8 +173,8 @@ const (
 )
 
 // limitConnections caps incoming connections, so that they cannot use up the file descriptors that
-// data files need. Of the descriptors that data files leave spare, otherFiles are held back for
-// other uses, or only half of the spare ones if that is fewer.
+// data files need. Connections get the remaining descriptors minus otherFiles, but always at least
+// half of them.
 func (s *Server) limitConnections() {
 	spare := osenv.SpareFiles(dataFolders)
 	connections := max(1, spare/2, spare-otherFiles)

@@ -55,7 +55,8 @@ type ack struct {
 	err  error
 }
 
-// Open makes the files of a stream with batches of the given size, and starts its copies.
+// Open returns a Stream that sends batches of the given size. It creates a file for each of the
+// three receivers, and starts them.
 func Open(folder *osenv.Folder, batchBytes int) (*Stream, error) {
 	s := &Stream{batch: make([]byte, batchBytes), acks: make(chan ack, copies*(window+1))}
 	for i := range s.batch {

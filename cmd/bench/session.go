@@ -43,8 +43,8 @@ func newSession(f *flags, log io.Writer) (s *session, err error) {
 	return s, checkDisk(f.data)
 }
 
-// run measures all rows and prints the table. A failed measurement does not abort the run, because
-// that would throw away the other results, which take minutes to get.
+// run runs all benchmarks and prints the table of results. A failed measurement does not abort the
+// run, because that would throw away the other results, which take minutes to get.
 func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 	folder, err := os.MkdirTemp(s.flags.data, "reprise-bench-")
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *session) run(ctx context.Context, out io.Writer) (err error) {
 	return errors.Join(s.table.Print(out), err, ctx.Err())
 }
 
-// prepare starts and warms up the clusters that the rows share.
+// prepare starts and warms up the clusters that the benchmarks share.
 func (s *session) prepare(ctx context.Context) error {
 	for _, c := range s.columns {
 		needed := slices.ContainsFunc(s.rows, func(r row) bool { return r.name != idleRow && slices.Contains(r.systems, c.system) })
@@ -88,8 +88,9 @@ func (s *session) prepare(ctx context.Context) error {
 	return nil
 }
 
-// runRow measures a row on each system (column) once per round. The systems alternate, and each
-// round starts with a different one, so that drift in the machine's speed affects them equally.
+// runRow runs one benchmark (a row of the result table) on each system (a column), once per round.
+// The systems alternate, and each round starts with a different one, so that drift in the machine's
+// speed affects them equally.
 func (s *session) runRow(ctx context.Context, r row) {
 	columns := slices.DeleteFunc(slices.Clone(s.columns), func(c column) bool { return !slices.Contains(r.systems, c.system) })
 	for round := range s.flags.rounds {

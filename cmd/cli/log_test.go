@@ -32,8 +32,8 @@ func TestLogWithoutAReader(t *testing.T) {
 	if line := next(); line != "line 0\n" {
 		t.Errorf("the first line is %q", line)
 	}
-	// The LogWriter notices only a moment later that the reader continues. It drops lines until
-	// then, so write many.
+	// The LogWriter takes a moment to notice that its output is being read again, and drops lines
+	// until then. So keep writing.
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)

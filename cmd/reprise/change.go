@@ -30,7 +30,7 @@ func (c *connection) reportChange(done string) {
 
 func (c *connection) cluster() string { return "the cluster at " + strings.Join(c.bootstrap, ",") }
 
-// delete asks the user to confirm a deletion. Then it runs f, in the same way as change.
+// delete asks the user to confirm a deletion. Then it runs f, and prints what was deleted.
 func (c *connection) delete(cmd *cobra.Command, what string, f func(*client.Client) error) error {
 	if err := c.confirm(cmd, "delete "+what); err != nil {
 		return err

@@ -43,7 +43,7 @@ func TestConfigurationPage(t *testing.T) {
 }
 
 // The page docs/configuration.md lists every flag for the connection to a cluster, with its
-// variable.
+// environment variable.
 func TestConnectionPage(t *testing.T) {
 	var c connection
 	c.register(&cobra.Command{})

@@ -56,8 +56,9 @@ func recordsAt(offset api.Offset, partitions ...int) (list []client.GroupRecord)
 	return list
 }
 
-// scriptedConsumer returns a consumer that owns partitions 0 and 1. The consumer commits after its
-// first poll, because lastTime is zero, and gives up its partitions when it closes.
+// scriptedConsumer returns a consumer that owns partitions 0 and 1, its fake group member, and a
+// function that cancels its context. The consumer commits after its first poll, because lastTime is
+// zero, and gives up its partitions when it closes.
 func scriptedConsumer(t *testing.T) (*groupConsumer, *scripted, func()) {
 	ctx, stop := context.WithCancel(t.Context())
 	m := &scripted{}

@@ -85,7 +85,8 @@ func (f *resetFlags) check(given func(string) bool) error {
 	return err
 }
 
-// resetView is the reset of one partition. Its JSON is for scripts.
+// resetView shows a partition's committed offset before and after a reset. Scripts rely on its JSON
+// form.
 type resetView struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

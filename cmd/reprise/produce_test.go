@@ -61,8 +61,8 @@ func awaitCall(t *testing.T, done <-chan called) called {
 	}
 }
 
-// oneTopic starts a one-node cluster with a topic t of one partition. It also returns the flags for
-// commands.
+// oneTopic starts a one-node cluster with a topic t of one partition. It also returns a client, and
+// the flags that connect a command to this cluster.
 func oneTopic(t *testing.T) (*embed.Cluster, *client.Client, []string) {
 	t.Helper()
 	c := embed.Run(t, embed.Config{Nodes: 1})

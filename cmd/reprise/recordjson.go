@@ -51,8 +51,8 @@ func viewRecord(r client.GroupRecord) recordView {
 	return v
 }
 
-// text returns b as a string if b is UTF-8, and otherwise as bytes. The other result is nil. If b
-// is nil, both are nil.
+// text prepares b for JSON. It returns (string, nil) if b is valid UTF-8, (nil, b) if it is not,
+// and (nil, nil) if b is nil.
 func text(b []byte) (*string, []byte) {
 	if b == nil {
 		return nil, nil
@@ -64,7 +64,7 @@ func text(b []byte) (*string, []byte) {
 	return &s, nil
 }
 
-// bytesOf is the reverse of text.
+// bytesOf returns the bytes of s, or b if s is nil. It is the inverse of text().
 func bytesOf(s *string, b []byte) []byte {
 	if s == nil {
 		return b

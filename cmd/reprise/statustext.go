@@ -131,8 +131,8 @@ func firstOf(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// shape returns a fingerprint of the view, by which --watch detects changes. It leaves out offsets
-// and lags, which change all the time. silent is the error if no node has answered.
+// shape returns a fingerprint of the cluster's status, by which --watch detects changes. It leaves
+// out offsets and lags, which change all the time. silent is the error if no node has answered.
 func (v *clusterView) shape(silent error) string {
 	if silent != nil {
 		return silent.Error()

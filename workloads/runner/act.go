@@ -60,7 +60,8 @@ func (r *Runner) name(topic string) string {
 
 func incarnation(topic string, n int) string { return fmt.Sprintf("%s.%d", topic, n) }
 
-// knownPartition returns what the client knows about an operation's partition.
+// knownPartition returns the key of an operation's partition in r.places, and what the client knows
+// about that partition.
 func (r *Runner) knownPartition(op *workloads.Op) (place, *known) {
 	p := place{r.name(op.Topic), op.Partition}
 	k := r.places[p]
@@ -262,7 +263,8 @@ func (r *Runner) trim(s *slot, op *workloads.Op) {
 	r.mayGiveUp(op)
 }
 
-// create creates one of the client's own topics. It does nothing if the topic exists or may exist.
+// create creates a topic, and tracks it in r.owned. It does nothing if the topic exists or may
+// exist.
 func (r *Runner) create(s *slot, op *workloads.Op) {
 	own := r.owned[op.Topic]
 	if own == nil {
@@ -334,8 +336,8 @@ type Topic struct {
 	Lost bool
 }
 
-// Topics returns the client's own topics that exist. A topic is also in the list if its deletion
-// had an unknown outcome, because it may still exist.
+// Topics returns the topics that this client has created and not deleted. A topic is also in the
+// list if its deletion had an unknown outcome, because it may still exist.
 func (r *Runner) Topics() []Topic {
 	var all []Topic
 	for _, name := range slices.Sorted(maps.Keys(r.owned)) {

@@ -17,9 +17,9 @@ type Record struct {
 
 // FetchOptions say how much to fetch and how long to wait.
 type FetchOptions struct {
-	// Topic is the id of the topic that the offset belongs to; 0 means the current topic of that
-	// name. If that topic was deleted and a new topic has its name, Result.Successor is the new
-	// topic's id.
+	// Topic is the id of the topic that the offset belongs to; 0 means whichever topic now has the
+	// name passed to Fetch. If the topic with this id was deleted and created again,
+	// Result.Successor is the new id.
 	Topic api.TopicID
 	// MaxBytes limits the answer; 0 means the node's own limit.
 	MaxBytes int32

@@ -106,8 +106,8 @@ func (c *Client) Receive(from env.Endpoint, message *api.Message) {
 	}
 }
 
-// Lost ends the attempts in flight at a node, because the link to it broke. Requests that were
-// already sent may have taken effect.
+// Lost is called when the connection to a node breaks. It stops waiting for that node's responses.
+// Requests that were already sent may have taken effect.
 func (c *Client) Lost(peer env.Endpoint) { c.network.disconnected(peer) }
 
 // Wake fires the timers that are due.

@@ -78,7 +78,8 @@ func (r *reader) tellAll(what string, list []core.TopicPartition) {
 	}
 }
 
-// poll calls Poll, and runs the world until the wait is over.
+// poll calls Poll, runs the simulation until the poll's timeout has passed, and returns the values
+// of the polled records.
 func (r *reader) poll(max int, wait env.Time) string {
 	r.scene.Helper()
 	polls := r.polls

@@ -180,8 +180,7 @@ func (s *story) heal() {
 	}
 }
 
-// run plays the whole story: a time with faults, and then a time without faults, until every
-// operation has ended.
+// run runs the simulation, first with faults and then without, until every operation has ended.
 func (s *story) run() {
 	r := s.random
 	level := []int64{0, 5, 30, 120}[r.Below(4)]

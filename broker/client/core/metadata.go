@@ -16,14 +16,14 @@ type metadata struct {
 	cluster *cluster
 	// refreshTimer runs refreshNodes.
 	refreshTimer timers.Timer
-	// run starts an operation that does not count against the client's limits.
+	// run starts an operation that does not count against the client's limit on pending operations.
 	run func(o *operation, timeout env.Time)
 	// writtenTopics returns the topics that the client writes to.
 	writtenTopics func() map[string]bool
 }
 
-// topic returns the client's view of a topic, and makes one if there is none. It returns nil if the
-// client already uses too many topics.
+// topic returns a topic's entry in the metadata cache, and creates one if there is none. It returns
+// nil if the client already uses too many topics.
 func (m *metadata) topic(name string) *topic {
 	if t := m.cluster.topics[name]; t != nil {
 		return t
@@ -50,9 +50,9 @@ func (m *metadata) evictTopics() {
 	}
 }
 
-// awaitLookUp calls the callback after a look-up of the topic. If confirmed is true, the look-up
-// began after this call and was linearizable. In this case, even the answer "no such topic" is
-// final.
+// awaitLookUp calls the callback after a metadata request for the topic has finished. If the
+// callback's argument is true, the request began after this call and was linearizable, so even the
+// answer "no such topic" is final.
 func (m *metadata) awaitLookUp(t *topic, then func(confirmed bool)) {
 	if t.refreshing {
 		t.lateWaiters = append(t.lateWaiters, then)
@@ -65,8 +65,8 @@ func (m *metadata) awaitLookUp(t *topic, then func(confirmed bool)) {
 // refreshTopic looks up a topic's id and leaders, unless a look-up is in flight.
 func (m *metadata) refreshTopic(t *topic, linearizable bool) { m.lookUpTopic(t, linearizable, "") }
 
-// refreshIfStale asks for metadata if the client's view is old. Without this, a client that gets no
-// errors would never learn of new nodes, and one day all nodes that it knows may be gone. The
+// refreshIfStale asks for metadata if the cached metadata is old. Without this, a client that gets
+// no errors would never learn of new nodes, and one day all nodes that it knows may be gone. The
 // request goes to the given node, which has just answered another request.
 func (m *metadata) refreshIfStale(name string, at env.Endpoint) {
 	t, now := m.cluster.topics[name], m.clock.Now()
@@ -77,8 +77,8 @@ func (m *metadata) refreshIfStale(name string, at env.Endpoint) {
 	m.lookUpTopic(t, false, at)
 }
 
-// refreshNodes refreshes the client's view if no request has done so for some time. Otherwise all
-// nodes that an idle client knows could be replaced before its next request.
+// refreshNodes refreshes the cached list of nodes if no request has done so for some time.
+// Otherwise all nodes that an idle client knows could be replaced before its next request.
 func (m *metadata) refreshNodes() {
 	now := m.clock.Now()
 	m.timers.Set(&m.refreshTimer, now+idleMetadataAge)
@@ -103,7 +103,7 @@ func (m *metadata) refreshNodes() {
 }
 
 // refreshMetadata requests metadata for the client itself. The request does not count against the
-// client's limits.
+// client's limit on pending operations.
 func (m *metadata) refreshMetadata(topics []*api.TopicRef, done func(Result)) {
 	m.run(m.request(&api.MetadataRequest{Topics: topics}, func(r Result) {
 		if r.Err == nil {
@@ -113,8 +113,8 @@ func (m *metadata) refreshMetadata(topics []*api.TopicRef, done func(Result)) {
 	}), metadataMaxAge)
 }
 
-// request returns an operation that asks any node for metadata, and updates the view with the
-// answer.
+// request returns an operation that asks any node for metadata, and updates the metadata cache with
+// the answer.
 func (m *metadata) request(request *api.MetadataRequest, done func(Result)) *operation {
 	o := &operation{
 		request: api.NewRequest(request),
@@ -173,8 +173,8 @@ func (m *metadata) topicLookedUp(t *topic, r Result) {
 		then(confirmed)
 	}
 	if doubted && t.id != 0 {
-		// The node that does not know the topic may have old metadata. But the topic may also be
-		// deleted, so check with a linearizable look-up.
+		// The node that answered does not know a topic that the client has cached. Either that
+		// node's metadata is stale or the topic was deleted; a linearizable look-up tells which.
 		m.refreshTopic(t, true)
 	}
 	m.resumeWaiters(t)
@@ -208,7 +208,7 @@ func (m *metadata) notePartitionError(ref *api.TopicRef, number api.Partition, f
 		return
 	}
 	if cannotAnswer(err.Code) || leader == 0 {
-		k.skip(from) // the node does not know the leader either
+		k.skip(from) // this node cannot name the leader, so ask another one next
 	}
 	t := k.topics[ref.Name]
 	p := t.partition(number)
@@ -225,7 +225,8 @@ func (m *metadata) notePartitionError(ref *api.TopicRef, number api.Partition, f
 	}
 }
 
-// noteError updates the view after a request to the meta group, or to any node, has failed.
+// noteError updates the cached meta leader and the choice of the next node to ask, after a request
+// to the meta group, or to any node, has failed.
 func (k *cluster) noteError(from env.Endpoint, err *api.Error) {
 	leader := api.NodeID(err.LeaderId)
 	k.setAddress(leader, err.LeaderAddress)

@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// Observer receives what a client does, for logs and metrics. The client calls its functions while
-// it handles an event, so they must not call the client. A nil function is not called.
+// Observer holds optional callbacks that report a client's activity, for logs and metrics. They run
+// while the client handles an event, so they must not call the client.
 type Observer struct {
 	// Ended: an attempt got its answer, or will get none.
 	Ended func(EndedAttempt)

@@ -37,8 +37,8 @@ type ProduceOptions struct {
 const maxProduceBytes = batch.MaxBytes / 2
 
 // Produce appends records to a partition as one unit. The caller must not change the records before
-// it has the result. Timestamps of 0 become the current time. Batches of one partition and mode are
-// sent in the order of the calls.
+// it has the result. Timestamps of 0 become the current time. Batches with the same partition and
+// options.Mode are sent in the order of the calls.
 func (c *Client) Produce(topic string, number api.Partition, records []batch.Record, options ProduceOptions, done func(Result)) {
 	bytes := encodedSize(records)
 	switch {

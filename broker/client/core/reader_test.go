@@ -26,8 +26,8 @@ func (s *scene) put(p api.Partition, values ...string) {
 	}
 }
 
-// read polls until a poll brings no records. It returns the values, sorted by partition, and how
-// the last poll ended: with an error, at the end, or without anything.
+// read polls until a poll brings no records. It returns the values, sorted by partition, followed
+// by the error code if the last poll failed, or by "END" if the reader has finished.
 func (s *scene) read(r *core.Reader) string {
 	s.Helper()
 	byPartition := map[api.Partition][]string{}

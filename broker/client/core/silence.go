@@ -25,8 +25,8 @@ type silence struct {
 	timers  *timers.Queue
 	cluster *cluster
 	network *networkClient
-	// timer runs check at checkAt. While the timer is not set, checkAt is the constant never. One
-	// timer serves all attempts, because nearly all are answered before they need a check.
+	// timer calls silence.check at the time checkAt; checkAt == never means that it is not set. All
+	// requests share this one timer, because nearly all are answered before they need a check.
 	timer   timers.Timer
 	checkAt env.Time
 	// checks counts the calls of check. otherReplica uses it to rotate through the replicas.
@@ -73,8 +73,9 @@ func (s *silence) partitionOf(a *attempt) *partition {
 	return t.partition(a.watch.partition)
 }
 
-// silentAt is when the node of an attempt counts as silent. Any answer from that node postpones
-// this time, so that a cluster that is merely overloaded gets no extra metadata requests.
+// silentAt returns the time at which the node that a request was sent to counts as unresponsive.
+// Any answer from that node postpones this time, so that a cluster that is merely overloaded gets
+// no extra metadata requests.
 func (s *silence) silentAt(a *attempt) env.Time {
 	since := a.begunAt + a.watch.maxWait
 	if l := s.network.links[a.to]; l != nil {
@@ -135,9 +136,10 @@ func (s *silence) otherReplica(p *partition, silent env.Endpoint) env.Endpoint {
 	return others[s.checks%len(others)]
 }
 
-// ask sends one metadata request, without retries. If the answer names new leaders, it redirects
-// the attempts that wait for the silent node. ask bypasses metadata.lookUpTopic, which allows one
-// look-up for a topic at a time, because that look-up may itself be waiting for the silent node.
+// ask sends one metadata request, without retries. If the answer names new leaders, requests that
+// wait for the unresponsive node are redirected to them. It bypasses metadata.lookUpTopic, which
+// allows only one look-up per topic at a time, because that look-up may itself be stuck at the
+// unresponsive node.
 func (s *silence) ask(q question, silent env.Endpoint) {
 	request := api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: q.topic}}})
 	s.network.send(q.to, request, s.network.config.AttemptTimeout, func(r *api.Response) {

@@ -1,5 +1,5 @@
 // Package machine starts server processes, and reads from Linux what they use: CPU, memory and
-// disk. It knows no broker.
+// disk. Nothing in it is specific to a broker.
 package machine
 
 import (
@@ -19,10 +19,10 @@ type Process struct {
 	command []string
 	log     string
 	running *os.Process   // nil before the first Start
-	ended   chan struct{} // closed when running has ended
+	ended   chan struct{} // closed when the process has exited
 }
 
-// NewProcess returns a process that is not started yet. Its output goes to the file log.
+// NewProcess returns a process that is not started yet. Its output goes to the given log file.
 func NewProcess(log string, command ...string) *Process {
 	return &Process{command: command, log: log}
 }

@@ -16,7 +16,8 @@ var Floors = &analysis.Analyzer{
 	Run:  runFloors,
 }
 
-// plan gives each package its floor. A package may import only packages on lower floors.
+// plan gives each package its floor (layer number). A package may import only packages on lower
+// floors.
 var plan = map[string]int{
 	"broker/api":         0,
 	"broker/codec":       0,
@@ -134,7 +135,8 @@ var only = map[string][]string{
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
 	// Libraries for tests. Imports in _test.go files are not checked, so these entries restrict
-	// only other files. No package is named "tests", so that value allows none.
+	// only other files. No package is named "tests", so that value confines a library to _test.go
+	// files.
 	"pgregory.net/rapid":                {"broker/env/envtest"},
 	"github.com/cockroachdb/datadriven": {"tests"},
 }
