@@ -32,8 +32,8 @@ func (r *Result) Findings() []Finding {
 	}
 	inside := Finding{Name: string(v.Name), Message: v.Message, At: v.At - env.Time(r.Counts.ReadyMillis)*env.Millisecond}
 	place := 0
-	// inside.At may be up to 1 ms too late, because ReadyMillis is rounded down. So the anomaly
-	// counts as earlier only if it leads by more than that.
+	// The violation's time may be up to 1 ms too late, because ReadyMillis is rounded down. So the
+	// checker's anomalies come first only if the first of them is more than 1 ms earlier.
 	if len(all) > 0 && all[0].At > 0 && all[0].At+env.Millisecond < inside.At {
 		place = len(all)
 	}
@@ -58,9 +58,9 @@ func (r *Result) anomalies() (all []Finding) {
 	return all
 }
 
-// namedEvent matches a reference such as "event 12" in an anomaly's message. The checker cites
-// events such as a partition's assignment to a consumer only there, because the anomaly's list of
-// evidence (Anomaly.Witness) can hold only client operations.
+// namedEvent matches a reference such as "event 12" in an anomaly's message. Anomaly.Witness can
+// list only client operations, so other evidence, such as a partition's assignment to a consumer,
+// has to be parsed from the message.
 var namedEvent = regexp.MustCompile(`\bevent (\d+)`)
 
 // proof returns the events of the history that show an anomaly: the completion of each operation in

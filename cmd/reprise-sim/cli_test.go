@@ -294,8 +294,8 @@ func TestCrashIsContained(t *testing.T) {
 	}
 }
 
-// One weak seed in a hundred fails the whole command. A weak run found nothing wrong, but exercised
-// too little to count as a pass.
+// A single seed with the verdict Weak fails the whole command, even if 99 others pass. Weak means
+// that the run found nothing wrong, but exercised too little to count as a pass.
 func TestTally(t *testing.T) {
 	tally := newTally()
 	for range 99 {

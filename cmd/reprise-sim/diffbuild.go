@@ -140,8 +140,8 @@ func millis(line string) int64 {
 	return s*1000 + n/1_000_000
 }
 
-// find returns the path of the other build's program. If other is a commit, find builds the program
-// first.
+// find returns the path of the simulator binary to compare with. Its argument is either that path
+// or a git commit, which find checks out and builds.
 func (b *builds) find(other string) (string, error) {
 	if info, err := os.Stat(other); err == nil && !info.IsDir() {
 		return filepath.Abs(other)

@@ -9,10 +9,11 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// ledger holds the counts of an audit.
+// ledger holds the statistics of 'reprise-sim audit', which checks that every kind of fault has an
+// effect and that the runs reach every rare code path.
 type ledger struct {
 	seeds   map[uint64]*outcome
-	failed  int // seeds that failed, and cannot be compared
+	failed  int // number of failed seeds, which are useless as a baseline for reruns
 	entries []*entry
 	marks   map[string]int
 	trials  int
@@ -22,12 +23,14 @@ type ledger struct {
 	finds []string
 }
 
-// entry holds the audit's counts for one kind of fault, operation or setting.
+// entry counts how often one kind of fault, operation or setting was planned, occurred, and had an
+// effect.
 type entry struct {
 	knob
 	planned, fired int
-	// seeds has the seeds in whose runs the knob fired, except failed runs. tried counts the reruns
-	// with one use of the knob removed, and effective counts the reruns that differed.
+	// seeds lists the seeds in whose runs this fault, operation or setting occurred, except failed
+	// runs. tried counts the reruns with one occurrence removed, and effective counts those that
+	// differed from the original run.
 	seeds            []uint64
 	tried, effective int
 }
@@ -83,9 +86,9 @@ func (l *ledger) countScenario(t task, o *outcome) {
 	}
 }
 
-// trial picks a seed in whose run a.knob (such as a kind of fault) fired, and returns the seed's
-// plan with one use of the knob removed. As round grows, it cycles through a.seeds: the first pass
-// removes each plan's first use, the next pass its second use, and so on.
+// trial returns a seed's plan with one occurrence of the entry's fault, operation or setting
+// removed, or false if a.seeds is empty. Successive rounds cycle through a.seeds: the first pass
+// removes each plan's first occurrence, the next pass its second, and so on.
 func (l *ledger) trial(a *entry, round int) (trial, bool) {
 	if len(a.seeds) == 0 {
 		return trial{}, false
@@ -110,8 +113,8 @@ func (l *ledger) countTrial(t trial, o *outcome) {
 	}
 }
 
-// zeros lists the reasons why the audit fails: faults that never occurred or had no effect, rare
-// code paths (marks) that were never taken, and failed runs.
+// zeros lists the reasons why 'reprise-sim audit' fails: faults that never occurred or had no
+// effect, rare code paths (marks) that were never taken, and failed runs.
 func (l *ledger) zeros() (found []string) {
 	for _, a := range l.entries {
 		switch {
@@ -137,7 +140,7 @@ func (l *ledger) zeros() (found []string) {
 	return found
 }
 
-// report is the whole ledger as text.
+// report formats all counts as a table, followed by the verdict of 'reprise-sim audit'.
 func (l *ledger) report() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d seeds, %d scenarios, %d plans run again\n", len(l.seeds), l.stages, l.trials)

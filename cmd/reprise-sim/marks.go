@@ -11,5 +11,5 @@ import (
 //go:embed marks.txt
 var markList string
 
-// marks are the names in markList.
+// marks returns the names of the trace events that signal a rare code path.
 func marks() []string { return strings.Split(strings.TrimSpace(markList), "\n") }

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// inPairs calls do(0) to do(n-1) on two goroutines; it is a histories.Each. More goroutines would
-// be faster on large machines, but the checker judges one partition per call, and each such call
-// takes much memory.
+// inPairs calls do(0) to do(n-1) on two goroutines. The checker uses it, as a histories.Each, to
+// check one partition per call. More goroutines would be faster on large machines, but each call
+// needs a lot of memory.
 func inPairs(n int, do func(i int)) {
 	var next atomic.Int64
 	var workers sync.WaitGroup

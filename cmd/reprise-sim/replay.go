@@ -24,8 +24,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// replayFlags are the flags of replay. With until or logs, the run happens in this process, so that
-// a debugger can follow it.
+// replayFlags are the flags of 'reprise-sim replay'. With --until or --log, the simulation runs in
+// this process instead of a child, so that a debugger can follow it.
 type replayFlags struct {
 	runFlags
 	until string
@@ -67,7 +67,8 @@ Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
 	return cmd
 }
 
-// watch runs the plan in this process, and prints what was asked for.
+// watch runs the plan in this process. It prints the logs of the nodes selected by --log, and the
+// state of all nodes at the time given by --until.
 func (f *replayFlags) watch(cmd *cobra.Command) error {
 	until, err := parseMoment(f.until)
 	if err != nil {
@@ -124,7 +125,7 @@ func parseLogs(values []string) (map[string]slog.Level, error) {
 
 // nodeLogs collects what the chosen nodes log.
 type nodeLogs struct {
-	// sinks[n] writes the lines of node n to text.
+	// sinks maps a node's name to its logger. All loggers write to the buffer below.
 	sinks map[string]trace.Sink
 	text  *strings.Builder
 	// nodes are all nodes that reported anything.

@@ -130,7 +130,7 @@ type reducer struct {
 	// early: the original plan failed before its cluster was ready.
 	early bool
 	tries int
-	limit time.Duration // of a candidate
+	limit time.Duration // timeout for running one candidate plan
 	whole *plan.Plan
 	until time.Time
 	began time.Time

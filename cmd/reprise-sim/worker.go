@@ -61,7 +61,7 @@ func newWorker() *cobra.Command {
 
 // worker is a child process.
 type worker struct {
-	lines chan []byte // tasks
+	lines chan []byte // lines from standard input, each a task in JSON
 	busy  atomic.Bool
 }
 

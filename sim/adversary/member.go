@@ -30,14 +30,14 @@ type rogueMember struct {
 	left      int64
 	// coordinator is the node to ask, until a request there fails.
 	coordinator env.Endpoint
-	// instance is the rogue's instance name, as in Kafka's static membership; "" for none. If
-	// replaces is set, another member had this name, and the rogue takes its place.
+	// instance is this member's instance name, as in Kafka's static membership; "" for none. If
+	// replaces is set, another member had the name, and this one takes its place.
 	instance string
 	replaces bool
 	token    []byte
 	tokens   byte
-	// membership is the rogue's current membership in the group, nil if there is none. former holds
-	// the member ids of earlier memberships.
+	// membership is this client's current membership in the group, nil if there is none. former
+	// holds the member ids of earlier memberships.
 	membership *ownership.Membership
 	former     []uint64
 	// delayed is a heartbeat that gives partitions up, held back to be sent much later.
@@ -45,14 +45,15 @@ type rogueMember struct {
 	// commits counts the commits of the current membership. acknowledged is the sequence of the
 	// last commit that succeeded.
 	commits, acknowledged uint64
-	// committed[p] is the group's committed offset in a partition p that the rogue owns and reads.
+	// committed holds the group's committed offset in each partition this member owns and reads.
 	committed map[int32]api.Offset
 	// others are the group's members in the last answer to DescribeGroup.
 	others []*api.GroupMember
 }
 
-// StartMember starts a rogue member. The fault's Strength is the number of steps that the member
-// does. It returns false if there is no consumer group.
+// StartMember starts a consumer group member that deliberately violates the protocol. It takes
+// f.Strength random steps, such as heartbeats and commits. StartMember returns false if there is no
+// consumer group.
 func (a *Adversary) StartMember(f *plan.Fault) bool {
 	if a.group == nil || a.run.SharedTopic() == 0 || f.Strength == 0 {
 		return false
@@ -63,8 +64,8 @@ func (a *Adversary) StartMember(f *plan.Fault) bool {
 	case 0, 1:
 		m.instance = fmt.Sprintf("rogue%d", f.Number)
 	case 2, 3, 4, 5:
-		// Only one rogue replaces another member. Two rogues would keep taking the same place from
-		// each other.
+		// Only one misbehaving member may take over a static member's instance name. Two would keep
+		// fencing each other.
 		m.instance, a.group.Replaceable = a.group.Replaceable, ""
 		m.replaces = m.instance != ""
 	}
@@ -125,7 +126,8 @@ func (m *rogueMember) plainBeat() *api.BeatRequest {
 	return &api.BeatRequest{Shard: shard(), Group: plan.GroupName, Member: m.membership.ID, Epoch: m.membership.Epoch, Instance: m.instance}
 }
 
-// leaveOrRejoin leaves, joins again, sends a heartbeat at the last moment, or pauses.
+// leaveOrRejoin takes one of these steps at random: leave the group, repeat the join request, send
+// a heartbeat just as the session expires, or pause.
 func (m *rogueMember) leaveOrRejoin() {
 	switch m.draw(drawVariant, 6) {
 	case 0:
@@ -187,7 +189,7 @@ func (m *rogueMember) join() {
 	})
 }
 
-// joinAgain repeats the request by which the rogue joined. This must not create a second member.
+// joinAgain repeats this member's join request. The repeat must not create a second member.
 func (m *rogueMember) joinAgain() {
 	s := m.membership
 	m.joinAs(s, func(sent env.Time, answer *api.MembershipResponse) {
@@ -218,7 +220,8 @@ func (m *rogueMember) joinAs(s *ownership.Membership, joined func(env.Time, *api
 	})
 }
 
-// expect checks that an answer is a success, a retriable error, or one of the errors in may.
+// expect fails the run unless the answer is a success, a retriable error, or one of the given error
+// codes.
 func (m *rogueMember) expect(answer *api.Response, what string, may ...api.Code) {
 	if code := answer.GetError().GetCode(); code != api.Code_OK && !code.Retriable() && !slices.Contains(may, code) {
 		m.run.Fail(GoodInputRefused, "the client raw, a member of group %q, %s, and gets an error that this request must not get: %v", plan.GroupName, what, answer.GetError())
@@ -231,8 +234,8 @@ func (m *rogueMember) end() {
 	m.former, m.membership = append(m.former, m.membership.ID), nil
 }
 
-// beat sends one of three heartbeats: a correct one, a delayed one, or one that gives up partitions
-// that the rogue should keep.
+// beat sends one of three heartbeats: a correct one, a delayed one, or one that gives up a
+// partition that this member was told to keep.
 func (m *rogueMember) beat() {
 	s := m.membership
 	q := m.plainBeat()
@@ -257,16 +260,16 @@ func (m *rogueMember) beat() {
 }
 
 // delayedHasNoEffect reports whether there is a held-back heartbeat that the coordinator must
-// ignore as stale. The heartbeat gives partitions up. It is stale once the coordinator has told the
-// rogue, in a later epoch, to keep every one of them.
+// ignore as stale. The heartbeat gives partitions up. It is stale once the coordinator has told
+// this member, in a later epoch, to keep every one of them.
 func (m *rogueMember) delayedHasNoEffect() bool {
 	return m.delayed != nil && !slices.ContainsFunc(m.delayed.GetGiven(), func(p *api.GroupPartition) bool {
 		return !m.membership.Overrules(m.delayed.GetEpoch(), p.GetPartition())
 	})
 }
 
-// giveUp records that the rogue releases partitions. For the ownership check they count as released
-// from now on, even if the heartbeat that says so reaches the coordinator much later.
+// giveUp records that this member releases partitions. For the ownership check they count as
+// released from now on, even if the heartbeat that says so reaches the coordinator much later.
 func (m *rogueMember) giveUp(list []int32, epoch uint64) {
 	m.membership.GiveUp(list, epoch)
 	for _, p := range list {

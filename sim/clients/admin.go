@@ -47,7 +47,8 @@ func topicConfigs(w *workloads.Config) []*api.TopicConfig {
 	return list
 }
 
-// CreateTopic creates the shared topic, with as many attempts as necessary.
+// CreateTopic creates the workload's main topic, which all clients share. It retries until it
+// succeeds.
 func (a *Admin) CreateTopic(done func()) {
 	w := &a.run.Plan.Workload
 	q := &api.CreateTopicRequest{Name: w.Topic, Partitions: int32(w.Partitions), Configs: topicConfigs(w)}
@@ -62,7 +63,8 @@ func (a *Admin) CreateTopic(done func()) {
 	})
 }
 
-// EndRetention removes the retention limits of the shared topic. It retries until it succeeds.
+// EndRetention removes the retention limits of the workload's main topic. It retries until it
+// succeeds.
 func (a *Admin) EndRetention(done func()) {
 	q := &api.AlterTopicRequest{Unset: []string{testbed.RetentionTime, testbed.RetentionBytes}}
 	a.Do(func(c *core.Client) {

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
-// FinalReads read every partition from its log start to its end. At the same time, every client
-// looks for the leader of each partition again.
+// FinalReads is a check at the end of a run. It reads every partition from its log start to its
+// end, and verifies that every client can still find the leader of each partition.
 type FinalReads struct {
 	// Complete: every partition was read to its end.
 	Complete bool
@@ -21,7 +21,7 @@ type FinalReads struct {
 	searches []*search
 }
 
-// StartFinalReads starts the final reads.
+// StartFinalReads starts reading back all partitions at the end of a run; see FinalReads.
 func (c *Clients) StartFinalReads() *FinalReads {
 	w := &c.run.Plan.Workload
 	topics := []runner.Topic{{Name: w.Topic, Recorded: w.Topic, Partitions: c.partitions()}}
@@ -40,17 +40,18 @@ func (c *Clients) StartFinalReads() *FinalReads {
 	return f
 }
 
-// partitions returns the number of partitions of the shared topic.
+// partitions returns the number of partitions of the workload's main topic.
 func (c *Clients) partitions() int {
 	return len(c.run.Oracle.Meta().TopicByName(c.run.Plan.Workload.Topic).Partitions)
 }
 
-// Done reports whether everything was read, and every client has found every partition.
+// Done reports whether all reads have finished, and every client has found the leader of every
+// partition.
 func (f *FinalReads) Done() bool {
 	return f.done && f.clients.run.Pending() == 0 && f.Missing() == ""
 }
 
-// Missing names a partition that a client does not find, "" if there is none.
+// Missing describes a client that has not found a partition's leader yet, or returns "".
 func (f *FinalReads) Missing() string {
 	for _, s := range f.searches {
 		if !s.found {

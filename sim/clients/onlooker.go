@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
-// onlookerPause is the time between two reads by the onlooker.
+// onlookerPause is the interval between reads by the extra client that reads other clients' topics;
+// see startOnlooker.
 const onlookerPause = 100 * env.Millisecond
 
 // startOnlooker starts the onlooker, an extra client that reads private topics while they are

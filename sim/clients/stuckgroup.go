@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// missing describes what the group still has to do.
+// missing explains why the consumer group has not finished. It returns "" once the group has
+// committed all records and its consumers have closed.
 func (a *audit) missing() string {
 	switch {
 	case !a.stopping && a.lastError != nil:
@@ -33,7 +34,8 @@ func (a *audit) missing() string {
 	return fmt.Sprintf("group %q has committed all records, but closing the consumer does not end on %s", plan.GroupName, strings.Join(open, ", "))
 }
 
-// describeLag names the partitions that are not committed to their ends, and describes their owners.
+// describeLag describes the partitions whose committed offset is behind the end of the log, and the
+// members that own them.
 func (a *audit) describeLag() string {
 	c, run := a.clients, a.clients.run
 	members := run.Oracle.Members(plan.GroupName)
@@ -56,7 +58,8 @@ func (a *audit) describeLag() string {
 	return fmt.Sprintf("group %q is not done. At the coordinator, %s%s", plan.GroupName, strings.Join(partitions, "; "), strings.Join(owners, ""))
 }
 
-// ownerOf returns the member that owns a partition, 0 if none does, and the same in words.
+// ownerOf returns the id of the member that owns a partition, or 0, and a phrase for a failure
+// message, such as "belongs to member 3".
 func ownerOf(members []consumergroup.MemberInfo, p consumergroup.Partition) (uint64, string) {
 	for _, m := range members {
 		switch {
@@ -69,7 +72,8 @@ func ownerOf(members []consumergroup.MemberInfo, p consumergroup.Partition) (uin
 	return 0, fmt.Sprintf("belongs to nobody (members: %d)", len(members))
 }
 
-// describeMember says whether an owner is alive, in a sentence to append to another.
+// describeMember says whether the client of a group member is still running. The text begins with
+// ". ", so that it can be appended to a failure message.
 func (c *Clients) describeMember(member uint64) string {
 	text := ". The owner " + c.Group.Contacts.Describe(member)
 	name, beat := c.Group.Contacts.LastBeat(member)

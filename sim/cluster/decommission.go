@@ -125,9 +125,9 @@ func (c *Cluster) LastRetired() (last *Node) {
 	return last
 }
 
-// Revive starts a retired node on its old disk. With newAddress, it also gets a new address. The
-// node no longer belongs to the cluster, so it must end by itself, and its messages must have no
-// effect.
+// Revive restarts a node that Retire took out of service, with its old disk contents and, if
+// newAddress is set, at a new address. The node no longer belongs to the cluster, so it must stop
+// by itself, and its messages must have no effect.
 func (n *Node) Revive(newAddress bool) {
 	n.Host.Disk.Restore(n.lastDisk)
 	n.retired, n.removed = false, true
@@ -156,8 +156,9 @@ func (d *decommission) step() {
 }
 
 // handleRemovedNode completes the decommission once the meta group has dropped the node's id. A
-// node that is down is retired; a running node is expected to stop by itself. If a delayed join
-// request has registered the node under a new id, the decommission starts over with that id.
+// node that is down is wiped and stays down; a running node is expected to stop by itself. If a
+// delayed join request has registered the node under a new id, the decommission starts over with
+// that id.
 func (d *decommission) handleRemovedNode() {
 	if again := d.node.MemberID(); again != 0 {
 		d.id, d.done = again, false

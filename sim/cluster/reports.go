@@ -30,7 +30,7 @@ type reports struct {
 	host *world.Host
 	// damaged has the files that the node found damaged, with the disk's DamageCount at that time.
 	damaged map[string]int
-	// copied is how many bytes the node has copied in this life, by raft group.
+	// copied is how many bytes the node has copied since it last started, by raft group.
 	copied map[api.GroupID]int64
 	// requested counts the bytes of other nodes' segments that this node has requested lately.
 	requested leakyBucket
@@ -46,7 +46,7 @@ func newReports(run *testbed.Run, host *world.Host) *reports {
 	return &reports{run: run, host: host, damaged: make(map[string]int)}
 }
 
-// restart forgets what the node reported in its last life.
+// restart forgets the copy progress and the alarms that the node reported before it restarted.
 func (r *reports) restart() {
 	r.copied, r.alarms = make(map[api.GroupID]int64), make(map[string]string)
 }
@@ -117,11 +117,11 @@ func (r *reports) checkLag(b *broker.Node) {
 	}
 }
 
-// checkCopyRate checks how fast the node copies segments from other nodes. It allows a little more
-// than the configured rate:
-//   - The node's clock may be fast, so the rate may be a tenth higher.
-//   - The node may be ahead by one piece, and by the bytes of a quarter of a second.
-//   - After a freeze the clock jumps, so the node may be ahead by another quarter of a second.
+// checkCopyRate counts a request for length bytes of another node's segment, and fails the run if
+// the node copies faster than the configured rate. It tolerates:
+//   - a rate that is 10% higher, because the node's clock may be fast;
+//   - a burst of one full-sized request (piece bytes) plus 250 ms worth of data;
+//   - another 250 ms worth after the node's clock was frozen, because it then jumps forward.
 func (r *reports) checkCopyRate(length, piece int64) {
 	limit, now := r.run.Plan.Config.CopyRate, r.run.World.Agenda.Now()
 	if limit == 0 {

@@ -20,14 +20,14 @@ import (
 type Check struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
-	// next is the time of the next comparison by Converged.
+	// next is the earliest time at which Converged inspects the cluster again.
 	next env.Time
 }
 
 // New returns a Check of a cluster.
 func New(run *testbed.Run, c *cluster.Cluster) *Check { return &Check{run: run, cluster: c} }
 
-// checkEvery is the virtual time between two comparisons by Converged.
+// checkEvery is the interval, in virtual time, at which Converged inspects the cluster.
 const checkEvery = 50 * env.Millisecond
 
 // Converged reports whether the cluster has recovered. It looks only every checkEvery, and returns

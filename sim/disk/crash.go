@@ -25,8 +25,8 @@ type Crash struct {
 
 // Loss counts the changes that a crash destroyed.
 type Loss struct {
-	// Bytes counts lost unsynced bytes. Writes counts writes that were lost whole, and Torn writes
-	// that were lost in part. Names counts files and folders whose creation or removal was lost.
+	// Bytes counts lost unsynced bytes. Writes counts the writes that were lost entirely, and Torn
+	// counts those lost in part. Names counts files and folders whose creation or removal was lost.
 	Bytes, Writes, Torn, Names int
 }
 
@@ -45,7 +45,7 @@ func (d *Disk) Kill() {
 // Image is the state of a disk at some time.
 type Image struct{ tree tree }
 
-// Wipe ends the life of the process, empties the disk, and returns what was on it.
+// Wipe invalidates the process's Handle, empties the disk, and returns what was on it.
 func (d *Disk) Wipe() Image {
 	d.life++
 	was := Image{d.tree}
@@ -56,7 +56,7 @@ func (d *Disk) Wipe() Image {
 // Restore gives a wiped disk its old state.
 func (d *Disk) Restore(was Image) { d.tree = was.tree }
 
-// PowerOff ends the life of the process and decides which unsynced changes survive.
+// PowerOff invalidates the process's Handle and decides which unsynced changes survive.
 func (d *Disk) PowerOff(c Crash) Loss {
 	d.life++
 	d.crashes++

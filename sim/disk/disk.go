@@ -96,8 +96,8 @@ func New(a *eventqueue.Agenda, seed uint64, speed Speed, watcher Watcher) *Disk 
 }
 
 // Open returns the handle through which a newly started process uses the disk. Calls on earlier
-// handles are ignored from now on. When a sync, load or listing completes, the disk passes answer a
-// callback to run on the process.
+// handles are ignored from now on. When a sync, load or listing completes, the disk calls
+// answer(f), which must run f on the process to deliver the result.
 func (d *Disk) Open(answer func(func(env.Process))) *Handle {
 	d.life++
 	d.failed = false

@@ -164,8 +164,8 @@ func (n *Nemesis) upgrade(i *injection) bool {
 		return false
 	}
 	node.Shutdown()
-	// Use Agenda.After, not run.After, so that the release is installed even if the run's fault
-	// phase ends first.
+	// Use Agenda.After, not run.After, so that the node gets the other software version even if the
+	// run stops injecting faults before then.
 	n.run.World.Agenda.After(env.Time(max(f.Length, 1))*env.Millisecond, func() { node.Install(level) })
 	n.run.LogFault(f, fmt.Sprintf("%s, to level %d", node.Host.Name, level), histories.Point)
 	return true

@@ -23,7 +23,8 @@ func (l *lab) tell(q *api.Request) {
 	l.run(5 * env.Millisecond)
 }
 
-// shard returns a node's replica of the consumer group shard. There is only one shard.
+// shard returns the serialized state, the location and the raft group id of a node's replica of
+// __groups. In these tests that topic has only one partition.
 func (l *lab) shard(name env.Endpoint) (state []byte, place oracle.Place, id api.GroupID) {
 	for _, v := range l.Nodes[name].Inspect() {
 		if consumergroup.IsState(v.State) {
@@ -72,15 +73,16 @@ func TestShardIsReplayed(t *testing.T) {
 	}
 }
 
-// wantEveryByteNamed checks that the oracle can read all saved states of a node, and that it names a
-// difference in any of their bytes. It fails if a format has changed and fields.go has not.
+// wantEveryByteNamed changes each byte of a node's serialized state machines in turn, and checks
+// that the oracle can tell which field changed. It fails if a format has changed and fields.go has
+// not.
 func (l *lab) wantEveryByteNamed() {
 	for _, v := range l.Nodes[names[0]].Inspect() {
 		same := oracle.StateDifference(v.Group, v.State, v.State)
 		if !strings.Contains(same, "no field") {
 			l.t.Fatalf("fields.go does not know the format of group %d: %s", v.Group, same)
 		}
-		for i := 2; i < len(v.State); i++ { // the version of the format is no field
+		for i := 2; i < len(v.State); i++ { // skip the format version, which is not a named field
 			other := bytes.Clone(v.State)
 			other[i] ^= 1
 			if oracle.StateDifference(v.Group, v.State, other) == same {

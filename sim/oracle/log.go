@@ -29,10 +29,10 @@ type group struct {
 	leaderships []leadership // by term
 	ballots     map[ballot]api.ReplicaID
 	// entries are the entries that some replica has applied. They begin at index 2, because index 1
-	// is the first state frame.
+	// holds the group's initial state.
 	entries []entry
 	machine machine
-	// stateFrames are the state frames seen so far, by their index.
+	// stateFrames holds the state machine snapshots seen at the starts of segments, by log index.
 	stateFrames map[api.Index]stateFrame
 	// records lists the entries that have records, by base offset in ascending order.
 	records []located
@@ -64,7 +64,7 @@ type located struct {
 	index api.Index
 }
 
-// firstIndex is the index of the first state frame of every group.
+// firstIndex is the log index of every group's initial state. Entries begin after it.
 const firstIndex api.Index = 1
 
 func (l *logs) group(id api.GroupID) *group {
@@ -103,7 +103,7 @@ func (g *group) conf(index api.Index) *raftpb.ConfState {
 	return g.at(min(index, g.last())).conf
 }
 
-// state is the fingerprint of the machine's state after an entry.
+// state returns the hash of the group's state machine after the entry at index was applied.
 func (g *group) state(index api.Index) string {
 	if index <= firstIndex {
 		return g.machine.firstState
@@ -157,7 +157,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 		at := h.parsed[name]
 		if at.bytes == 0 && frame.Kind != segment.KindState {
 			if h.disk.HadFault() {
-				return // the write of the state frame failed, and the next sync returns the error
+				return // writing the first frame failed; the node learns of it at its next sync
 			}
 			l.fail(LogMismatch, "%s: %s does not begin with a state frame", h.name, name)
 			return
@@ -274,7 +274,8 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.save()), conf: conf})
 	l.checkRetention(g, &kept)
-	if len(g.leaderships) == 0 { // a sole replica sends no appends, so check the batch size here
+	// Batch sizes are normally checked in append messages, but a group with one replica sends none.
+	if len(g.leaderships) == 0 {
 		l.checkBound(h, g, f.Index, kept.Data)
 	}
 	if g.id == api.MetaGroup {

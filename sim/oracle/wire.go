@@ -16,7 +16,7 @@ type leadership struct {
 	term    api.Term
 	replica api.ReplicaID
 	host    env.Endpoint
-	life    int // the host's start count at that time
+	life    int // how many times the host had started when it became leader
 	// last is the last entry that the leader sent. commit is the highest commit index that it sent.
 	last, commit api.Index
 	// terms of the entries that the leader sent.
@@ -91,8 +91,8 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 		return
 	}
 	want := p.group(id).leaderEntryTerm(term, index)
-	// Newer entries may have replaced the promised entry on the disk. Then the promise was kept:
-	// the journal becomes durable in the order of its writes, so the promised entry was durable
+	// Newer entries may have overwritten the acknowledged entry on the disk. That is not a
+	// violation: journal writes become durable in order, so the acknowledged entry was durable
 	// first.
 	replaced := want > 0 && im.term(min(index, im.last())) > want
 	if have := im.term(index); !replaced && (have == 0 || want > 0 && have != want) {
@@ -246,7 +246,7 @@ func (p *promises) checkCompleteness(h *host, g *group, m *raftpb.Message) {
 	}
 }
 
-// voteText describes the term and the vote that a disk has.
+// voteText formats the term and the vote of a raft hard state for a failure message.
 func voteText(h journal.HardState) string {
 	if h.Vote == 0 {
 		return fmt.Sprintf("term %d and no vote in it", h.Term)

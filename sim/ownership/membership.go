@@ -32,9 +32,9 @@ type Membership struct {
 	// keptIn maps a partition to the last epoch in which the coordinator told the member to keep
 	// it.
 	keptIn map[int32]uint64
-	// givenIn maps each partition that the member gave up to the epoch of the heartbeat that said
-	// so. The partition is removed from the map when an answer of a later epoch tells the member to
-	// keep it, because the coordinator then ignores that heartbeat, however late it arrives.
+	// givenIn maps each partition that the member released to the epoch of the releasing heartbeat.
+	// If the coordinator tells the member in a later epoch to keep the partition, the entry is
+	// deleted: that heartbeat is now stale, and is ignored however late it arrives.
 	givenIn map[int32]uint64
 	// reading are the partitions that the member reads now, according to the history.
 	reading map[int32]bool
@@ -95,8 +95,9 @@ func (m *Membership) Answered(sent env.Time, answer *api.MembershipResponse) {
 	}
 }
 
-// SharedPartitions returns those partitions in a list that belong to the shared topic. The list may
-// contain others: a member that replaces another member gets all partitions of that member.
+// SharedPartitions returns those partitions in a list that belong to the workload's main topic. The
+// list may include other topics, because a member that replaces a static member inherits all its
+// partitions.
 func SharedPartitions(run *testbed.Run, list []*api.GroupPartition) map[int32]bool {
 	all, shared := make(map[int32]bool), run.SharedTopic()
 	for _, p := range list {
@@ -111,7 +112,7 @@ func SharedPartitions(run *testbed.Run, list []*api.GroupPartition) map[int32]bo
 // a fifth, because the coordinator's clock may be fast. If the plan freezes clocks, it takes off
 // another second for the jump at the end of a freeze.
 func atLeast(p *plan.Plan, timeout env.Time) env.Time {
-	const leap = env.Second // see maxStep in package broker
+	const leap = env.Second // the largest clock jump that a node counts (broker.maxStep)
 	timeout = timeout * 4 / 5
 	if slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == plan.Freeze }) {
 		timeout -= leap

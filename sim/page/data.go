@@ -23,7 +23,8 @@ type data struct {
 	// Picture is an HTML page on which porcupine, the linearizability checker, shows the operations
 	// on a partition, or "".
 	Picture string `json:"picture"`
-	// Texts and Records are the two tables. Number 0 is "" in both.
+	// Texts and Records hold each distinct text and record name once. The fields below refer to
+	// them by index. Index 0 is "" in both.
 	Texts   []string `json:"texts"`
 	Records []string `json:"records"`
 	Events  events   `json:"events"`
@@ -33,8 +34,8 @@ type data struct {
 	Omitted int      `json:"omitted"`
 }
 
-// The type events has a column for each property of an event. After is the time since the previous
-// event, in microseconds.
+// The type events stores all events as parallel slices, with one element per event. After is the
+// time since the previous event, in microseconds.
 type events struct {
 	After []int64 `json:"after"`
 	Kind  []int   `json:"kind"`
@@ -44,26 +45,26 @@ type events struct {
 	// the message was sent or the operation began. It is 0 for other events, and if unknown.
 	Begun []int `json:"begun"`
 	Text  []int `json:"text"`
-	// Parts says how many parts the event has. The parts themselves are in data.Parts, in the order of
-	// the events.
+	// Parts is the number of per-partition details (recording.Part) of each event. The details
+	// themselves are in data.Parts, in the order of the events.
 	Parts []int `json:"parts"`
 }
 
-// The type parts has a column for each field of recording.Part.
+// The type parts stores the per-partition details of events (recording.Part) as parallel slices.
 type parts struct {
 	Partition []int   `json:"partition"`
 	Text      []int   `json:"text"`
 	First     []int64 `json:"first"`
 	Last      []int64 `json:"last"`
 	Offset    []int64 `json:"offset"`
-	// Runs and Records hold each part's records as ranges of indexes into data.Records. Runs is the
-	// number of ranges of each part. Records has two numbers per range: its start and its length.
+	// Runs and Records encode Part.Values as ranges of indexes into data.Records. Runs[i] is the
+	// number of ranges of the ith Part. Records holds all ranges, as pairs of start and length.
 	Runs    []int `json:"runs"`
 	Records []int `json:"records"`
 }
 
-// The type states has a column for each field of recording.State, and a row for each event of the
-// kind Changed. Members of consumer groups have states, too: see told.changeMemberState.
+// The type states stores recording.State values as parallel slices, with one element per Changed
+// event. A state is that of a replica or of a consumer group member (see changeMemberState).
 type states struct {
 	Partition []int   `json:"partition"`
 	Role      []int   `json:"role"`
@@ -75,7 +76,7 @@ type states struct {
 	Offset    []int64 `json:"offset"`
 }
 
-// account is a story.Story in the form in which the scripts read it.
+// account is the summary of a run (a story.Story) as JSON for the page's JavaScript.
 type account struct {
 	Verdict     string    `json:"verdict"`
 	Name        string    `json:"name"`
@@ -156,7 +157,8 @@ func encodePlan(p *plan.Plan) string {
 	return string(text)
 }
 
-// newAccount converts a story. Event i of the recording is at position moved[i] on the page.
+// newAccount converts a run's summary to its JSON form. moved maps an event's index in the
+// recording to its index in data.Events.
 func newAccount(s *story.Story, moved []int) account {
 	a := account{
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,

@@ -13,10 +13,10 @@ import (
 // all links.
 var isNode = regexp.MustCompile(`^n\d+$`)
 
-// packer fills the columns and tables of the data.
+// packer converts a run into the compact form that the page's JavaScript reads.
 type packer struct {
 	data data
-	// texts[s] and records[v] are the numbers of a text and of a record in the tables of the data.
+	// texts and records map a value to its index in data.Texts and data.Records, respectively.
 	texts   map[string]int
 	records map[histories.Value]int
 	// hosts[name] is true if the host has a lane (its own timeline in the page's diagram).
@@ -57,9 +57,9 @@ func (p *packer) record(v histories.Value) int {
 	return n
 }
 
-// addEvents adds the events of a recording to the data. The history has further events, of the
-// members of consumer groups. addEvents puts them between those of the recording. It returns the
-// position that each event of the recording now has.
+// addEvents appends the events of a recording to p.data.Events, interleaved with the events of
+// consumer group members from the client history. It returns the new index of each event of the
+// recording.
 func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	for i := range r.Events {
 		if e := &r.Events[i]; e.Kind != recording.Noted || isNode.MatchString(e.Host) {
@@ -92,8 +92,8 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	return moved
 }
 
-// noteOperation links the end of a client's operation to its beginning, in the column Events.Begun.
-// e is one of the two events, and n its position in the columns.
+// noteOperation links the end of a client's operation to its beginning, by setting Events.Begun. e
+// is either of the two events, and n is its index in p.data.Events.
 func (p *packer) noteOperation(history *told, e *recording.Event, n int) {
 	if int(e.Index) >= len(history.events) {
 		return
@@ -106,14 +106,14 @@ func (p *packer) noteOperation(history *told, e *recording.Event, n int) {
 	}
 }
 
-// kinds[k] is the number that stands for kind k in the data.
+// kinds maps each kind of event to the number by which the page's JavaScript knows it.
 var kinds = map[recording.Kind]int{
 	recording.Sent: 0, recording.Arrived: 1, recording.Wrote: 2, recording.Synced: 3, recording.Changed: 4,
 	recording.Started: 5, recording.Stopped: 6, recording.Noted: 7, recording.Asked: 8, recording.Told: 9,
 }
 
-// addEvent adds an event. If the event has a state, this is the state of a replica or a member in
-// the given partition.
+// addEvent appends an event to p.data.Events. If e.State is set, the last argument names the
+// partition that the state belongs to.
 func (p *packer) addEvent(e *recording.Event, at int64, partition string) {
 	to, n := &p.data.Events, len(p.data.Events.Kind)
 	host, text := p.laneAndText(e.Host, e.Text)
@@ -187,7 +187,7 @@ func (p *packer) faults(h *histories.History) (all []fault) {
 	if h == nil {
 		return nil
 	}
-	open := make(map[string][]int) // by name, the faults without an end
+	open := make(map[string][]int) // indexes of the faults that have not ended yet, by name
 	for _, e := range h.Notes() {
 		n, at := e.Note, micros(env.Time(e.Time))
 		if n.Op != histories.Fault {

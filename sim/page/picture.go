@@ -10,7 +10,7 @@ import (
 
 // picture returns an HTML page on which porcupine, the linearizability checker, shows the
 // operations on one partition. If possible, this is the partition that the failure is about. The
-// result is "" if porcupine can order no operations.
+// result is "" if there are no operations to show.
 func picture(p Page) string {
 	if p.Report == nil || p.History == nil {
 		return ""

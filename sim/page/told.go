@@ -12,7 +12,7 @@ import (
 // The type told stores the history of the clients: their requests and the answers.
 type told struct {
 	events []histories.Event
-	// calls[i] is the request that event i begins or completes, nil for a note.
+	// calls[i] is the request that event i begins or completes, or nil for any other event.
 	calls []*histories.Call
 	// members[id] is the name of the host on which a member of a consumer group runs.
 	members map[uint64]string
@@ -42,8 +42,8 @@ func newTold(h *histories.History) *told {
 	return t
 }
 
-// operation returns a copy of an event of the recording, and adds the text and the parts that the
-// history has for it.
+// operation returns a copy of e, the start or end of a client operation, with its description,
+// partition and records filled in from the client history.
 func (t *told) operation(e *recording.Event) recording.Event {
 	full := *e
 	if int(e.Index) >= len(t.events) || t.calls[e.Index] == nil {

@@ -38,8 +38,8 @@ func (g *generator) addGroup() {
 	})
 }
 
-// addCoordinatorFaults adds faults that hit the consumer group's coordinator. It uses only families
-// of faults that are on.
+// addCoordinatorFaults adds faults that hit the consumer group's coordinator. It uses only the
+// categories of faults (process, disk, network) that Plan.Families enables.
 func (g *generator) addCoordinatorFaults() {
 	leader := Coordinator()
 	leader.Role = Leader

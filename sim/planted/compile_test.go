@@ -111,7 +111,8 @@ func listTree(t *testing.T) *tree {
 	return all
 }
 
-// edition is the tree with some files edited. It implements types.Importer.
+// edition is the broker's source tree with some files replaced by edited copies. It implements
+// types.Importer.
 type edition struct {
 	*tree
 	// replaced maps the name of each original file to the edited file.

@@ -24,14 +24,14 @@ import (
 type reader struct {
 	codecs batch.Codecs
 	topics TopicNames
-	// batches[sum] are the values in the batch with this checksum. They are kept because the same
-	// batch is sent many times.
+	// batches caches the decoded record values of each batch by checksum, because the same batch is
+	// sent many times.
 	batches map[uint32][]histories.Value
 	// The map asked has the requests that were not answered yet.
 	asked map[call]request
 }
 
-// request is a request with the number of its message.
+// request is an api.Request with the sequence number that the simulated network gave its message.
 type request struct {
 	*api.Request
 	number uint64
@@ -79,7 +79,8 @@ func kind(q *api.Request) string {
 	return "ping"
 }
 
-// maxDetails limits the text of details. Some requests have lists of any length.
+// maxDetails is the length in bytes at which the description of a message's fields is truncated.
+// Some requests have lists of any length.
 const maxDetails = 160
 
 // details returns the fields in the body of a request or response, such as " (node id 3, revision

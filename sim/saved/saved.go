@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// Suffix is the end of the names of such files.
+// Suffix is the file name extension of a saved run.
 const Suffix = ".run.gz"
 
 // Format is the number of the format that Write writes and Read reads.
@@ -40,7 +40,7 @@ type run struct {
 	Recording *recording.Recording `json:"recording"`
 }
 
-// Write writes a run, which must have been recorded.
+// Write saves a plan and its result, which must come from a run with sim.Options.Record set.
 func Write(to io.Writer, p *plan.Plan, r *sim.Result) error {
 	packed := gzip.NewWriter(to)
 	head := run{Format: Format, Plan: plan.Encode(p), Result: r, Log: r.Events, Recording: r.Recording}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// millisecond in nanoseconds. A plan has times in both units.
+// millisecond converts a plan's times in milliseconds to the nanoseconds that its operations use.
 const millisecond = histories.Time(1_000_000)
 
 // The kinds of parts that can be removed from a plan.
@@ -34,7 +34,7 @@ var (
 			p.Operations = slices.DeleteFunc(p.Operations, func(o workloads.Op) bool { return slices.Contains(gone, o.Client) })
 		},
 	}
-	// A partition of the shared topic is removed with all operations on it.
+	// To remove a partition of the workload's main topic, all operations on it are removed.
 	partitions = kind{
 		name:  "partitions",
 		count: func(p *plan.Plan) int { return len(partitionsOf(p)) },
@@ -56,7 +56,7 @@ func clientsOf(p *plan.Plan) []int {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// partitionsOf are the partitions of the shared topic that have operations, ascending.
+// partitionsOf returns the partitions of the workload's main topic that have operations, sorted.
 func partitionsOf(p *plan.Plan) []api.Partition {
 	seen := make(map[api.Partition]bool)
 	for i := range p.Operations {

@@ -89,7 +89,7 @@ func renumberPartitions(p *plan.Plan) {
 	p.Workload.Partitions = max(len(number), 1)
 }
 
-// families are the families of the remaining faults.
+// families returns which categories of faults (process, disk, and so on) the plan still contains.
 func families(p *plan.Plan) plan.Families {
 	var f plan.Families
 	for i := range p.Faults {

@@ -34,7 +34,7 @@ func Event(r *recording.Recording, h *histories.History, e *recording.Event) str
 	return strings.TrimSpace(e.Host + " " + detail(e))
 }
 
-// detail returns the text of an event, followed by the texts of its parts.
+// detail returns the text of an event, followed by what the event says about each partition.
 func detail(e *recording.Event) string {
 	text := e.Text
 	if e.Kind == recording.Sent {
@@ -43,7 +43,7 @@ func detail(e *recording.Event) string {
 	return strings.TrimSpace(text + parts(e))
 }
 
-// parts returns the parts of an event, each in brackets after a space.
+// parts formats what an event says about each partition, as " [partition text]" for each.
 func parts(e *recording.Event) (text string) {
 	for i := range e.Parts {
 		text += fmt.Sprintf(" [%s]", strings.TrimSpace(e.Parts[i].Partition+" "+e.Parts[i].Text))

@@ -11,21 +11,23 @@ import (
 // particulars matches the words in which lines of the same kind differ: numbers and names.
 var particulars = regexp.MustCompile(`\S*\d\S*`)
 
-// alike identifies the lines that say nearly the same about one host.
+// alike is a map key that groups near-duplicate lines of a story: those about the same host, with
+// the same text apart from numbers and names.
 type alike struct{ host, words string }
 
-// maxAlike is how many lines of one kind keep their full relevance score. Notes or disk calls of one
-// kind become a single line if they follow each other within burst.
+// maxAlike is how many near-duplicate lines keep their full relevance score. burst is the time
+// window within which near-duplicate log messages or disk operations merge into one line.
 const (
 	maxAlike = 3
 	burst    = env.Second
 )
 
-// fold keeps lines that say nearly the same from filling a story. Of a burst only the last
-// remains, and counts the others. Of other similar lines, earlier ones score less or nothing.
+// fold keeps near-duplicate lines from filling a story. Log messages or disk operations that repeat
+// in quick succession merge into the last one, which gets a repeat count. Among other
+// near-duplicates, the earlier ones get a lower relevance score or are dropped.
 func (v *valuer) fold(found []candidate) (kept []candidate) {
 	events := v.recording.Events
-	next, count := make(map[alike]int), make(map[alike]int) // next has positions in kept
+	next, count := make(map[alike]int), make(map[alike]int) // next[k] is an index into kept
 	for _, c := range slices.Backward(found) {
 		e := &events[c.event]
 		if c.worth >= most {
@@ -41,7 +43,7 @@ func (v *valuer) fold(found []candidate) (kept []candidate) {
 		}
 		next[kind] = len(kept)
 		if note {
-			kind.host = "" // notes are counted over all hosts
+			kind.host = "" // count similar log messages together, whichever host logged them
 		}
 		if count[kind]++; count[kind] > 2*maxAlike {
 			c.worth = 0

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// ofGroups returns the relevance score of an event of a consumer group. It is low unless the
-// failure is about a consumer group, because a record may be lost without any consumer group.
+// ofGroups returns the relevance score of a consumer group event. It is high only if the failure is
+// about a consumer group. Other failures, such as a lost record, need not involve the group.
 func (v *valuer) ofGroups() int {
 	if v.about.members {
 		return aLot
@@ -18,7 +18,8 @@ func (v *valuer) ofGroups() int {
 	return least
 }
 
-// ownership describes what a member does with a partition.
+// ownership returns a line of text and its relevance score for an event in which a group member
+// gets, processes or loses the failure's partition.
 func (v *valuer) ownership(e *recording.Event) (string, int) {
 	if !Concerns(v.history, e.Index, v.story.Partition) {
 		return "", 0
@@ -40,8 +41,9 @@ func (v *valuer) ownership(e *recording.Event) (string, int) {
 	return text, worth
 }
 
-// assignment describes what a member and its coordinator tell each other about the failure's
-// partition. Every heartbeat repeats it, so only a change is worth telling.
+// assignment returns a line of text and its relevance score for a message in which a member or its
+// coordinator grants, revokes or releases the failure's partition. Every heartbeat repeats this
+// information, so only a change yields a line.
 func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int) {
 	if v.assigned[link{e.Host, e.Peer}] == p.Text || !v.arrived[e.Message] {
 		return "", 0
@@ -49,7 +51,7 @@ func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int)
 	v.assigned[link{e.Host, e.Peer}] = p.Text
 	switch p.Text {
 	case recording.Keeps:
-		delete(v.assigned, link{e.Peer, e.Host}) // the member may give the partition up once more
+		delete(v.assigned, link{e.Peer, e.Host}) // so the member's next release counts as a change
 		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, v.otherReaders(e.Peer)), v.ofGroups()
 	case recording.Gives:
 		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
@@ -67,7 +69,8 @@ func (v *valuer) otherReaders(host string) (text string) {
 	return text
 }
 
-// memberOperation describes a successful commit or poll of a member in the failure's partition.
+// memberOperation returns a line of text and its relevance score for a group member's successful
+// commit or poll in the failure's partition.
 func (v *valuer) memberOperation(e *recording.Event) (string, int) {
 	h := &v.history.Events[e.Index]
 	switch {
@@ -80,7 +83,8 @@ func (v *valuer) memberOperation(e *recording.Event) (string, int) {
 	return "", 0
 }
 
-// memberFetch describes a response that brings records of the failure's partition to a member.
+// memberFetch returns a line of text and its relevance score for a fetch response that brings
+// records of the failure's partition to a group member.
 func (v *valuer) memberFetch(e *recording.Event, p *recording.Part) (string, int) {
 	if e.Text != "fetch answered" || !v.reading[e.Peer] || len(p.Values) == 0 || !v.arrived[e.Message] {
 		return "", 0

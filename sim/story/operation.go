@@ -12,7 +12,7 @@ import (
 )
 
 // operation describes an event of the history in words: what a client asked for, or what it
-// learned. The function Learned explains the parameter record.
+// learned. If the result includes the given record, the text mentions no other records.
 func operation(h *histories.History, host string, index histories.Index, record histories.Value) string {
 	e, call := &h.Events[index], findCall(h, index)
 	if e.Kind == histories.Invoke {
@@ -88,8 +88,8 @@ func offsets(records []histories.Record) string {
 	return fmt.Sprintf("offsets %d to %d", first, last)
 }
 
-// Learned says what a client learned at the end of an operation. c began the operation, and e ended
-// it. If the client learned where the given record is, Learned says only that. Pass
+// Learned describes the result of a client operation, given its call c and its completion e. If the
+// result includes the given record, the text reports only that record's offset. Pass
 // histories.Unreadable if no record is of special interest.
 func Learned(c *histories.Call, e *histories.Event, record histories.Value) string {
 	place := Place(c.Topic, c.Partition)

@@ -17,15 +17,15 @@ func (v *valuer) noteWrite(host string, p *recording.Part) {
 		return
 	}
 	v.written[host] = slices.DeleteFunc(v.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
-	// A follower that catches up writes many entries at once, and the record may be in any of them.
-	// So a follower's write is tracked only if it has a single entry.
+	// A follower that catches up writes many entries at once, and any of them may hold the record
+	// that the failure is about. So a follower's write is tracked only if it has a single entry.
 	leads := v.replicas[host] != nil && v.replicas[host].Role == leader
 	if slices.Contains(p.Values, v.story.Record) && (leads || p.First == p.Last) {
 		v.written[host] = append(v.written[host], p)
 	}
 }
 
-// lastStates tells the state in which each running replica of the failure's partition remains.
+// lastStates describes the last known state of each running replica of the failure's partition.
 func (v *valuer) lastStates() (found []candidate) {
 	for i := range v.end {
 		if e := &v.recording.Events[i]; e.State != nil && e.State == v.replicas[e.Host] {
@@ -37,9 +37,9 @@ func (v *valuer) lastStates() (found []candidate) {
 	return found
 }
 
-// replica notes the new state of a replica. The change is worth telling if the replica is the first
-// to apply an entry with the story's record, because then the record gets its offset, or is
-// recognized as a retry.
+// replica records the new state of a replica. It returns a line of text and its relevance score if
+// the replica is the first to apply an entry with the record that the failure is about. That is
+// when the record gets its offset, or is recognized as a retry.
 func (v *valuer) replica(e *recording.Event) (string, int) {
 	before, now := v.replicas[e.Host], e.State
 	if v.recording.Partition(now.Group) != v.story.Partition {

@@ -17,16 +17,17 @@ type silence struct {
 	first, count int // the event of the first message, and the number of messages
 }
 
-// fewest is the minimum number of lost messages for a silence to appear in a story. mostSilences is
-// the maximum number of silences in a story.
+// fewest is how many consecutive messages a link must lose to be mentioned in a story. mostSilences
+// is the maximum number of such links in a story.
 const (
 	fewest       = 10
 	mostSilences = 4
 )
 
-// silences returns the silences that last until the end of the run, the longest first. They often
-// say why a cluster does not recover. Messages to a host that has ended count only if the finding
-// names that host or the sending client, because a removed node is always silent.
+// silences describes the links that lose every message from some point until the end of the run,
+// the longest outage first. They often explain why a cluster does not recover. Messages to a
+// stopped host count only if the failure message names that host or the sending client, because a
+// removed node never receives anything.
 func (v *valuer) silences() (found []candidate) {
 	r := v.recording
 	lasting := make(map[link]*silence)

@@ -11,18 +11,18 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// subject is what the message of a finding is about.
+// subject holds what a failure message mentions, such as a partition and hosts.
 type subject struct {
-	// partition, entry, user and path are the first of their kind in the message. path is a segment
-	// file or its folder.
+	// These are the first partition, log entry, user and path that the message mentions. The path
+	// is that of a segment file or its folder.
 	partition  string
 	entry      api.Index
 	user, path string
 	// hosts are the nodes and clients that the message names, and memberIDs the members, such as
 	// "member 4".
 	hosts, memberIDs []string
-	// The message may be about a consumer group, an election, the set of a partition's replicas, the
-	// addresses of nodes, and what is synced.
+	// These flags say whether the message is about, respectively, a consumer group, an election, a
+	// partition's replica set, node addresses, or disk syncs.
 	members, votes, replicas, addresses, syncs bool
 	// stuck: the failure is that something did not happen.
 	stuck bool
@@ -64,7 +64,7 @@ func (n namer) subject(name, message string) subject {
 		about.hosts = append(about.hosts, rogue)
 	}
 	if found := entryNumber.FindStringSubmatch(message); found != nil {
-		index, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no entry
+		index, _ := strconv.ParseUint(found[1], 10, 64) // on overflow, the index matches no entry
 		about.entry = api.Index(index)
 	}
 	return about
@@ -75,7 +75,7 @@ func (n namer) subject(name, message string) subject {
 func (n namer) partition(message string) string {
 	names := n.recording.Names
 	if found := groupOrFolder.FindStringSubmatch(message); found != nil {
-		group, _ := strconv.ParseUint(found[1], 10, 64) // too large a number is no group
+		group, _ := strconv.ParseUint(found[1], 10, 64) // on overflow, the id matches no group
 		return names[api.GroupID(group)]
 	}
 	for _, found := range partitionName.FindAllStringSubmatch(partitionOf.ReplaceAllString(message, "$2/$1"), -1) {

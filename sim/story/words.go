@@ -49,7 +49,7 @@ var rewordings = []rewording{
 	reword(`^(n\d+) (the |a |all |partitions |journal|disk |groups/)`, "$1: $2"),
 }
 
-// plain applies the rewordings to a text.
+// plain makes a recorded text more readable by applying each regexp replacement in rewordings.
 func plain(text string) string {
 	for _, r := range rewordings {
 		text = r.pattern.ReplaceAllString(text, r.by)
@@ -57,7 +57,8 @@ func plain(text string) string {
 	return text
 }
 
-// line gives a line of the story its final words.
+// line prepares a line of the story for display: it replaces node ids with host names, shortens
+// long ids, and rephrases log messages as sentences.
 func (n namer) line(text string) string {
 	if !secondCluster.MatchString(text) {
 		text = nodeNumber.ReplaceAllStringFunc(text, n.node)
@@ -68,10 +69,11 @@ func (n namer) line(text string) string {
 	return plain(hostName.ReplaceAllString(longID.ReplaceAllString(text, "$1"), "$1"))
 }
 
-// secondCluster matches a node of another cluster, in whose messages node ids mean other hosts.
+// secondCluster matches the host name of a node in a second cluster. Node ids in a line with such a
+// name must not be translated to host names of the main cluster.
 var secondCluster = regexp.MustCompile(`second\d`)
 
-// newAddress begins a node's note about the address of another node.
+// newAddress is the prefix of the message that a node logs when a peer's address changes.
 const newAddress = "node has another address: "
 
 // ownerOf names the node that moved to an address, if exactly one did.

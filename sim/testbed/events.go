@@ -17,7 +17,7 @@ const (
 	DamageFound  = "damaged segment found"
 	Installed    = "snapshot installed"
 	NodeServes   = "node serves"
-	NodeStopped  = "node failed" // by itself, because of an error
+	NodeStopped  = "node failed" // the node stopped itself because of an error
 )
 
 // Counts are the numbers of events in a run.

@@ -24,8 +24,8 @@ const (
 	Stuck oracle.Name = "stuck"
 )
 
-// Codecs are the codecs of all nodes and clients: only those whose output is the same on every
-// platform.
+// Codecs are the compression codecs of all simulated nodes and clients. They include only those
+// whose output is the same on every platform.
 var Codecs = batch.NewCodecs(batch.NewGzip())
 
 // Run is what all parts of one run share.
@@ -46,7 +46,7 @@ type Run struct {
 	events  []Event
 }
 
-// New makes what the parts of a run share. The history is also written to the world's digest.
+// New returns the shared state of a run. The clients' history also feeds the run's trace hash.
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History = newHistory(w)

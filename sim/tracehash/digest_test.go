@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The digest of these notes must never change. A seed must have the same trace on every machine.
+// The hash of these two events must never change, because a seed must have the same trace hash on
+// every machine.
 func TestDigestIsFixed(t *testing.T) {
 	var text strings.Builder
 	d := New(&text)

@@ -48,7 +48,8 @@ func (p *talker) say(to env.Endpoint, id uint64) {
 // even is a network in which every message takes a millisecond.
 var even = netsim.Profile{Latency: netsim.Time(env.Millisecond)}
 
-// startTalkers starts hosts with talkers. Names that begin with c are clients.
+// startTalkers starts a host for each name, with a process that records the calls it gets. Hosts
+// whose names begin with "c" are clients.
 func startTalkers(t *testing.T, names ...env.Endpoint) (*testWorld, map[env.Endpoint]*Host, map[env.Endpoint]*talker) {
 	w := newTestWorld(t, 1, even)
 	hosts, talkers := make(map[env.Endpoint]*Host), make(map[env.Endpoint]*talker)
@@ -197,7 +198,7 @@ func TestPanic(t *testing.T) {
 	}
 }
 
-// Every byte that is delivered or written changes the digest.
+// Every byte that is delivered in a message or written to a disk affects the trace hash.
 func TestEveryByteCounts(t *testing.T) {
 	digests := make(map[string]string)
 	for _, c := range []struct {

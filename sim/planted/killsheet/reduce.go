@@ -37,12 +37,13 @@ func (h *hunt) reduce(ctx context.Context, budget time.Duration, keep string) (*
 	return r, json.Unmarshal(text, r)
 }
 
-// String returns the part of a printed line that shows the reduction.
+// String describes the size of the shrunk plan, and how long shrinking took.
 func (r *reduction) String() string {
 	return fmt.Sprintf("shrunk to %d faults, %d operations in %.1f s", r.Faults, r.Operations, float64(r.WallMs)/1000)
 }
 
-// medians summarizes reductions. It counts both faults and operations as events of a plan.
+// medians formats the median size of the shrunk plans and the median time to shrink them. The
+// "events" in its output are faults plus operations.
 func medians(all []*reduction) string {
 	events := middle(all, func(r *reduction) int64 { return int64(r.Faults + r.Operations) })
 	faults := middle(all, func(r *reduction) int64 { return int64(r.Faults) })
