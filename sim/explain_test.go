@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// All members of the consumer group die, and later a node. What the run waits for names first the
-// owners of partitions, and then the replicas.
+// run.missing explains why a run has not recovered. After all members of the consumer group die, it
+// names a partition's owner. After a node dies too, it names the replica that is down.
 func TestMissingIsExplained(t *testing.T) {
 	p, err := plan.GenerateWorkload(workloads.Group, 5)
 	if err != nil {
@@ -37,7 +37,7 @@ func TestMissingIsExplained(t *testing.T) {
 	r.Until(500*env.Millisecond, func() bool { return false })
 	all := r.clients.All
 	r.clients.All = all[:p.Workload.Clients]
-	r.clients.GiveUp() // of the producers only
+	r.clients.GiveUp() // affects only the producers, because All omits the group members here
 	r.clients.All = all
 	r.EndFaults()
 	r.Until(700*env.Millisecond, func() bool { return false })

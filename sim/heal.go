@@ -40,7 +40,7 @@ func (r *run) awaitRecovery(from string) {
 	recovered := r.Until(r.Liveness(), func() bool { return r.clients.Answered() && r.convergence.Converged() })
 	switch {
 	case r.Plan.Unrestricted:
-		r.clients.GiveUp() // there may be no majority to answer the rest
+		r.clients.GiveUp() // without a majority, the pending operations may never finish
 	case !recovered:
 		name := testbed.Stuck
 		if r.convergence.Damage() != "" {

@@ -38,7 +38,8 @@ func report(t *testing.T, r *Result) {
 	}
 }
 
-// Some standard seeds pass, with as many operations, faults and leader changes as a pass needs.
+// The standard plans of the first six seeds pass. None is inconclusive for having too few
+// operations, faults or leader changes.
 func TestSeeds(t *testing.T) {
 	for seed := uint64(1); seed <= 6; seed++ {
 		r := Run(plan.Generate(seed), Options{})

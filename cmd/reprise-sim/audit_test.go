@@ -37,7 +37,8 @@ func TestKnobs(t *testing.T) {
 	}
 }
 
-// audited returns the counts of an audit that passes, as a copy that the test may change.
+// audited returns the counters of a successful 'reprise-sim audit', as a copy that the test may
+// change.
 func audited() *ledger {
 	l := *good()
 	l.seeds, l.marks, l.entries = maps.Clone(l.seeds), maps.Clone(l.marks), slices.Clone(l.entries)
@@ -73,8 +74,8 @@ var good = sync.OnceValue(func() *ledger {
 	return l
 })
 
-// The audit fails if a run failed, if a kind of fault never occurred or had no effect, or if a rare
-// code path (a mark) was never taken. The report names the cause.
+// 'reprise-sim audit' fails if a run failed, if a kind of fault never occurred or had no effect, or
+// if a rare code path (a mark) was never taken. Its report names the cause.
 func TestZeros(t *testing.T) {
 	if l := audited(); len(l.zeros()) != 0 || !strings.Contains(l.report(), "3 of 3") {
 		t.Fatal(l.report())
@@ -96,9 +97,9 @@ func TestZeros(t *testing.T) {
 	}
 }
 
-// A rerun with one fault removed reports the same digest of received messages ("base") as the
-// original run, so the fault had no effect. The count of tries rises from 3 to 4, and the count of
-// effective ones stays the same.
+// A fault has no effect if a rerun without it reports the same hash of received messages as the
+// original run (here the fake hash "base"). Such a rerun is counted in e.tried, but not in
+// e.effective.
 func TestNoEffect(t *testing.T) {
 	l := audited()
 	e := l.entries[0]

@@ -29,7 +29,7 @@ func numbered(n int, others map[int]string) string {
 func TestCompare(t *testing.T) {
 	for _, c := range []struct {
 		a, b   string
-		event  int // 0: the same
+		event  int // the first event that differs, from 1; 0 if the traces are equal
 		before int
 	}{
 		{numbered(20, nil), numbered(20, nil), 0, 0},

@@ -8,16 +8,16 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// knob is something that a plan can contain: a kind of fault, an administrative operation, or a
-// setting. The audit checks that each knob has an effect on runs.
+// knob is a feature that a plan can use: a kind of fault, an administrative operation, or a
+// setting. 'reprise-sim audit' checks that each such feature has an effect on runs.
 type knob struct {
 	name string
-	// count returns how often a plan uses the knob.
+	// count returns how often a plan uses this fault, operation or setting.
 	count func(*plan.Plan) int
-	// without removes the nth use of the knob from a plan. The first use is number 0.
+	// without removes the nth use of this fault, operation or setting from a plan, counting from 0.
 	without func(p *plan.Plan, nth int)
-	// told is true if runs report in outcome.Faults how often the knob actually fired. If it is
-	// false, the audit assumes that every use in the plan fired.
+	// told is true if runs report in outcome.Faults how often this fault or operation really
+	// happened. If it is false, every use in the plan is assumed to have happened.
 	told bool
 }
 
@@ -42,7 +42,7 @@ func knobs() []knob {
 	return all
 }
 
-// faultKnob is the knob for a kind of fault.
+// faultKnob returns a knob that counts and removes a plan's faults of the given kind.
 func faultKnob(kind plan.Kind) knob {
 	is := func(f plan.Fault) bool { return f.Kind == kind }
 	return knob{
@@ -52,7 +52,8 @@ func faultKnob(kind plan.Kind) knob {
 	}
 }
 
-// actKnob is the knob for an administrative operation of clients.
+// actKnob returns a knob that counts and removes a plan's administrative operations with one of the
+// given actions.
 func actKnob(name string, actions ...workloads.Action) knob {
 	is := func(o workloads.Op) bool { return slices.Contains(actions, o.Action) }
 	return knob{
@@ -62,7 +63,8 @@ func actKnob(name string, actions ...workloads.Action) knob {
 	}
 }
 
-// setting is the knob for something that a plan switches either on or off.
+// setting returns a knob for a boolean setting of a plan. The first callback reports whether the
+// setting is enabled, and the second disables it.
 func setting(name string, on func(*plan.Plan) bool, off func(*plan.Plan)) knob {
 	return knob{
 		name: name, without: func(p *plan.Plan, _ int) { off(p) },
@@ -81,8 +83,9 @@ type linkPart struct {
 	of   func(*netsim.Profile) *int64
 }
 
-// The link properties that the audit checks. "usual" lists those that a plan can set for a whole
-// run. "worse" lists those that plan.Weather, a fault that degrades links for a while, can set.
+// The link properties whose effect 'reprise-sim audit' checks. "usual" lists those that a plan can
+// set for a whole run. "worse" lists those that plan.Weather, a fault that degrades links for a
+// while, can set.
 var (
 	usual = []linkPart{longTail, loss, duplicate, reorder, damage, breaks, halfOpen}
 	worse = []linkPart{latency, jitter, bandwidth, loss, duplicate, reorder, damage, breaks}

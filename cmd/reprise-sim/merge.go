@@ -83,7 +83,9 @@ func (m *merged) add(o *outcome) {
 		before.Anomalies = append([]string{nondeterminism}, before.Anomalies...)
 		before.Witness = fmt.Sprintf("trace %s in one file, %s in another: of one program, or of two?", before.Trace, o.Trace)
 	case before.Verdict != checker.Fail && o.Verdict == checker.Fail:
-		m.bySeed[o.Seed] = o // the earlier run may have missed the failure because of --black-box
+		// Keep the failure. The earlier run may have missed it by using --black-box, which judges
+		// only what clients saw.
+		m.bySeed[o.Seed] = o
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 var tableRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| ([^|]*) \\| ([^|]*)\\|")
 
 // sameRows checks that the tables under a heading of a page in docs/ have exactly one row for each
-// key of the map code. The key's value is the expected second cell; "" accepts any non-empty text.
+// key of the given map. The key's value is the expected second cell; "" accepts any non-empty text.
 func sameRows(t *testing.T, page, heading string, code map[string]string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))

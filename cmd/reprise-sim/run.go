@@ -193,7 +193,7 @@ type board struct {
 	tally *tally
 	of    string // the total number of seeds, if known
 	line  *liveLine
-	// failures has the failed runs. The command run explains one of them; see tellStory.
+	// failures collects the failed runs, so that tellStory can explain one of them to the user.
 	failures failures
 }
 

@@ -72,7 +72,8 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 func commandsFor(file string) []story.Command {
 	again := "again, bit for bit"
 	if strings.HasSuffix(file, saved.Suffix) {
-		again = "its plan on this build" // another build may have made the run
+		// The run may have been saved by another build, so a replay need not be identical.
+		again = "its plan on this build"
 	}
 	return []story.Command{
 		{For: again, Line: "reprise-sim replay " + file},
@@ -130,8 +131,8 @@ func (f *failures) add(t task, o *outcome) {
 	}
 }
 
-// first returns the failure to explain to the user, or nil if nothing failed. Among the runs with
-// the first failure name seen, it picks the one that failed earliest in virtual time.
+// first returns the failure to explain to the user, or nil if nothing failed. It takes the kind of
+// failure that was reported first, and of that kind the run that failed earliest in virtual time.
 func (f *failures) first() *failure {
 	if len(f.names) == 0 {
 		return nil

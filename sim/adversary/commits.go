@@ -18,7 +18,7 @@ const futureEpoch = 1000 * api.FencingEpochs
 // neverHad says what is wrong with a commit in epoch 0 or in futureEpoch.
 const neverHad = "the member never had that epoch"
 
-// commitment is a rogue's commit for one partition.
+// commitment is an offset commit for one partition, as a rogueMember sends it.
 type commitment struct {
 	member, epoch, sequence uint64
 	partition               int32
@@ -57,7 +57,8 @@ func (m *rogueMember) commit(c commitment, what string, allowed ...api.Code) {
 	})
 }
 
-// describe names a commit in a finding. what says what is special about the commit.
+// describe formats the commit for a failure message. The last argument is a remark to put in
+// parentheses, such as why the commit is invalid.
 func (c commitment) describe(topic, what string) string {
 	epoch := fmt.Sprint("epoch ", c.epoch)
 	if c.epoch == futureEpoch {
@@ -66,7 +67,8 @@ func (c commitment) describe(topic, what string) string {
 	return fmt.Sprintf("the client raw commits offset %d of partition %d of %s as member %d with %s (%s)", c.offset, c.partition, topic, c.member, epoch, what)
 }
 
-// standing says what the coordinator's log has about the member and the partition of a commit.
+// standing describes the coordinator's view of the member that a commit names: its epoch, and
+// whether it owns the commit's partition.
 func (m *rogueMember) standing(c commitment) string {
 	p := consumergroup.Partition{Topic: m.run.SharedTopic(), Number: api.Partition(c.partition)}
 	for _, known := range m.run.Oracle.Members(plan.GroupName) {
@@ -83,8 +85,8 @@ func (m *rogueMember) standing(c commitment) string {
 }
 
 // commitOwn sends a valid but harmless commit: it repeats the committed offset of a partition that
-// the rogue owns. That offset cannot be stale, because only the owner may commit. If the rogue does
-// not know the offset yet, commitOwn only fetches it.
+// m owns. That offset cannot be stale, because only the owner may commit. If m does not know the
+// offset yet, commitOwn only fetches it.
 func (m *rogueMember) commitOwn() {
 	s := m.membership
 	mine := s.Owned()
@@ -102,8 +104,8 @@ func (m *rogueMember) commitOwn() {
 	m.commit(commitment{s.ID, s.Epoch, m.commits, p, at}, "the member owns the partition", api.Code_OK, api.Code_UNKNOWN_MEMBER)
 }
 
-// locate fetches the consumer group's committed offset of partition p, and records it as the
-// rogue's read position.
+// locate fetches the consumer group's committed offset of partition p, and records it as this
+// member's read position.
 func (m *rogueMember) locate(p int32) {
 	r, s := m.run, m.membership
 	process := r.Recorder.NewProcess()
@@ -121,7 +123,7 @@ func (m *rogueMember) locate(p int32) {
 		}
 		at := api.Offset(told[0].GetOffset())
 		r.Recorder.Ok(r.Now(), process, histories.Answer{Offset: at})
-		// If the group has no committed offset, the rogue must not commit one, because the group
+		// If the group has no committed offset, this member must not commit one, because the group
 		// would then skip all records before it.
 		if at >= 0 && s == m.membership && s.StartReading(p, at) {
 			m.committed[p] = at
@@ -129,8 +131,8 @@ func (m *rogueMember) locate(p int32) {
 	})
 }
 
-// commitLost sends a commit that the coordinator must refuse: under one of the rogue's former
-// member ids, with an invalid epoch, or for a partition that the rogue does not own.
+// commitLost sends a commit that the coordinator must refuse: under one of m's former member ids,
+// with an invalid epoch, or for a partition that m does not own.
 func (m *rogueMember) commitLost() {
 	s := m.membership
 	id, epoch, what := s.ID, s.Epoch, "the member does not own the partition"
@@ -139,7 +141,7 @@ func (m *rogueMember) commitLost() {
 	switch kind := m.draw(drawVariant, 6); {
 	case kind == 0 && len(m.former) > 0:
 		id, what = m.former[m.draw(drawDetail, int64(len(m.former)))], "that membership has ended"
-		epoch = 0 // the coordinator may still know the former member, but not in epoch 0
+		epoch = 0 // ensures a refusal even if the coordinator still knows the former member
 	case kind == 1:
 		epoch, what = futureEpoch, neverHad
 	case kind == 2:

@@ -65,7 +65,9 @@ func (c *rawClient) end(id uint64, answer *api.Response) {
 // Receive implements env.Process.
 func (c *rawClient) Receive(_ env.Endpoint, m *api.Message) {
 	if answer := m.GetResponse(); answer != nil {
-		if answer.GetError().GetCode() == api.Code_WRONG_CLUSTER { // the address was reused
+		// A node of another cluster may have taken over the address. Treat that as a temporary
+		// error.
+		if answer.GetError().GetCode() == api.Code_WRONG_CLUSTER {
 			answer.Error.Code = api.Code_NOT_READY
 		}
 		c.end(answer.GetId(), answer)

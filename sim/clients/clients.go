@@ -23,7 +23,7 @@ import (
 type Cluster interface {
 	// Bootstrap gives the bootstrap addresses for a client.
 	Bootstrap() []env.Endpoint
-	// LogBounds are the log start and end of a partition of the shared topic.
+	// LogBounds returns the start and end offsets of partition p of the workload's main topic.
 	LogBounds(p api.Partition) (start, end api.Offset)
 }
 
@@ -43,8 +43,8 @@ type Clients struct {
 	run     *testbed.Run
 	cluster Cluster
 	topics  incarnations
-	audit   *audit  // of the consumer group; nil if the run has no group
-	roamer  *roamer // nil if the run has none
+	audit   *audit  // reads the consumer group's committed offsets; nil without a group
+	roamer  *roamer // the producer whose records may go to any partition, or nil
 }
 
 // New makes a Clients that has no clients yet. Add adds those of the plan.
@@ -65,7 +65,7 @@ type Client struct {
 	// runner is nil for a member of the consumer group. member is nil for every other client.
 	runner *runner.Runner
 	member *runner.Member
-	// attempt is how long the core waits for the answer to an attempt.
+	// attempt is how long the client waits for a response before it retries the request.
 	attempt env.Time
 	// started is when the current core began.
 	started env.Time
@@ -82,7 +82,7 @@ const (
 	shortAttempt = 400 * env.Millisecond
 )
 
-// startCore starts a client core, for the client's first or a later life.
+// startCore starts or restarts a client core on h, with the cluster's bootstrap addresses.
 func (c *Clients) startCore(h *world.Host, attempt env.Time) {
 	c.startCoreAt(h, c.cluster.Bootstrap(), attempt)
 }

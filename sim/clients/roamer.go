@@ -16,7 +16,7 @@ import (
 const Strayed oracle.Name = "strayed"
 
 const (
-	// RoamingTopic is the topic of the roamer.
+	// RoamingTopic is the topic for records that the client may redirect to another partition.
 	RoamingTopic      = "roaming"
 	roamingPartitions = 4
 	roamingPause      = 100 * env.Millisecond
@@ -37,7 +37,7 @@ type roamingPlace struct {
 	offset    api.Offset
 }
 
-// startRoamer starts the roamer, if the plan has one.
+// startRoamer starts the producer whose records may go to any partition, if the plan asks for it.
 func (c *Clients) startRoamer() {
 	if !c.run.Plan.Workload.Roaming {
 		return
@@ -72,8 +72,8 @@ func (r *roamer) write(c *core.Client) {
 	c.After(roamingPause, func() { r.write(c) })
 }
 
-// JudgeRoaming checks that the roamer's records are where their acknowledgements say. logs[p] has
-// the records of partition p.
+// JudgeRoaming checks that no record of RoamingTopic is stored twice, and that each acknowledged
+// one is at its acknowledged partition and offset. logs[p] has the records of partition p.
 func (c *Clients) JudgeRoaming(logs [][]histories.Record) {
 	found := make(map[histories.Value]roamingPlace)
 	for p, records := range logs {

@@ -102,7 +102,8 @@ func (c *Cluster) Joined() bool {
 	return m != nil && len(m.Nodes()) >= c.run.Plan.Nodes
 }
 
-// Bootstrap returns the bootstrap addresses for a client: the names of the present nodes.
+// Bootstrap returns the bootstrap addresses for a client: the names of the nodes that have not left
+// the cluster.
 func (c *Cluster) Bootstrap() (names []env.Endpoint) {
 	for _, n := range c.presentNodes() {
 		names = append(names, n.Host.Name)
@@ -152,8 +153,8 @@ func (c *Cluster) Joiners() (names []string) {
 	return names
 }
 
-// LogBounds returns the log start and the log end of a partition of the shared topic. If the nodes
-// differ, it returns the highest values.
+// LogBounds returns the start and end offsets of partition p of the workload's main topic. If the
+// nodes disagree, it returns the highest values.
 func (c *Cluster) LogBounds(p api.Partition) (start, end api.Offset) {
 	for _, n := range c.Members() {
 		for _, v := range n.broker.Partitions() {

@@ -32,8 +32,8 @@ func (n *Node) Install(level api.Level) {
 	n.Boot()
 }
 
-// heldDown reports whether another node has an older release. The cluster cannot raise its level as
-// long as it has such a node.
+// heldDown reports whether any node other than the given one runs an older release. Such a node
+// keeps the cluster level from rising.
 func (c *Cluster) heldDown(besides *Node) bool {
 	for _, n := range c.Nodes {
 		if n != besides && !n.Expelled() && n.level < api.HighestLevel {
@@ -54,7 +54,7 @@ func (c *Cluster) Level() api.Level {
 	return max(level, c.run.Oracle.Level(api.MetaGroup))
 }
 
-// describeReleases says which level the cluster has, and which nodes run the old release.
+// describeReleases describes the current cluster level, and which nodes run the old release.
 func (c *Cluster) describeReleases() string {
 	var old []string
 	for _, n := range c.Nodes {

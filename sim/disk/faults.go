@@ -276,7 +276,7 @@ func (d *Disk) Damaged(name string, below int64) bool {
 		}
 		for _, c := range f.pending {
 			if c.data != nil {
-				w.repair(c, at.sector) // w is a copy
+				w.repair(c, at.sector) // changes only the local copy w, not d.damaged
 			}
 		}
 		inside := w.lost && at.sector*sector < below
@@ -371,9 +371,9 @@ func (x *faults) take(left *int) bool {
 // node can repair them from other replicas.
 const segments = ".seg"
 
-// divert carries out the first half of a Misdirect fault, and misplace the second. divert takes the
-// first write out of the changes that a sync is about to make durable, and returns it. It leaves a
-// resize in the write's place, so the file still grows.
+// divert begins a pending Misdirect fault. It takes the first write out of the changes that a sync
+// is about to make durable, and returns it to be passed to misplace. It leaves a resize in the
+// write's place, so the file still grows. ok is false if no write was taken out.
 func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 	if d.misdirected == 0 || !strings.HasSuffix(f.name, segments) || through <= f.settled {
 		return change{}, false
@@ -392,7 +392,9 @@ func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 // earlier place, the data is lost. The process then reads what is on stable storage, as if the
 // written data had left the page cache.
 func (d *Disk) misplace(f *file, c change) {
-	d.damages++ // even if no byte differs: the sector may have the right bytes but be unreadable
+	// Count this as damage even if no byte differs: an unreadable sector that the write should have
+	// repaired stays unreadable.
+	d.damages++
 	d.markDifferences(f, c.position, c.data)
 	if before := c.position / sector; before > 0 {
 		d.operations++

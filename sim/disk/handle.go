@@ -14,7 +14,8 @@ type Handle struct {
 	disk   *Disk
 	life   uint64
 	answer func(func(env.Process))
-	failed map[string]error // by name, the first error since the last Sync; the next returns it
+	// failed holds each file's first error since its last Sync. The file's next Sync returns it.
+	failed map[string]error
 	// broken holds the names of files that had a failed sync. Every later sync of such a file fails
 	// too.
 	broken map[string]bool

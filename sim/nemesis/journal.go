@@ -96,7 +96,9 @@ type batchPlace struct {
 // a restart: batches whose numbers the restarted node uses anew.
 func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []batchPlace {
 	var batches []batchPlace
-	starts := map[uint64]uint64{} // by salt (one per node start), the first batch number
+	// Each start of a node writes batches with a new, higher Salt in their headers. starts maps
+	// each Salt to the sequence number of its first batch.
+	starts := map[uint64]uint64{}
 	for _, name := range d.Names() {
 		if !strings.HasPrefix(name, cluster.JournalFolder) {
 			continue

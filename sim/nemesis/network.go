@@ -43,8 +43,8 @@ func (w *network) disturb(i *injection) bool {
 	return true
 }
 
-// countCuts is called when a network cut has dropped traffic. If a client's operation is under way,
-// it adds the active cuts to the run's statistics, each only once.
+// countCuts is called when a network partition has dropped traffic. If a client's operation is in
+// progress, it counts the active network partitions in the run's statistics, each only once.
 func (w *network) countCuts() {
 	if w.run.Pending() > 0 {
 		w.run.Counts.Cuts += len(w.uncounted)
@@ -87,8 +87,8 @@ func (w *network) networkFault(i *injection) netsim.Fault {
 	return netsim.Fault{Sides: netsim.Isolate(node, others), Cut: true}
 }
 
-// notTransitive divides the nodes for a bridge or a ring. In both, two nodes may be cut off from
-// each other although a third node reaches both.
+// notTransitive returns the sides of a partial network partition. In a ring, each node reaches only
+// its neighbours. In a bridge, only the given node reaches both halves of the other nodes.
 func notTransitive(kind plan.Kind, node string, others []string) [][]string {
 	if kind == plan.Ring {
 		return netsim.Ring(append(others, node))

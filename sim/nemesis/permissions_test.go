@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A user got a new password, and its ACL was deleted. A finding names only the change that is lost.
+// A user was created, got a new password, and had its ACL deleted. If the cluster loses one of
+// these changes, the failure message must name that change.
 func TestLostChangeIsNamed(t *testing.T) {
 	p := permission{user: "u", made: true, allowed: true, changed: true, revoked: true}
 	for _, c := range []struct{ got, want string }{

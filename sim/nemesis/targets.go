@@ -89,14 +89,15 @@ func (t targets) anyUp(f *plan.Fault) *cluster.Node {
 	return up[draw(t.run, f, drawTarget, int64(len(up)))]
 }
 
-// Values for the argument purpose of draw. Each gives a fault an independent random number.
+// Labels to pass to draw, so that the random choices for one fault are independent of each other.
 const (
 	drawTarget = iota + 1
 	drawReplica
 	drawPeer
 )
 
-// draw gives a number below n that depends only on the seed, the fault and the purpose.
+// draw returns a pseudo-random number in [0, n) that depends only on the seed, the fault, and a
+// label such as drawTarget.
 func draw(run *testbed.Run, f *plan.Fault, purpose uint64, n int64) int64 {
 	return prng.Scale(prng.Hash(run.Plan.Seed, prng.HashString("fault"), uint64(f.Number), purpose), n)
 }

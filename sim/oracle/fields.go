@@ -11,11 +11,12 @@ import (
 // field is one value in a saved state. No two fields of a state have the same name.
 type field struct{ name, value string }
 
-// fields lists all values of a group's saved state. Only the texts of findings depend on them.
+// fields decodes a raft group's saved state into named values. They are used only in failure
+// messages, to show how two states differ.
 //
-// It does not use the broker's Restore, because a Restore that loses a field would lose it in both
-// of two states, and so hide their difference. The formats are drawn in packages partition, meta and
-// consumergroup.
+// It does not use the broker's Restore, because a buggy Restore that drops a field would drop it
+// from both states, and so hide the difference. The formats are documented in packages partition,
+// meta and consumergroup.
 func fields(id api.GroupID, data []byte) ([]field, error) {
 	r := &fieldReader{in: codec.NewReader(data)}
 	switch {
@@ -29,12 +30,13 @@ func fields(id api.GroupID, data []byte) ([]field, error) {
 	return r.list, r.in.Close()
 }
 
-// fieldReader reads a saved state. Its methods append the argument "of" to the names of fields, as
-// in "the epoch" and " of producer 3".
+// fieldReader decodes a saved state into a list of named fields. The "of" parameter of its methods
+// is a suffix for the field names, such as " of producer 3".
 type fieldReader struct {
 	in   *codec.Reader
 	list []field
-	// hasLevel: the state has the format of level 1 and above.
+	// hasLevel is true if the state's format includes the cluster level, as it does from level 1
+	// on.
 	hasLevel bool
 }
 
@@ -54,8 +56,8 @@ func (r *fieldReader) texts(of string, names ...string) {
 	}
 }
 
-// millis reads times. The unit follows without a space, because a story takes a long bare number
-// for a record.
+// millis reads one time in milliseconds for each name. It formats them as "123ms", without a space,
+// because package story would mistake a long bare number for a record's value.
 func (r *fieldReader) millis(of string, names ...string) {
 	for _, name := range names {
 		r.add(name+of, fmt.Sprintf("%dms", int64(r.in.Uvarint())))
@@ -86,7 +88,8 @@ func (r *fieldReader) count(things string) int {
 	return n
 }
 
-// level reads the version of the format. From version since on, the level follows.
+// level reads the format version, and then the cluster level if the version is at least the given
+// one. Older formats imply cluster level 0.
 func (r *fieldReader) level(since byte) {
 	level := uint64(0)
 	if r.hasLevel = r.in.Byte() >= since; r.hasLevel {
@@ -199,7 +202,7 @@ func (r *fieldReader) access() {
 }
 
 func (r *fieldReader) shard() {
-	r.in.Byte() // the mark that consumergroup.IsState looks for
+	r.in.Byte() // skip the type byte by which consumergroup.IsState recognizes this format
 	r.level(4)
 	r.numbers("", "segment size", "next offset", "log start", "next log start", "size of the log's tail")
 	r.clock()

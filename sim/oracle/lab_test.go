@@ -40,7 +40,7 @@ var names = []env.Endpoint{"n1:1", "n2:1", "n3:1"}
 func (l *lab) Now() env.Time                     { return l.World.Agenda.Now() }
 func (l *lab) Disk(host env.Endpoint) *disk.Disk { return l.Host(host).Disk }
 
-// watcher passes events to the oracle, as changed by the lab.
+// watcher passes events to the oracle, through the test's hooks lab.durable and lab.sent.
 type watcher struct {
 	world.Unwatched
 	*lab
@@ -172,8 +172,8 @@ func (l *lab) want(name oracle.Name) {
 	}
 }
 
-// changeRaftMessages makes a function for lab.sent. It changes the raft messages between nodes, or
-// adds some, as f says.
+// changeRaftMessages returns a hook for lab.sent that calls f for each raft message before the
+// oracle sees it. f may modify the message, or call add to insert others.
 func changeRaftMessages(f func(m *raftpb.Message, add func(*raftpb.Message))) func(_, _ env.Endpoint, m *api.Message, show func(*api.Message)) {
 	return func(_, _ env.Endpoint, m *api.Message, show func(*api.Message)) {
 		sent := m.GetPeer()

@@ -40,7 +40,7 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 // checkSynced checks that the first length bytes of a file are durable.
 func (o *Oracle) checkSynced(h *host, name string, length int64) {
 	if !h.disk.Undamaged(name) {
-		return // damaged since then, and possibly under repair
+		return // a fault has damaged the file, and the node may be repairing it
 	}
 	seen, platter := h.disk.Contents(name), h.disk.Platter(name)
 	if int64(len(platter)) < length || int64(len(seen)) < length || !bytes.Equal(seen[:length], platter[:length]) {
@@ -50,7 +50,8 @@ func (o *Oracle) checkSynced(h *host, name string, length int64) {
 	}
 }
 
-// unsyncedInFolder says why the durable segments in a folder end at the index last.
+// unsyncedInFolder describes, for a failure message, the first file in a folder that is not fully
+// durable. If all are durable, it says that the segments end at the given index.
 func unsyncedInFolder(h *host, folder string, last api.Index) string {
 	for _, name := range h.disk.Names() {
 		if what := unsynced(h.disk, name); what != "" && strings.HasPrefix(name, folder) {
@@ -60,8 +61,8 @@ func unsyncedInFolder(h *host, folder string, last api.Index) string {
 	return fmt.Sprintf("the segments in %s end at index %d", folder, last)
 }
 
-// unsynced says what of a file is not durable: its name, its bytes, or both. It returns "" if the
-// whole file is durable.
+// unsynced describes which part of a file is not durable: its directory entry, its data, or both.
+// It returns "" if the whole file is durable.
 func unsynced(d *disk.Disk, name string) string {
 	if !slices.Contains(d.Names(), name) {
 		return name + " does not exist"

@@ -53,7 +53,7 @@ const (
 	LogMismatch Name = "log-mismatch"
 	// OffsetMismatch: the offsets of a frame do not follow from the log before it.
 	OffsetMismatch Name = "offset-mismatch"
-	// MarkNotDurable: the journal records segments as synced that are not.
+	// MarkNotDurable: the journal says that segment data is synced, but the data is not durable.
 	MarkNotDurable Name = "mark-not-durable"
 	// LiveReplay: a replica's state does not follow from its log.
 	LiveReplay Name = "live-replay"
@@ -70,12 +70,13 @@ const (
 	CommitRegress Name = "commit-regress"
 	// RecordsMissing: a replica's files begin above the log start.
 	RecordsMissing Name = "records-missing"
-	// AgeLeapt: a log's recorded age exceeds the time since its group was created.
+	// AgeLeapt: the clock that a log keeps for retention has advanced by more than the time since
+	// its raft group was created.
 	AgeLeapt Name = "age-leapt"
 	// GivenUp: retention deleted records that had not expired.
 	GivenUp Name = "given-up"
-	// AboveLevel: a log has a command of a higher level than the cluster's, or a node got a log
-	// that its release cannot read.
+	// AboveLevel: a log has a command that needs a higher cluster level than the current one, or a
+	// node got a log that its release cannot read.
 	AboveLevel Name = "above-level"
 	// ReplicaMismatch: two replicas have the whole log, but their files differ.
 	ReplicaMismatch Name = "replica-mismatch"
@@ -147,7 +148,7 @@ type host struct {
 	name    env.Endpoint
 	life    int // counts its starts
 	disk    *disk.Disk
-	written view // the journal as its node wrote it
+	written view // the journal including its unsynced writes
 	durable view // the journal as it would survive a power failure
 	// lost holds each group's journal as it was before the node lost its disk or journal.
 	lost map[api.GroupID]*image
@@ -155,7 +156,8 @@ type host struct {
 	parsed map[string]extent
 	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
-	// started is the time of the node's last start. restarted: the node found files then.
+	// started is the time of the node's last start. restarted is true if its disk already had files
+	// at that time.
 	started   env.Time
 	restarted bool
 	// installed is when the node last installed a snapshot of each group, since its last start.
@@ -206,7 +208,7 @@ func (f *findings) fail(name Name, format string, args ...any) {
 	}
 }
 
-// Restarting is called before a node starts a new life with the data on its disk.
+// Restarting must be called before a node's process starts. The oracle rereads the node's disk.
 func (o *Oracle) Restarting(name env.Endpoint) {
 	h := o.hosts.byName[name]
 	h.life++

@@ -18,12 +18,12 @@ type Contacts struct {
 	pending map[testbed.RequestKey]*contact
 }
 
-// contact is what passed between one member and the coordinator. Its times are times of sending, so
-// the messages may have been lost.
+// contact records a member's last heartbeat and the coordinator's last response. Messages are
+// recorded when they are sent, so they may never have arrived.
 type contact struct {
 	connection             env.Endpoint
 	session, beat, renewed env.Time
-	// refusal is the code of the last answer.
+	// refusal is the error code of the coordinator's last response, or OK.
 	refusal api.Code
 }
 

@@ -35,8 +35,8 @@ func newGroup(t *testing.T, faults ...plan.Fault) *group {
 	return g
 }
 
-// answer passes an answer of the coordinator to member 1. The test has no topics, so the id of the
-// shared topic is 0.
+// answer passes a response of the coordinator to member 1. It leaves the topic ids at 0, which
+// matches the workload's topic because the test never creates it.
 func (g *group) answer(epoch uint64, keeps, gives []int32) {
 	list := func(numbers []int32) (all []*api.GroupPartition) {
 		for _, p := range numbers {
@@ -71,9 +71,9 @@ func (g *group) want(t *testing.T, name oracle.Name) {
 	}
 }
 
-// Member 2 begins to read the partition of member 1. This is a failure as long as member 1 surely
-// owns it: for 8 s of its 10 s session (see atLeast). If clocks differ, nothing is judged, because
-// member 1 may not know that its session has ended.
+// Member 2 begins to read the partition of member 1. This is a failure in the first 8 s of member
+// 1's 10 s session, when not even a fast clock can have expired it (see atLeast). If the plan has
+// clock drift, the check is skipped, because member 1 may not know that its session has ended.
 func TestSession(t *testing.T) {
 	for _, c := range []struct {
 		what   string
@@ -138,7 +138,8 @@ func TestEpochs(t *testing.T) {
 	g.want(t, Unfenced)
 }
 
-// A member that reads on after its session is reported with its timeout and its last contact.
+// A member keeps reading after its session has expired. The failure message must give the session
+// timeout, and the times of the last sent and the last confirmed heartbeat.
 func TestLastContactIsNamed(t *testing.T) {
 	g := newGroup(t)
 	send := func(q *api.Request) {

@@ -15,7 +15,8 @@ import (
 // position names a member of a consumer group, and a partition that it reads.
 type position struct{ member, partition string }
 
-// memberEvent is a change in the state of a member in a partition.
+// memberEvent is a change in a consumer group member's state, such as its offsets, for one
+// partition.
 type memberEvent struct {
 	event     recording.Event
 	partition string
@@ -52,9 +53,9 @@ func (t *told) memberName(member uint64) string {
 	return cmp.Or(t.members[member], fmt.Sprintf("member %d", member))
 }
 
-// membersUntil advances through the clients' history up to e, an event of the recording whose time
-// is at. It returns the state changes of consumer group members that it passes. The next call
-// continues from there.
+// membersUntil advances through the clients' history up to the recorded event e, which happened at
+// the given time. It returns the state changes of consumer group members along the way. The next
+// call continues from there.
 func (t *told) membersUntil(e *recording.Event, at histories.Time) (changes []memberEvent) {
 	for ; t.next < len(t.events); t.next++ {
 		h := &t.events[t.next]

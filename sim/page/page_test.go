@@ -87,8 +87,9 @@ func twoNodes() *recording.Recording {
 	}}
 }
 
-// A recording of five events is packed into the page's columns. Times become differences, an
-// arrival points back to its sending, and records become ranges in a table of names.
+// The page stores a recording compactly, as one array for each field of the events. Times are
+// delta-encoded, a message's arrival refers to the event that sent it, and records are ranges in a
+// table of record names.
 func TestColumns(t *testing.T) {
 	_, d := writePage(t, Page{Recording: twoNodes()})
 	e := &d.Events
@@ -112,8 +113,8 @@ func TestColumns(t *testing.T) {
 	}
 }
 
-// The page puts the events of group members between those of the recording. The lines of the story
-// must still point at the right events.
+// The page inserts the events of group members between those of the recording, which shifts the
+// event indexes. Each story.Line must still refer to the right event.
 func TestMembers(t *testing.T) {
 	h := &histories.History{}
 	r := histories.NewRecorder(h.Append)
@@ -137,8 +138,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// If a run has no story, its page begins with the first anomaly. The page shows the operations that
-// prove the anomaly.
+// If Page.Story is nil, the page begins with the checker's first anomaly, and shows the operations
+// that prove it.
 func TestHistory(t *testing.T) {
 	h := &histories.History{}
 	r := histories.NewRecorder(h.Append)

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// summary makes a story from a report. It tells of the first anomaly, and of the operations that
-// show it.
+// summary turns the checker's report into a short account of the run: the first anomaly, and the
+// operations that prove it.
 func summary(r *checker.Report, events *recording.Recording, history *told) *story.Story {
 	s := &story.Story{Offset: histories.NoOffset, Record: histories.Unreadable}
 	if r == nil {
@@ -34,9 +34,10 @@ func summary(r *checker.Report, events *recording.Recording, history *told) *sto
 	return s
 }
 
-// witness returns the operations that show an anomaly, as the lines of a story.
+// witness returns one line of text for each client operation that proves an anomaly.
 func (t *told) witness(r *recording.Recording, a *checker.Anomaly) (lines []story.Line) {
-	operations := make(map[histories.Process]bool) // true: its current operation is evidence
+	// operations[p] is true if the current operation of process p is listed in a.Witness.
+	operations := make(map[histories.Process]bool)
 	for i := range r.Events {
 		e := &r.Events[i]
 		if e.Kind != recording.Asked && e.Kind != recording.Told || int(e.Index) >= len(t.calls) {

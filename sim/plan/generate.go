@@ -255,8 +255,8 @@ func (g *generator) addProcessFaults() {
 	if !g.plan.Families.Process {
 		return
 	}
-	// Leaders lose power and unsynced data while they replicate. These crashes are always added,
-	// because a run with process faults needs some to count as a pass.
+	// Leaders lose power and unsynced data while they replicate. These crashes are always added:
+	// without them, a run with process faults would be judged inconclusive rather than passed.
 	s := g.seed.Split("leaders")
 	g.addFaults(s, Crash, s.Between(5, 8), func(s *prng.Stream, f *Fault) {
 		drawCrash(s, f)
@@ -348,7 +348,8 @@ func (g *generator) addSegmentDamage() {
 	})
 	g.maybeAddFaults(StaleRead, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Strength = g.target(s), s.Between(1, 5)
-		if g.plan.Families.Process && s.Chance(1, 2) { // reads miss writes while the node starts
+		// Sometimes restart the node too, so that the stale reads happen during its recovery.
+		if g.plan.Families.Process && s.Chance(1, 2) {
 			f.Target, f.Strength = Target{Node: int(s.Between(1, int64(g.plan.Nodes)))}, s.Between(1, 2)
 			g.schedule(Fault{Kind: Kill, At: f.At + 1, Length: between(s, 10, 1_000), Target: f.Target})
 		}

@@ -159,8 +159,8 @@ func (g script) moveDuringCut(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: Move, At: at + between(s, 0, 800), Target: leader})
 }
 
-// cutSegment cuts one segment between two entries. Segments are small and synced often, so that the
-// cut mostly hits an old one, which the node does not read when it starts.
+// cutSegment truncates one segment at an entry boundary. It makes segments small and checkpoints
+// frequent, so that the fault usually hits an old segment, which the node does not read at startup.
 func (g script) cutSegment(s *prng.Stream, at Milliseconds) {
 	c := &g.plan.Config
 	c.SegmentBytes, c.CheckpointBytes = min(c.SegmentBytes, 16*kibi), min(c.CheckpointBytes, 24*kibi)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Each kind of fault occurs in many seeds. No seed has a fault of a family that is off. At least
-// one seed in ten has only administrative acts.
+// Each kind of fault occurs in many seeds. No plan has a fault from a family (disk, network and so
+// on) that it has disabled. At least one seed in ten has no faults but administrative operations.
 func TestSwarm(t *testing.T) {
 	const seeds = 400
 	planned := make(map[Kind]int)
@@ -51,9 +51,11 @@ func TestSwarm(t *testing.T) {
 		case Ring:
 			least /= 4 // a ring needs five nodes
 		case JournalRot, LostJournal:
-			least = least * 2 / 3 // each is one of three alternative ways to lose a node
+			// A plan loses a node in one of three ways: by one of these two faults, or by losing
+			// the disk.
+			least = least * 2 / 3
 		case LostDisk, SecondCluster:
-			least /= 3 // these two split the third alternative between them
+			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
 		case RogueMember:
 			least /= 2 // a rogue member needs a consumer group
 		case CutClient:

@@ -2,9 +2,9 @@ package plan
 
 import "github.com/reprise-mq/reprise/broker/prng"
 
-// addTurnover changes the cluster all the time, in workloads that ask for this. Nodes join, leave
-// and are lost; replicas and leaders move; there are rolling restarts. The rate of copies is
-// limited.
+// addTurnover schedules continual changes of the cluster, in workloads that ask for this. Nodes
+// join, leave and are lost; replicas and leaders move; there are rolling restarts. It also limits
+// the rate at which nodes copy segments.
 func (g *generator) addTurnover() {
 	w := &g.plan.Workload
 	if !w.Moves() {

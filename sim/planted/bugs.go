@@ -41,12 +41,12 @@ func parse(text string) ([]Bug, error) {
 	return r.bugs, nil
 }
 
-// reader parses a list line by line.
+// reader parses one file of bug definitions (bugs/*.txt), line by line.
 type reader struct {
 	lines []string
-	at    int // the next line
+	at    int // index of the next line to read
 	bugs  []Bug
-	file  string // the file of the next edit
+	file  string // the source file that the next edit applies to
 }
 
 func (r *reader) readLine() error {
@@ -87,7 +87,7 @@ func (r *reader) readLine() error {
 	return err
 }
 
-// readEdit reads the two texts of an edit.
+// readEdit reads the code to be replaced and its replacement, and adds them to b.Edits.
 func (r *reader) readEdit(b *Bug) error {
 	before, err := r.readUntil("===")
 	if err != nil {

@@ -47,7 +47,7 @@ const (
 // Healed is the text of the event at which all faults end.
 const Healed = "everything heals"
 
-// SyncFailed begins the text of the event in which a process is told that a sync has failed.
+// SyncFailed is the prefix of Event.Text when a process is told that a sync has failed.
 const SyncFailed = "gets an error for the sync of"
 
 // Event is one thing that happened.
@@ -57,14 +57,14 @@ type Event struct {
 	// Host is the name of the host on which the event happened, such as n3 or c1. It is "" if the
 	// event concerns the whole cluster.
 	Host string `json:"host,omitempty"`
-	// Peer is the other end of a message, and Message the number of the message.
+	// Peer is the host at the other end of a message, and Message is the message's id.
 	Peer    string `json:"peer,omitempty"`
 	Message uint64 `json:"message,omitempty"`
-	// Answers is the number of the request's message, if this message is a response. Stack says which
-	// code sent the response; see Recording.CodeOf.
+	// Answers is set for a response: it is the Message id of the request. Stack identifies the call
+	// stack that sent the response; see Recording.CodeOf.
 	Answers uint64 `json:"answers,omitempty"`
 	Stack   int    `json:"stack,omitempty"`
-	// Text says what happened, in plain words. If the event has Parts, they say the rest.
+	// Text says what happened, in plain words. Parts adds the details for each partition involved.
 	Text  string `json:"text,omitempty"`
 	Parts []Part `json:"parts,omitempty"`
 	// State is the new state in an event of the kind Changed. Other events have none.
@@ -96,7 +96,7 @@ type Part struct {
 type State struct {
 	Group   api.GroupID   `json:"group"`
 	Replica api.ReplicaID `json:"replica"`
-	Role    string        `json:"role"` // as replica.Status has it
+	Role    string        `json:"role"` // the raft role, copied from replica.Status
 	Term    api.Term      `json:"term"`
 	// Only entries up to Synced survive a power failure.
 	Written   api.Index `json:"written"`
@@ -117,20 +117,21 @@ type Recording struct {
 	Events []Event `json:"events"`
 	// Omitted is how many events are missing at the end, because there were more than MaxEvents.
 	Omitted int `json:"omitted,omitempty"`
-	// Found counts the events up to the one in which the run's failure showed. It is 0 if the run has
-	// no failure, or one that shows in no single event.
+	// Found is the position, from 1, of the event at which the run's failure was detected. It is 0
+	// if the run did not fail, or if the failure is not tied to a single event.
 	Found int `json:"found,omitempty"`
 	// Code is the broker's or client's call stack at the failure, innermost function first.
 	Code []string `json:"code,omitempty"`
 	// Stacks are the distinct call stacks from which responses were sent.
 	Stacks [][]string `json:"stacks,omitempty"`
-	// Ready is when the cluster was ready. Times that people read are counted from then.
+	// Ready is when the cluster became ready. Times shown to the user are relative to it.
 	Ready env.Time `json:"ready"`
 	// Names are the names of the raft groups: the partition, such as orders/2, or meta.
 	Names map[api.GroupID]string `json:"names"`
 }
 
-// Partition is the name of a raft group.
+// Partition returns the name of the partition that a raft group replicates, such as orders/2, or
+// "meta". For an unknown group it returns "group N".
 func (r *Recording) Partition(group api.GroupID) string {
 	if name := r.Names[group]; name != "" {
 		return name

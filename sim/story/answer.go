@@ -14,8 +14,8 @@ import (
 // differ.
 var responses = map[histories.Op]string{histories.Commit: "commit offsets", histories.FetchOffset: "fetch offsets"}
 
-// response returns the event in which a node sent the response that ended an operation at event i.
-// It returns -1 if there is none.
+// response takes the index of the event at which a client's operation completed. It returns the
+// index of the event in which a node sent the response, or -1 if there is none.
 func (v *valuer) response(i int) int {
 	e := &v.recording.Events[i]
 	call, end := findCall(v.history, e.Index), &v.history.Events[e.Index]
@@ -67,7 +67,8 @@ func (v *valuer) circumstances(i int) string {
 	e := &v.recording.Events[i]
 	text := fmt.Sprintf("%s answers %s%s", e.Host, e.Peer, v.wait(i))
 	own := v.replicas[e.Host]
-	if own == nil || len(e.Parts) == 0 { // no partition is named, so own may be the wrong replica
+	// A response that names no partition may have nothing to do with this replica.
+	if own == nil || len(e.Parts) == 0 {
 		return text
 	}
 	text += fmt.Sprintf("; it is %s in term %d, and has applied %d of its %d entries", own.Role, own.Term, own.Applied, own.Written)

@@ -2,8 +2,8 @@ package story
 
 import "github.com/reprise-mq/reprise/sim/plan"
 
-// effects explains the kinds of faults whose names leave open what happens. # stands for the fault's
-// strength.
+// effects describes the kinds of faults whose names are not self-explanatory. A # in the text is
+// replaced by the fault's numeric parameter, plan.Fault.Strength.
 var effects = map[plan.Kind]string{
 	plan.Crash:         "it loses power, and with it what was not synced",
 	plan.Kill:          "its process ends, and its disk keeps all writes",
@@ -52,13 +52,14 @@ var effects = map[plan.Kind]string{
 	plan.AddPartitions: "the topic grows by # partitions",
 }
 
-// variant is a kind of fault with a certain strength.
+// variant is a kind of fault together with one value of its parameter, plan.Fault.Strength.
 type variant struct {
 	kind     plan.Kind
 	strength string
 }
 
-// variants explains the faults whose strength selects another effect.
+// variants describes the faults for which a certain value of plan.Fault.Strength has a special
+// meaning.
 var variants = map[variant]string{
 	{plan.Elect, "0"}:        "an operator chooses its leader",
 	{plan.FullDisk, "0"}:     "its writes fail, though it sees free space",
@@ -71,7 +72,8 @@ var variants = map[variant]string{
 	{plan.Permit, "2"}:       "an operator creates this user and its ACL, then changes the password and deletes the ACL",
 }
 
-// moments names what a fault waits for. The recording does not say whether that moment came.
+// moments describes the events that a fault can wait for before it is injected. The recording does
+// not say whether the awaited event happened.
 var moments = map[plan.Moment]string{
 	plan.Syncing:   "a sync",
 	plan.Proposing: "the sending of new entries",

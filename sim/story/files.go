@@ -17,9 +17,10 @@ var (
 	segmentFile = regexp.MustCompile(`^groups/(\d+)/\S+/0*(\d+)\.seg$`)
 )
 
-// file describes a write or sync on a node that the finding names. It is worth telling if the
-// finding names the file too, or if a small file, such as the node's identity, stays unsynced.
-// Journal and segments have unsynced writes all the time.
+// file describes event i, a write or sync, and returns its relevance score. The event is relevant
+// only on a node that the failure message names, and only if the message names the file too, or a
+// small file such as the node's identity stays unsynced. Unsynced writes to the journal and the
+// segments are normal.
 func (v *valuer) file(i int) (string, int) {
 	e := &v.recording.Events[i]
 	if !v.about.names(e.Host) {
@@ -60,7 +61,7 @@ func diskWords(r *recording.Recording, e *recording.Event) string {
 	}
 	file := fmt.Sprintf("its file %q", found[1])
 	if segment := segmentFile.FindStringSubmatch(found[1]); segment != nil {
-		group, _ := strconv.ParseUint(segment[1], 10, 64) // the broker made the name from a number
+		group, _ := strconv.ParseUint(segment[1], 10, 64) // cannot fail: this is a raft group id
 		file = fmt.Sprintf("segment %s of %s", segment[2], r.Partition(api.GroupID(group)))
 	} else if strings.HasPrefix(found[1], "journal/") {
 		file = "its journal"

@@ -6,7 +6,8 @@ type Meaning struct {
 	What, LookAt string
 }
 
-// The map Seen explains the failures that the checker finds in what clients saw.
+// Seen maps the name of each failure that the checker finds in the clients' history to its
+// explanation.
 var Seen = map[string]Meaning{
 	"lost-write":               {"an acknowledged record is not in the log, another is at its offset, or readers got past it without it", "whose disks had the record when it was acknowledged"},
 	"unseen":                   {"an acknowledged record is missing from the last read of everything", "whose disks had the record when it was acknowledged, and what was deleted"},
@@ -55,8 +56,8 @@ var Seen = map[string]Meaning{
 	"malformed-history":        {"the history breaks the rules of its format, or one value was sent twice", "what recorded it"},
 }
 
-// The map Inside explains the failures that only the simulator finds, because it also sees disks,
-// messages and the state of nodes.
+// Inside maps the name of each internal failure to its explanation. Only the simulator finds these,
+// because it also sees disks, messages and the state of nodes.
 var Inside = map[string]Meaning{
 	"promise-broken":     {"a node sent a vote or an acknowledgement that its disk did not have yet", "a message that is sent before the journal is synced, or an entry or vote that was never written to the journal"},
 	"ack-not-durable":    {"a record was acknowledged that a majority did not have on disk", "an answer that is sent before the sync, which replicas count toward the majority, and who deletes files"},

@@ -12,7 +12,7 @@ import (
 // in term 1, so its first election is for term 2.
 const firstTerm = "in term 2"
 
-// losesPower begins the note about a power failure.
+// losesPower is the prefix of the text of a power failure event.
 const losesPower = "loses power"
 
 // ofHost returns the relevance score of what happens to a host as a whole.
@@ -26,7 +26,7 @@ func (v *valuer) ofHost(host string) int {
 	return 0
 }
 
-// start describes the start of a process.
+// start describes the start of a process, and returns the event's relevance score.
 func (v *valuer) start(e *recording.Event) (string, int) {
 	text, worth := e.Host+" starts", v.ofHost(e.Host)
 	v.told[text]++
@@ -43,7 +43,8 @@ func (v *valuer) start(e *recording.Event) (string, int) {
 	return text + " again, from what is on its disk", worth
 }
 
-// note describes a note in the recording, such as a node's report about a partition.
+// note describes an event of the kind recording.Noted, such as a node's report about a partition,
+// and returns its relevance score.
 func (v *valuer) note(e *recording.Event) (string, int) {
 	text, worth := strings.TrimSpace(e.Host+" "+e.Text), v.ofHost(e.Host)
 	begins := func(words string) bool { return strings.HasPrefix(e.Text, words) }
@@ -55,20 +56,20 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 	case begins(losesPower) && v.holders[e.Host], begins(losesPower) && v.about.names(e.Host), begins(recording.SyncFailed):
 		return text, aLot
 	case begins("leadership of partitions changed"):
-		return "", 0 // the partitions' own notes say more
+		return "", 0 // omitted: each partition has a more detailed event of its own
 	case begins(testbed.NodeStopped):
-		return "", 0 // the note that the node ends has the same words
+		return "", 0 // omitted: the event for the end of the process has the same text
 	case begins(testbed.NodeServes) && e.At < v.recording.Events[v.end-1].At:
-		return "", 0 // the node's start is told already
+		return "", 0 // omitted: the node's Started event already covers this
 	case begins(newAddress) && v.about.addresses && v.about.names(e.Host):
 		return text, aLot
 	case begins("journal: "), begins("node back"), begins(newAddress):
-		return text, worth / 5 // routine
+		return text, worth / 5 // routine events are less relevant
 	}
 	return text, worth
 }
 
-// partitionNote describes a node's report about a partition.
+// partitionNote describes a node's report about a partition, and returns its relevance score.
 func (v *valuer) partitionNote(e *recording.Event, p *recording.Part) (string, int) {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s of %s %s", e.Host, e.Text, p.Partition, p.Text))
 	elected := e.Text == testbed.BecameLeader

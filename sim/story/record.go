@@ -73,7 +73,8 @@ func (v *valuer) ofReplication(e *recording.Event) int {
 	return little
 }
 
-// produce describes a produce request with the record that the failure is about.
+// produce describes a produce request that carries the record involved in the failure, and returns
+// its relevance score.
 func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost string) (string, int) {
 	sequence := ""
 	if i := strings.LastIndex(p.Text, ", "); i >= 0 {
@@ -86,15 +87,16 @@ func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost strin
 	if v.refused[e.Message] {
 		return v.lowerIfRepeated(some, text+", and gets an error")
 	}
-	// Runs that earlier releases saved do not say which request a response answers.
+	// v.requests is empty for runs saved by earlier releases, which do not link responses to
+	// requests. In that case we cannot tell whether the request was answered.
 	if lost == "" && len(v.requests) > 0 && v.requests[e.Message] == nil && e.At < v.recording.Events[v.end-1].At-unfinished {
 		text += ", and gets no answer"
 	}
 	return v.lowerIfRepeated(most, text)
 }
 
-// otherRecord describes an answer that shows another record at the offset that the failure is
-// about.
+// otherRecord describes a response that has a different record at the offset involved in the
+// failure, and returns its relevance score.
 func (v *valuer) otherRecord(e *recording.Event, p *recording.Part) (string, int) {
 	offset := v.story.Offset
 	if offset < 0 || e.Kind != recording.Sent || p.Offset < 0 || offset < p.Offset || int64(offset-p.Offset) >= int64(len(p.Values)) {

@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// session is what the messages of one member of the consumer group show.
+// session is the state of a consumer group member's session, reconstructed from recorded messages.
 type session struct {
-	// renewed is the event that answered the member's last successful join or heartbeat.
+	// renewed is the event index of the response to the member's last successful join or heartbeat.
 	renewed int
-	// timeout is 0 if the member's join is not in the recording.
+	// timeout is the session timeout, or 0 if the member's join request is not in the recording.
 	timeout env.Time
-	// tries counts the member's heartbeats since renewed.
+	// tries counts the member's heartbeats since the session was last renewed.
 	tries int
 	// ended: the member has left, or was told that it is no member.
 	ended bool
@@ -54,8 +54,8 @@ func (v *valuer) sessions(events []recording.Event) map[int64]session {
 	return all
 }
 
-// lastHeartbeats tells when members last renewed their sessions: the members that the finding
-// names, and in a stuck group all that have not left.
+// lastHeartbeats describes the last session renewal of each member that the failure message names.
+// If the consumer group is stuck, it also covers all other members that have not left.
 func (v *valuer) lastHeartbeats(events []recording.Event) (found []candidate) {
 	all := v.sessions(events)
 	for _, id := range slices.Sorted(maps.Keys(all)) {

@@ -26,33 +26,34 @@ type valuer struct {
 	refused map[uint64]bool
 	// told counts, for each text, the events so far that had this text.
 	told map[string]int
-	// doubtful is the event that sent the response which is probably wrong, or -1.
+	// doubtful is the index of the event in which a node sent a probably wrong response, or -1.
 	doubtful int
-	// end counts the events up to the failure.
+	// end is the length of the prefix of recording.Events that leads up to the failure.
 	end int
-	// requests has the requests that got a response, by the numbers of their messages.
+	// requests holds the requests that got a response, keyed by Event.Message.
 	requests map[uint64]*recording.Event
 	// lastUser is the user that an operator changed last.
 	lastUser string
-	// struck has the faults so far.
+	// struck lists the injected faults among the events seen so far.
 	struck []candidate
 
-	// The other fields are about the failure's partition. replicas has its state on each node, and
-	// applied is the highest index that any of them has applied.
+	// The fields from here on describe the partition involved in the failure. replicas holds its
+	// state on each node, and applied is the highest index that any replica has applied.
 	replicas map[string]*recording.State
 	applied  api.Index
-	// holders has the nodes with a replica at any time, until they delete its leftover files.
+	// holders is the set of nodes that have a replica of the partition at some point in the run. A
+	// node leaves the set when it deletes the files of a replica that it no longer runs.
 	holders map[string]bool
-	// written has each node's writes of entries with the story's record.
+	// written lists each node's disk writes that contain the record involved in the failure.
 	written map[string][]*recording.Part
-	// reading has the members that read the partition.
+	// reading is the set of hosts whose consumer group member currently reads the partition.
 	reading map[string]bool
 	// assigned has what a member and its coordinator last told each other.
 	assigned map[link]string
 }
 
-// unfinished is the time before the end of the recording in which no message counts as lost,
-// because it may still be under way.
+// unfinished is a grace period: a message sent this close to the end of the recording does not
+// count as lost, because it may still be in flight.
 const unfinished = env.Second
 
 func newValuer(r *recording.Recording, h *histories.History, s *Story, about subject, witness []histories.Index) *valuer {
@@ -80,8 +81,8 @@ func newValuer(r *recording.Recording, h *histories.History, s *Story, about sub
 	return v
 }
 
-// Relevance scores ("worth") of events. An event that scores below aLot seldom gets into a story,
-// and one below least never does.
+// Relevance scores ("worth") of events. The explanation of a failure seldom includes an event that
+// scores below 80 (aLot), and never one that scores below 10 (least).
 const (
 	most   = 100
 	aLot   = 80
@@ -112,7 +113,7 @@ func (v *valuer) value(i int) (string, int) {
 	case recording.Started:
 		return v.start(e)
 	case recording.Noted:
-		if isFault(e) { // the story lists faults separately
+		if isFault(e) { // faults are printed in a list of their own
 			v.struck = append(v.struck, candidate{event: i, text: fault(e), worth: v.ofFault(e)})
 			return "", 0
 		}
@@ -167,7 +168,8 @@ func (v *valuer) operation(i int) (string, int) {
 	return text, 2 * most
 }
 
-// part describes what an event says about the failure's partition.
+// part describes what an event says about the partition involved in the failure, and returns the
+// event's relevance score.
 func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
 	case p.Text == recording.Keeps, p.Text == recording.Gives, p.Text == recording.Given:

@@ -53,8 +53,8 @@ func (c *Cluster) Host(name env.Endpoint) *world.Host {
 	return c.Hosts[name]
 }
 
-// Start starts a node on its disk. Its files are small, so that a test fills many of them. The
-// function change may alter the settings.
+// Start starts a node on its disk. Its journal and segment files are small, so that a test fills
+// many of them. The callback may modify the config before the node starts.
 func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	h := c.Host(name)
 	cfg := broker.DefaultConfig()

@@ -2,8 +2,8 @@ package world
 
 import "github.com/reprise-mq/reprise/broker/env"
 
-// hand is a host's monotonic clock, which never goes back. At the virtual time since, the clock
-// read shows; it has advanced at rate from there.
+// hand is a host's monotonic clock. It is defined by a reference point and a rate: "since" is a
+// virtual time, and "shows" is the clock's reading at that time.
 type hand struct {
 	since, shows env.Time
 	rate         int64 // thousandths of true time; 0 until the host first starts
@@ -86,15 +86,15 @@ func (h *Host) SetClockRight() {
 // alarm is the process's timer. There is only one.
 type alarm struct {
 	asked bool
-	// wanted is the timer's deadline on the process's clock. The field at is the same deadline in
-	// virtual time. Both are valid only while asked is set.
+	// The timer's deadline, on the process's clock (wanted) and in virtual time (at). Both are
+	// valid only while the timer is set (asked).
 	wanted, at env.Time
 	// next is the virtual time at which the timer is checked next. If no check is scheduled, next is
 	// in the past.
 	next env.Time
 }
 
-// clock implements env.Clock for one life of a process.
+// clock implements env.Clock for one process, from its start until it ends.
 type clock struct {
 	h    *Host
 	life uint64

@@ -36,8 +36,8 @@ type Host struct {
 	process env.Process // nil: down
 	life    uint64
 	paused  bool
-	held    []func(env.Process) // calls during a pause
-	slow    int64               // if above 0, every Flush is late by up to this many times LateMax
+	held    []func(env.Process) // calls deferred until the pause ends
+	slow    int64               // if above 0, each Flush is delayed by up to slow*config.LateMax
 
 	flushes  uint64 // counter, hashed into each random Flush delay
 	flushing bool   // a Flush is scheduled
@@ -53,7 +53,7 @@ type Place struct {
 	Network env.Network
 	// Life is 1 for the host's first process, and rises with each restart.
 	Life uint64
-	// Random is a stream of random numbers that is new in each life.
+	// Random is the process's source of random numbers. Each restart gets a different stream.
 	Random *prng.Stream
 }
 
@@ -136,7 +136,8 @@ func (h *Host) Resume() {
 	}
 }
 
-// Slow makes every Flush late, by up to the given multiple of LateMax; 0 ends this.
+// Slow simulates a slow machine: it delays every Flush by up to times*Config.LateMax. Slow(0)
+// restores the normal speed.
 func (h *Host) Slow(times int64) { h.slow = times }
 
 // Do runs a function on the process, as an event of its own.

@@ -34,7 +34,7 @@ type World struct {
 	hosts     map[env.Endpoint]*Host // by their names
 	at        map[env.Endpoint]*Host // by current address
 	network   *network
-	reader    io.Reader // the value of crypto/rand.Reader before
+	reader    io.Reader // the original crypto/rand.Reader, which Close restores
 }
 
 // New makes an empty world. Close must be called, because it restores crypto/rand.Reader.
@@ -71,7 +71,7 @@ func (w *World) Host(name env.Endpoint, c Config) *Host {
 	return h
 }
 
-// watched passes the events of a disk to the digest and the watcher.
+// watched adds the events of a host's disk to the trace hash, and passes them to the DiskWatcher.
 type watched struct{ h *Host }
 
 func (x watched) Called(op disk.Operation) {

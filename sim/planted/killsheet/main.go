@@ -67,7 +67,7 @@ type sheet struct {
 
 var errNotFound = errors.New("not every bug was found as it must be")
 
-// print prints the lines of all selected bugs, and the summary.
+// print tests each planted bug whose name matches, and prints a table row for it, then a summary.
 func (s *sheet) print(ctx context.Context, names *regexp.Regexp) error {
 	bugs, err := planted.Bugs()
 	if err != nil {
