@@ -10,8 +10,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// Findings lists the oracle's violation ("inside", at 3 s) first, unless the clients' history shows
-// an anomaly at an earlier time. Event i of the history happens at i seconds.
+// Result.Findings lists the oracle's violation first, unless the clients' history shows an earlier
+// anomaly. In this test, the violation has the message "inside" and happens at 3 seconds, and event
+// i of the history happens at i seconds.
 func TestOrderOfFindings(t *testing.T) {
 	h := &histories.History{}
 	for i := range 4 {

@@ -21,7 +21,7 @@ type Result struct {
 	Verdict checker.Verdict `json:"verdict"`
 	// Violation is the oracle's finding, nil if there is none.
 	Violation *oracle.Violation `json:"violation,omitempty"`
-	// Reasons say why a run without a failure is weak or unknown.
+	// Reasons explain an inconclusive verdict (checker.Weak or checker.Unknown).
 	Reasons []string `json:"reasons,omitempty"`
 	// Trace is the digest of everything that happened.
 	Trace string `json:"trace"`
@@ -127,8 +127,8 @@ func (r *run) recordOf(v *oracle.Violation) *Concerned {
 	return nil
 }
 
-// countAdminOperations adds the successful administrative operations of clients to the counts of
-// faults, so that summaries and the audit show how often they happened.
+// countAdminOperations adds the clients' successful administrative operations to the fault counts,
+// so that summaries and "reprise-sim audit" show how often they happened.
 func (r *run) countAdminOperations() {
 	names := map[histories.Op]string{
 		histories.CreateTopic: "create-topic", histories.DeleteTopic: "delete-topic", histories.DeleteRecords: "delete-records",

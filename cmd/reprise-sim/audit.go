@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// auditFlags are the flags of audit.
+// auditFlags holds the flags of the command "reprise-sim audit".
 type auditFlags struct {
 	seeds   string
 	jobs    int
@@ -94,7 +94,8 @@ func (f *auditFlags) run(cmd *cobra.Command, first, last uint64) error {
 	return cmd.Context().Err()
 }
 
-// auditor runs the simulations of an audit, and counts their outcomes in the ledger.
+// auditor runs the simulations for "reprise-sim audit", which checks that injected faults have an
+// effect. It counts the outcomes in a.ledger.
 type auditor struct {
 	ledger *ledger
 	pool   pool
@@ -138,8 +139,8 @@ func (a *auditor) stage(ctx context.Context, first, seeds uint64, end time.Time)
 	return a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countScenario(t, o) })
 }
 
-// patience limits how long tryWithoutFaults keeps trying a kind of fault that has shown no effect
-// yet: for at most patience * samples rounds. Other kinds get only samples rounds.
+// patience multiplies the number of attempts that tryWithoutFaults makes for a kind of fault, as
+// long as no fault of that kind has shown an effect.
 const patience = 4
 
 // tryWithoutFaults removes one fault from a plan and runs the plan again, to see whether the fault

@@ -179,8 +179,8 @@ func (a *account) write(w io.Writer) error {
 	return checker.Explain(w, a.history, &a.report)
 }
 
-// biography applies when an oracle has found a violation that concerns one record. It lists the
-// clients' operations on that record. checker.Explain does the same for the checker's anomalies.
+// biography writes to b all client operations on the record that an oracle's violation is about, if
+// there is such a record. checker.Explain does the same for the checker's anomalies.
 func (a *account) biography(b *strings.Builder) {
 	record := a.result.Concerned
 	if record == nil {

@@ -31,7 +31,8 @@ func TestMarksAreListed(t *testing.T) {
 	}
 }
 
-// sourceMarks collects the marks in the broker's source.
+// sourceMarks returns the sorted names of all marks (trace events on rare code paths) in the
+// broker's source.
 func sourceMarks(t *testing.T) []string {
 	t.Helper()
 	g := &gatherer{t: t, files: token.NewFileSet()}
@@ -52,7 +53,8 @@ func sourceMarks(t *testing.T) []string {
 	return slices.Compact(g.names)
 }
 
-// gatherer finds where marks are set:
+// gatherer collects the names of marks, the trace events on rare code paths. It recognizes these
+// forms in the source:
 //
 //	x.traceMark("name")
 //	x.traceEvent(trace.Mark, "name", ...)
@@ -67,7 +69,7 @@ func (g *gatherer) file(file *ast.File) {
 	for _, d := range file.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if ok && f.Name.Name == "traceMark" {
-			continue // this function sets a mark named by its callers
+			continue // the helper itself has no literal name; its callers pass one
 		}
 		ast.Inspect(d, func(n ast.Node) bool {
 			switch n := n.(type) {
@@ -114,7 +116,7 @@ func (g *gatherer) event(c *ast.CompositeLit) {
 	}
 }
 
-// name adds the name of a mark, which must be a string literal.
+// name appends the trace event name e to g.names. The test fails unless e is a string literal.
 func (g *gatherer) name(e ast.Expr) {
 	lit, ok := e.(*ast.BasicLit)
 	if !ok {

@@ -24,13 +24,13 @@ type pool struct {
 	// twice: each task runs in two processes, whose traces must be equal.
 	twice bool
 	jobs  int
-	// The pool runs the tasks from this channel until the channel is closed. It calls took() with each
-	// task and its outcome, one call at a time.
+	// The pool runs tasks from this channel until it is closed. The callback below receives each
+	// finished task and its outcome, and is never called concurrently.
 	tasks chan task
 	took  func(task, *outcome)
 }
 
-// run works until the tasks or the context end.
+// run runs tasks on p.jobs workers until p.tasks is closed or ctx is done.
 func (p *pool) run(ctx context.Context) error {
 	var wait sync.WaitGroup
 	var lock sync.Mutex
@@ -80,7 +80,7 @@ func (p *pool) work(ctx context.Context, took func(task, *outcome)) error {
 	}
 }
 
-// place runs tasks, one at a time.
+// place runs tasks one at a time, in one child process or, with pool.twice, in two.
 type place interface {
 	do(ctx context.Context, t task, limit time.Duration) (*outcome, error)
 	end()
@@ -165,7 +165,7 @@ func (c *child) do(t task, limit time.Duration) *outcome {
 	}
 	if err != nil {
 		c.dead = true
-		_ = c.cmd.Process.Kill() // a child with a wrong answer may not end by itself
+		_ = c.cmd.Process.Kill() // a child that sent an invalid reply may still be running
 		_ = c.cmd.Wait()
 		why := "ended: " + c.stderr.String()
 		if len(line) > 0 {

@@ -21,7 +21,8 @@ const (
 	GoodInputRefused oracle.Name = "good-input-refused"
 )
 
-// Adversary starts clients that misbehave. They all send through the same raw client.
+// Adversary starts clients that misbehave. They share one rawClient, which sends requests without
+// going through the client library.
 type Adversary struct {
 	run *testbed.Run
 	// raw is nil until the first use.
@@ -30,7 +31,8 @@ type Adversary struct {
 	group *ownership.Judge
 	// commits holds recent offset commits of the consumer group's well-behaved members.
 	commits commitLog
-	// batches numbers the batches, so that their values are unique in the run.
+	// batches counts the batches created so far. Record values are derived from the count, which
+	// makes them unique in the run.
 	batches int
 }
 

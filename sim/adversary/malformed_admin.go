@@ -8,8 +8,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// badGroup draws an invalid request about consumer groups. Every node must refuse it: the group's
-// coordinator because it is invalid, other nodes because they are not the coordinator.
+// badGroup returns a random invalid consumer group request and a description of its defect. Every
+// node must refuse it: the group's coordinator because it is invalid, other nodes because they are
+// not the coordinator.
 func badGroup(draw func(uint64, int64) int64) (*api.Request, string) {
 	absurd := uint64(pick[int64](draw, drawValue, 1<<40, math.MaxInt64))
 	what := pick(draw, drawVariant, "a group with a bad name", "an absurd session", "no name of a topic", "an unknown assignor",
@@ -47,7 +48,7 @@ func badGroup(draw func(uint64, int64) int64) (*api.Request, string) {
 	return q, "of a group, " + what
 }
 
-// badAccess draws an invalid request about users and ACLs.
+// badAccess returns a random invalid request about users or ACLs, and a description of its defect.
 func badAccess(draw func(uint64, int64) int64) (*api.Request, string) {
 	what := pick(draw, drawVariant, "a user with a bad name", "a user without a password", "a password that took no time",
 		"an unknown user to delete", "no ACL", "an ACL for nobody", "an ACL of any operation", "an ACL of an unknown kind", "a filter of an unknown kind")
@@ -90,7 +91,8 @@ func badAccess(draw func(uint64, int64) int64) (*api.Request, string) {
 	return q, what
 }
 
-// badConfig draws an invalid request about a topic's configs, partitions or producers.
+// badConfig returns a random invalid request about a topic's configs, partitions or producers, and
+// a description of its defect.
 func badConfig(draw func(uint64, int64) int64, topic *api.TopicRef) (*api.Request, string) {
 	what := pick(draw, drawVariant, "an unknown config", "an absurd value of a config", "an unknown config to unset",
 		"an absurd number of partitions to have", "the producers of an absurd partition", "the producers of an unknown topic")

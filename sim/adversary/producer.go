@@ -24,13 +24,13 @@ type rogueProducer struct {
 	topic     *api.TopicRef
 	group     api.GroupID
 
-	// identity has the producer id, the epoch, and the sequence of the next batch. With ID 0 the
-	// rogue has no producer id.
+	// identity holds the producer id, the epoch, and the sequence number of the next batch. Its ID
+	// is 0 while the producer has no id.
 	identity batch.Producer
 	// sent are the acknowledged batches of the current epoch.
 	sent []sent
-	// fenced is the rogue's identity in the previous epoch. Once the partition has acknowledged a
-	// batch of the current epoch, it must refuse the previous epoch.
+	// fenced is the identity that this producer had in its previous epoch. Once the partition has
+	// acknowledged a batch of the current epoch, it must refuse the previous epoch.
 	fenced batch.Producer
 }
 
@@ -162,7 +162,7 @@ func (p *rogueProducer) produce(producer batch.Producer, wrong string, sequence 
 	})
 }
 
-// describe names a batch in a finding.
+// describe formats a batch's producer, epoch, sequence number and partition for a failure message.
 func (p *rogueProducer) describe(producer batch.Producer) string {
 	who := fmt.Sprint("producer ", producer.ID)
 	if producer.ID >= unassignedID {
@@ -172,7 +172,8 @@ func (p *rogueProducer) describe(producer batch.Producer) string {
 		who, producer.Epoch, producer.Sequence, p.topic.GetName(), p.fault.Target.Partition)
 }
 
-// expected names the value that a wrong batch of a producer should have had.
+// expected returns the epoch or sequence number that would have made an invalid batch valid, as
+// text for a failure message.
 func (p *rogueProducer) expected(producer batch.Producer) string {
 	switch {
 	case producer.ID != p.identity.ID:

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// StaleAddress: a node went back to an older address of another node, or gave the same revision to
-// two addresses of its own.
+// StaleAddress: a node reverted to an outdated address of another node, or announced two different
+// addresses of its own under the same version number.
 const StaleAddress oracle.Name = "stale-address"
 
 // canChangeAddresses reports whether nodes restart at other addresses in this run.
@@ -58,10 +58,10 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 	}
 }
 
-// BootJoiners is called after nodes have changed their addresses. As an operator would, it restarts
-// every node that may now be unable to find the cluster, because Boot passes it current addresses.
-// These are the nodes that have not joined yet, and the nodes that have moved before they received
-// the meta group's state.
+// BootJoiners restarts, as an operator would, every node that may be unable to find the cluster
+// after addresses have changed. The restart gives it the current addresses to join at. This affects
+// nodes that have not joined yet, and nodes whose own address changed before they received the meta
+// group's state.
 func (c *Cluster) BootJoiners() {
 	for _, n := range c.Nodes {
 		if !n.Host.Up() || n.removed {
@@ -95,7 +95,7 @@ func (c *Cluster) Misplaced() string {
 // node's address must not report an older revision of it later.
 type addressRevisions struct {
 	run *testbed.Run
-	// addresses maps each revision to its address.
+	// addresses holds the address that a node announced under each of its address version numbers.
 	addresses map[revision]string
 	// named has the latest revision that each node reported for the address of each other node.
 	named map[namedBy]uint64
@@ -107,8 +107,8 @@ type revision struct {
 	number uint64
 }
 
-// namedBy is a key of addressRevisions.named. host and life identify the process that reported an
-// address, and node is the owner of that address.
+// namedBy is a key of addressRevisions.named. It identifies the process that reported an address,
+// by host and start count (life), and the node that the address belongs to.
 type namedBy struct {
 	host env.Endpoint
 	life uint64
@@ -119,9 +119,9 @@ func newAddressRevisions(run *testbed.Run) addressRevisions {
 	return addressRevisions{run: run, addresses: make(map[revision]string), named: make(map[namedBy]uint64)}
 }
 
-// check checks the address revisions in an UpdateNode request or response that a node sends. It
-// does nothing while the cluster's feature level (api.Level) is 0, because the meta group records
-// no revisions at that level.
+// check verifies the revisions (version numbers) of the addresses in an UpdateNode request or
+// response that a node sends. It does nothing at cluster level 0, where the meta group records no
+// revisions.
 func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 	if a.run.Oracle.Level(api.MetaGroup) == 0 {
 		return

@@ -27,7 +27,7 @@ type Node struct {
 
 	cluster *Cluster
 	run     *testbed.Run
-	// broker is the broker of the current life. It is nil while the node is down.
+	// broker is the running broker, or nil while the node is down.
 	broker *broker.Node
 	// level is the highest cluster level that the node's release supports.
 	level api.Level
@@ -39,8 +39,8 @@ type Node struct {
 	moves        int
 	// stopping: the node was asked to shut down.
 	stopping bool
-	// lowSpace: in this life the disk had less free space than the reserve, so it is no bug if the
-	// node stops with ErrNoSpace.
+	// lowSpace is set if, at any time since the node last started, the free disk space was below
+	// n.neededSpace(). It is then not a bug if the node stops with ErrNoSpace.
 	lowSpace bool
 	// retired: the node does not start again, because its disk is lost or other nodes have taken
 	// over its data. lastDisk is a copy of its disk from that moment.
@@ -54,7 +54,8 @@ type Node struct {
 	reports *reports
 }
 
-// Boot starts the node's next life, unless it is up or retired.
+// Boot starts a broker on the node, unless one is running or the node is permanently out of
+// service.
 func (n *Node) Boot() {
 	if n.Host.Up() || n.retired {
 		return
@@ -77,7 +78,7 @@ const version = "simulated"
 // ampleMemory is the memory of a node whose plan sets no limit.
 const ampleMemory = 1 << 30
 
-// Config returns the broker's config for the node's next life.
+// Config returns the broker config for the node's next start.
 func (n *Node) Config() broker.Config {
 	c := &n.run.Plan.Config
 	config := broker.DefaultConfig()
@@ -105,8 +106,8 @@ func (n *Node) Config() broker.Config {
 	return config
 }
 
-// vary gives a node other settings than its peers. Its sizes are up to four times as large, and its
-// tick is up to 1.5 times as long.
+// vary randomizes c so that the node's settings differ from its peers'. The journal, checkpoint and
+// copy sizes grow by a factor of up to 4, and the tick interval by a factor of up to 1.5.
 func (n *Node) vary(c *broker.Config) {
 	draw := func(purpose string, below int64) int64 {
 		return prng.Scale(prng.Hash(n.run.Plan.Seed, prng.HashString(purpose), uint64(n.Number)), below)
@@ -118,8 +119,8 @@ func (n *Node) vary(c *broker.Config) {
 	c.Tick += c.Tick * env.Time(draw("tick", 51)) / 100
 }
 
-// joinAddresses returns the addresses at which the node asks to join: those of all other nodes. For
-// a node that has moved, the list has only one address.
+// joinAddresses returns the addresses for broker.Config.Join: those of all other nodes, or just the
+// first of them if this node's own address has ever changed.
 func (n *Node) joinAddresses() (addresses []env.Endpoint) {
 	for _, other := range n.cluster.presentNodes() {
 		if other != n && (n.moves == 0 || len(addresses) == 0) {
@@ -129,7 +130,7 @@ func (n *Node) joinAddresses() (addresses []env.Endpoint) {
 	return addresses
 }
 
-// Broker returns the broker of the current life, or nil while the node is down.
+// Broker returns the running broker, or nil while the node is down.
 func (n *Node) Broker() *broker.Node { return n.broker }
 
 // Shutdown asks the node to shut down, if it is up.
@@ -155,14 +156,15 @@ func (n *Node) Kill() {
 	n.broker = nil
 }
 
-// Crash cuts the power.
+// Crash cuts the node's power, and reports what unsynced data the disk lost.
 func (n *Node) Crash(c disk.Crash) disk.Loss {
 	n.Inspect()
 	n.broker = nil
 	return n.Host.Crash(c)
 }
 
-// Inspect shows the node's state in memory to the oracle, and checks what the node reports.
+// Inspect has the oracle verify the node's in-memory state. It also checks the progress and lag
+// that the node reports.
 func (n *Node) Inspect() {
 	if n.Host.Up() && n.broker != nil {
 		views := n.broker.Inspect()
@@ -172,8 +174,8 @@ func (n *Node) Inspect() {
 	}
 }
 
-// inspectAfter lists trace events. After each of them, the oracle immediately compares the
-// replica's state with its log.
+// inspectAfter is the set of trace events that trigger an immediate Node.Inspect, in which the
+// oracle compares each replica's in-memory state with its log.
 var inspectAfter = map[string]bool{testbed.BecameLeader: true, testbed.NodeServes: true, testbed.Installed: true}
 
 // traced handles a trace event of the node.
@@ -195,8 +197,8 @@ func (n *Node) traced(e trace.Event) {
 }
 
 // Freeze stops the node's clock. The caller must call Host.Thaw after length, which makes the clock
-// jump forward. Until a second after that, checkCopyRate tolerates the burst of copying that the
-// jump allows.
+// jump forward. The jump lets the node briefly exceed its rate limit for copying segments, so
+// checkCopyRate is more lenient until a second after it.
 func (n *Node) Freeze(length env.Time) {
 	n.Host.Freeze()
 	n.reports.leapUntil = n.run.World.Agenda.Now() + length + env.Second

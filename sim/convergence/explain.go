@@ -7,8 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Explain returns what Missing does, and adds the state of the first raft group that has not
-// recovered. It is slower than Missing, so it is meant for a run that has failed.
+// Explain says why the cluster has not recovered. It returns the text of c.Missing, followed by the
+// state of the first raft group that has not recovered. It is slower than c.Missing, so it is meant
+// for a run that has failed.
 func (c *Check) Explain() string {
 	text, all := c.Missing(), c.replicas()
 	for _, id := range c.wantedGroups() {
@@ -24,7 +25,7 @@ func (c *Check) Explain() string {
 	return text
 }
 
-// wanted describes what meta wants of a group's replicas.
+// wanted describes the target replica set that the meta group has recorded for a raft group.
 func (c *Check) wanted(id api.GroupID) string {
 	m := c.run.Oracle.Meta()
 	var wishes []string

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Files are damaged and partly rewritten at random. Undamaged must be true if and only if the
-// file's durable contents equal the written bytes and every sector can be read.
+// Files are damaged and partly rewritten at random. Disk.Undamaged must return true if and only if
+// the file's durable contents equal the written bytes and every sector can be read.
 func TestWholeIsWhatWasWritten(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		const name = "g.seg"

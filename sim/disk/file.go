@@ -81,12 +81,13 @@ func resize(image []byte, size int64) []byte {
 	return append(image, make([]byte, size-old)...)
 }
 
-// folder holds the names directly in one folder.
+// folder is a directory on the simulated disk: its durable entries, and the unsynced changes to
+// them.
 type folder struct {
 	queue
 	name string
-	// durable has the files whose names survive any crash. folders has the subfolders whose names
-	// survive any crash. The names that the process sees are in tree.
+	// durable and folders hold the files and the subfolders whose directory entries survive any
+	// crash. What the running process sees is stored separately, in the disk's tree struct.
 	durable map[string]*file
 	folders map[string]*folder
 	pending []rename

@@ -21,7 +21,7 @@ type event struct {
 	do     func()
 }
 
-// New gives an empty agenda at time 0.
+// New returns an empty event queue whose clock is at time 0.
 func New() *Agenda { return &Agenda{} }
 
 // Now is the time of the current event.

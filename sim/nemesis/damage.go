@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// damage damages synced data on the disks of nodes. A majority of each partition's replicas stays
-// undamaged, except in an unrestricted plan.
+// damage injects faults that corrupt or destroy synced data on the nodes' disks. It spares a
+// majority of each partition's replicas, unless Plan.Unrestricted is set.
 type damage struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
@@ -47,9 +47,9 @@ func (d damage) randomSource(label string, parts ...uint64) func(purpose uint64,
 	}
 }
 
-// damageSegments flips bits in a node's segments, or makes sectors unreadable. The node may be
-// down. An edited or shrunk plan may name a node that must stay undamaged; then damageSegments does
-// nothing.
+// damageSegments flips bits in a node's segments or makes sectors unreadable, and reports whether
+// it damaged anything. The node may be down. An edited or shrunk plan may name a node that must
+// stay undamaged; then damageSegments does nothing.
 func (d damage) damageSegments(f *plan.Fault) bool {
 	if f.Target.Node > len(d.cluster.Nodes) || !d.canDamage(d.cluster.Nodes[f.Target.Node-1]) {
 		return false
@@ -87,7 +87,8 @@ func segmentsOn(d *disk.Disk) []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !strings.HasSuffix(name, ".seg") })
 }
 
-// loseSegments kills a node, and removes or truncates segments while it is down.
+// loseSegments kills a node, and removes or truncates segments while it is down. It reports whether
+// any segment was affected.
 func (d damage) loseSegments(i *injection) bool {
 	f, n := i.fault, i.node
 	if n == nil || !n.Host.Up() || n.JournalDamaged || !d.canDamage(n) {

@@ -1,9 +1,9 @@
 // Package nemesis injects the faults of a plan into a run: it waits for each fault's time or
 // triggering event, picks the target, and later ends the fault.
 //
-// It damages disks, cuts the network, and founds second clusters at addresses of the first
-// cluster's nodes. A majority keeps whole copies of all data, except in an unrestricted plan. It
-// never judges whether the cluster has recovered.
+// It damages disks, partitions the network, and starts unrelated clusters at the addresses of lost
+// nodes. A majority keeps intact copies of all data, unless Plan.Unrestricted is set. The package
+// never checks whether the cluster has recovered.
 package nemesis
 
 import (
@@ -193,8 +193,8 @@ type injection struct {
 	// client is the client that the fault hits; nil stands for the one that the plan names.
 	client *clients.Client
 	group  api.GroupID
-	// term is the group's raft term when the fault began to wait. A higher term shows that a new
-	// leader was elected.
+	// term is the group's raft term when the fault began to wait for its triggering event. A higher
+	// term shows that a new leader was elected.
 	term      api.Term
 	triggered bool
 }

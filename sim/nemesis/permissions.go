@@ -18,8 +18,8 @@ import (
 // AccessLost: a user or an ACL differs from the acknowledged state.
 const AccessLost oracle.Name = "access-lost"
 
-// permission is a user that a fault created. It notes which changes of the user and its ACL were
-// acknowledged.
+// permission tracks a user that the simulated operator created (see plan.Permit), and which changes
+// to the user and its ACL were acknowledged.
 type permission struct {
 	user string
 	// Each field is set once a change was acknowledged. For the user: made (created), deleted, and

@@ -23,11 +23,11 @@ import (
 // cluster is a one-node cluster, founded at an address that belonged to the first cluster.
 const Misled oracle.Name = "misled"
 
-// secondClusters founds clusters at addresses that belonged to nodes of the first cluster. It
-// checks which clients they serve.
+// secondClusters starts unrelated one-node clusters at former addresses of the cluster under test
+// (the "first" cluster), and checks which clients they serve.
 type secondClusters struct {
 	run     *testbed.Run
-	cluster *cluster.Cluster // the first
+	cluster *cluster.Cluster // the cluster under test
 	clients *clients.Clients
 	nodes   []*secondNode
 }
@@ -74,13 +74,14 @@ func (c *secondClusters) startSecondCluster(lost *cluster.Node, i *injection) {
 	c.nodes = append(c.nodes, s)
 }
 
-// isAt reports whether the node of a second cluster has the given address.
+// isAt reports whether a node started by a plan.SecondCluster fault has the given address.
 func (c *secondClusters) isAt(address env.Endpoint) bool {
 	return slices.ContainsFunc(c.nodes, func(s *secondNode) bool { return s.host.Address == address })
 }
 
-// onSent checks the responses of second clusters. They must not serve clients of the first cluster.
-// Once they know of the first cluster, they must serve no client at all.
+// onSent checks the responses of nodes started by plan.SecondCluster faults. Such a node must not
+// serve clients of the original cluster and, once it has heard from that cluster, must serve no
+// client at all.
 func (c *secondClusters) onSent(from, to env.Endpoint, m *api.Message) {
 	for _, s := range c.nodes {
 		if q := m.GetRequest(); s.host.Name == to && isClient(from) && q.GetClusterId() != "" {
@@ -111,8 +112,8 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 	}
 }
 
-// onDelivered notes who has heard from the first cluster: which clients got an answer, and which
-// second clusters got a message.
+// onDelivered records that the receiver of a frame has heard from the original cluster. This is
+// tracked for clients, and for nodes started by plan.SecondCluster faults.
 func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 	for _, s := range c.nodes {
 		if s.host.Name != to || !s.broker.Serves() {

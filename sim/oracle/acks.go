@@ -48,8 +48,8 @@ type ack struct {
 	batch  []byte
 }
 
-// returned is called whenever a node's process has handled an event. The acknowledgements that the
-// process sent meanwhile leave the node only now, so returned checks them now.
+// returned checks the produce acknowledgements that a node sent while handling an event. It is
+// called after the handler has finished, because only then do the messages leave the node.
 func (t *ackTracker) returned() {
 	if len(t.acks) == 0 {
 		return
@@ -110,7 +110,7 @@ func (l *logs) deleted(id api.GroupID) bool {
 	return m == nil || m.PartitionOf(id) == nil
 }
 
-// noteResponse notes an acknowledgement.
+// noteResponse queues r for checking if it is a successful response to a produce request.
 func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	key := callKey{to, r.GetId()}
 	q := t.calls[key]

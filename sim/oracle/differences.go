@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// mostDifferences limits the fields that a finding names.
+// mostDifferences is the maximum number of differing state fields listed in a failure message.
 const mostDifferences = 3
 
 // labelled is a saved state of a state machine. Its label says whose it is, such as "in memory".
@@ -55,7 +55,8 @@ func valueOf(list []field, name string) (string, bool) {
 	return "", false
 }
 
-// orderDifference describes two states whose fields have equal values.
+// orderDifference explains how two saved states differ although all their fields are equal: in the
+// order of the fields, or only in the encoding. The strings label x and y in the message.
 func orderDifference(here string, x []field, there string, y []field) string {
 	for i := range min(len(x), len(y)) {
 		if x[i] != y[i] {
@@ -65,7 +66,7 @@ func orderDifference(here string, x []field, there string, y []field) string {
 	return "the bytes differ, but no field does"
 }
 
-// frameDifference describes the part in which two state frames of the group differ.
+// frameDifference describes how two state frames (the snapshots that begin segment files) differ.
 func (g *group) frameDifference(a, b labelled) string {
 	x, errX := decodeState(a.data)
 	y, errY := decodeState(b.data)

@@ -41,7 +41,8 @@ func (t *view) image(group api.GroupID) *image {
 	return t.images[group]
 }
 
-// take adds the batches of one write, and returns their updates.
+// take applies the journal batches in one disk write to the view, and returns the raft group
+// updates that they contain.
 func (t *view) take(data []byte) []journal.Update {
 	var updates []journal.Update
 	for len(data) >= sector {
@@ -78,7 +79,7 @@ func (t *view) apply(b *journal.Batch) {
 	}
 }
 
-// refresh rebuilds the images from the files if they are stale.
+// refresh rereads the state of all raft groups from the journal files, if the view is stale.
 func (t *view) refresh() {
 	if !t.stale {
 		return
@@ -114,12 +115,12 @@ func (t *view) batches() []journal.Batch {
 	return all
 }
 
-// chain picks the journal's current contents from all, which is sorted by number. It skips batches
-// whose numbers the node uses anew since a restart. A gap in the numbers is either a torn write,
-// which ends the journal, or the trace of a recycled file, in which case the batches before the gap
-// are obsolete.
+// chain returns those of the given batches that make up the current journal. The input must be
+// sorted by batch number. A batch is skipped if the node later restarted and resumed numbering at
+// or below its number. A gap in the numbers is either a torn write, which ends the journal, or is
+// due to a recycled file, in which case the batches before the gap are obsolete.
 func chain(all []journal.Batch) []journal.Batch {
-	starts := make(map[uint64]uint64) // by salt (one per node start), the first batch number
+	starts := make(map[uint64]uint64) // first batch number after each node start, keyed by salt
 	for _, b := range all {
 		starts[b.Salt] = b.Start
 	}

@@ -19,20 +19,22 @@ import (
 
 // machine is the oracle's own copy of a group's state machine. The replicas are compared with it.
 type machine struct {
-	// One of these three fields is set, once the first state frame is known.
+	// Exactly one of these three fields is set once m.begin has succeeded.
 	meta      *meta.State
 	partition *partition.State
 	groups    *consumergroup.State
 
 	firstState string
 	firstConf  *raftpb.ConfState
-	// above: the last command needs a higher level (see api.Level) than the log has reached.
+	// above is set if the last applied command requires a higher cluster level than the group's log
+	// has reached.
 	above bool
 }
 
 func (m *machine) isNew() bool { return m.meta == nil && m.partition == nil && m.groups == nil }
 
-// begin initializes the machine from the first state frame.
+// begin initializes the state machine from f, the snapshot at the start of the group's first
+// segment.
 func (m *machine) begin(id api.GroupID, f *segment.Frame) error {
 	st, err := decodeState(f.Data)
 	if err != nil {
@@ -75,7 +77,7 @@ func (m *machine) apply(data []byte) int32 {
 	return m.partition.Apply(data).Count
 }
 
-// level returns the format version (api.Level) that the group's log has reached.
+// level returns the cluster level (the feature version) that the group's log has reached.
 func (m *machine) level() api.Level {
 	switch {
 	case m.meta != nil:
@@ -107,7 +109,7 @@ func (m *machine) save() []byte {
 	return m.partition.Save()
 }
 
-// state is the content of a state frame; see package segment.
+// state is a decoded state frame: the snapshot of a raft group that begins each segment file.
 type state struct {
 	// starts lists the index and the term of the first entry of each term. Both numbers are stored
 	// as differences from the previous pair.
@@ -116,7 +118,8 @@ type state struct {
 	machine []byte
 }
 
-// decodeState reads the data of a state frame. It shares no code with the broker's reader.
+// decodeState decodes the snapshot that begins a segment file. It shares no code with the broker's
+// decoder.
 func decodeState(data []byte) (state, error) {
 	r := codec.NewReader(data)
 	var starts [][2]uint64

@@ -54,7 +54,8 @@ func (g *group) confNames(c *raftpb.ConfState) string {
 	return text + " and no learner"
 }
 
-// DescribeConf describes a group's last committed configuration. Conf must know the group.
+// DescribeConf describes a group's last committed raft configuration. The group must be known to
+// the oracle, which callers can check with o.Conf.
 func (o *Oracle) DescribeConf(id api.GroupID) string {
 	g := o.groups[id]
 	return g.confNames(g.conf(g.last()))

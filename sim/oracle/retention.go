@@ -35,8 +35,9 @@ const (
 	// longestWait is how much older a batch may be than the oracle thinks. The oracle sees a batch
 	// only when the leader sends it, or even later, when a replica applies it.
 	longestWait = 8 * env.Second
-	// ageSlack is how much a log's recorded age may exceed its true age. Ages are rounded, and each
-	// time a frozen clock jumps, the age may grow by up to a second too much.
+	// ageSlack is how far partition.State.Age may exceed the true time since the partition was
+	// created. Ages are rounded, and each time a frozen clock resumes and jumps forward, the age
+	// may gain up to a second.
 	ageSlack api.Milliseconds = 3000
 	// spanSlack is how far a span, the piece of a log that retention deletes at once, may exceed
 	// the segment size, in bytes.
@@ -44,8 +45,8 @@ const (
 )
 
 // checkRetention checks that an entry deletes only expired records, unless a client asked for the
-// deletion. It also checks that the entry does not raise the log's recorded age above the time
-// since the group was created.
+// deletion. It also checks that the partition's retention clock (partition.State.Age) does not
+// exceed the true time since the partition was created.
 func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	p := g.machine.partition
 	if p == nil {

@@ -30,8 +30,8 @@ const (
 
 // Judge checks that each member of the consumer group reads a partition only when it may.
 type Judge struct {
-	// Replaceable is the instance name of a member that another client may replace for good. It is
-	// "" if the group needs all its members.
+	// Replaceable is the instance name of a static member whose place a misbehaving client may take
+	// permanently. It is "" if no member can be spared.
 	Replaceable string
 	// Contacts has the last heartbeat of each member.
 	Contacts *Contacts
@@ -39,7 +39,7 @@ type Judge struct {
 	run *testbed.Run
 	// isStatic reports whether a member has an instance name.
 	isStatic func(member uint64) bool
-	// memberships are the memberships that have begun and not ended.
+	// memberships has an entry for each client that is currently a member of the consumer group.
 	memberships []*Membership
 	// latest maps each partition of the shared topic to the last member that started to read it.
 	latest map[int32]uint64
@@ -54,7 +54,7 @@ type Judge struct {
 // owner is a member with the epoch of its assignment.
 type owner struct{ member, epoch uint64 }
 
-// New makes the judge of a run's consumer group.
+// New returns a Judge that checks partition ownership in the run's consumer group.
 func New(run *testbed.Run, isStatic func(member uint64) bool) *Judge {
 	return &Judge{
 		Contacts: newContacts(run), run: run, isStatic: isStatic,
@@ -114,8 +114,8 @@ func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	j.owners[p.TopicPartition] = owner{member, p.Epoch}
 }
 
-// checkStart checks that the consumer group reads a new partition from its first record. This must
-// be so even if the group otherwise starts at the end of the log.
+// checkStart checks that a partition created after the consumer group began reading is read from
+// its first record, even if the group normally starts at the end of the log.
 func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 	m := j.run.Oracle.Meta()
 	if j.newestAtStart == 0 && p.Topic == j.run.Plan.Workload.Topic {
@@ -132,8 +132,8 @@ func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 	}
 }
 
-// equalClocks reports whether the plan leaves all monotonic clocks at the true rate. Otherwise a
-// member may not know that its session has ended.
+// equalClocks reports whether the plan has no fault that changes the rate of a monotonic clock.
+// With such a fault, a member may not notice in time that its session has expired.
 func equalClocks(p *plan.Plan) bool {
 	return !slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
 		return f.Kind == plan.ClientClock || f.Kind == plan.Drift || f.Kind == plan.Freeze

@@ -1,4 +1,4 @@
-// Package page writes what happened in a run as a page for browsers: the story, a diagram of the
+// Package page renders a run as an HTML page: a summary of what went wrong, a diagram of the
 // messages, the logs of the replicas, and the state at every moment.
 //
 // The page is one file that needs nothing else. Go only selects and packs the data; the scripts

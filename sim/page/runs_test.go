@@ -23,10 +23,10 @@ var cut = flag.Bool("cut", false, "replace the runs under testdata that are too 
 // maxRunBytes limits the size of a run under testdata.
 const maxRunBytes = 300 << 10
 
-// testdata holds saved runs that failed. Every finding in them must yield a story with events, and
-// a page that shows these events. For each bug of package planted, some run must fail with a
-// verdict that the bug lists. 'killsheet --shrink 30s --keep FOLDER' makes such runs; name each
-// file after its failure.
+// testdata holds saved runs that failed. For every failure in them, story.Tell must list events
+// that led to it, and the HTML page must show these events. The runs must also cover every
+// planted.Bug: some run must fail with one of its Verdicts. 'killsheet --shrink 30s --keep FOLDER'
+// makes such runs; name each file after its failure.
 func TestEveryFailure(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "*"+saved.Suffix))
 	if err != nil {

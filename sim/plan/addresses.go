@@ -49,8 +49,8 @@ func (g script) newAddresses(s *prng.Stream, at Milliseconds) {
 	}
 }
 
-// foundsAgain makes a node found a second cluster. The node is lost to the first cluster, so this
-// happens only once in a plan.
+// foundsAgain makes a node lose its disk and start a new cluster of its own. The original cluster
+// loses the node for good, so this happens at most once in a plan.
 func (g script) foundsAgain(s *prng.Stream, at Milliseconds) {
 	if !g.hasFault(SecondCluster) {
 		g.schedule(Fault{Kind: SecondCluster, At: at, Length: between(s, 1_000, 8_000), Target: g.target(s), Inward: s.Chance(1, 2)})

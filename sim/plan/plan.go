@@ -16,8 +16,8 @@ type Milliseconds int64
 // Format is the version of the plan's format.
 const Format = 1
 
-// Plan is everything that determines a run. In its JSON form, fields with the tag needed must be
-// present; all others are optional.
+// Plan is everything that determines a run. In its JSON form, fields tagged `needed:"true"` are
+// required; all others are optional.
 type Plan struct {
 	Format int    `json:"format" needed:"true"`
 	Seed   uint64 `json:"seed"`
@@ -41,7 +41,8 @@ type Plan struct {
 	// Minimal: package shrink reduced this plan as far as it could. Removing any single fault makes
 	// the failure disappear. The field does not change the run.
 	Minimal bool `json:"minimal,omitempty"`
-	// Scenario is the scenario that the plan plays, nil for a standard plan.
+	// Scenario names the scripted sequence of faults that the plan was generated to test. It is nil
+	// for an ordinary random plan.
 	Scenario *Staged `json:"scenario,omitempty"`
 	// Kept says why the plan is kept in the repository, nil if it is not.
 	Kept *Kept `json:"kept,omitempty"`
@@ -53,7 +54,7 @@ type Plan struct {
 	Operations []workloads.Op `json:"operations"`
 }
 
-// Kept describes the past failure for which a plan is kept.
+// Kept describes the past failure for which a plan is stored as a regression test.
 type Kept struct {
 	// Was is the verdict of the failed run. Cause says in one line why the run failed.
 	Was   string `json:"was"`
@@ -73,7 +74,8 @@ type Config struct {
 	CopyBytes        int    `json:"copy_bytes" needed:"true"`
 	// MemoryBytes is a node's memory for records; 0 stands for more than a run can fill.
 	MemoryBytes int `json:"memory_bytes,omitempty"`
-	// CopyRate limits how many bytes a node copies in a second; 0 stands for the broker's default.
+	// CopyRate limits a node's copying of segments between replicas, in bytes per second. 0 means
+	// the broker's default.
 	CopyRate   int64 `json:"copy_rate,omitempty"`
 	TickMillis int64 `json:"tick_ms" needed:"true"`
 	// On average, one in LateIn calls of Flush comes late, by at most LateMicros; see world.Config.
@@ -81,7 +83,7 @@ type Config struct {
 	LateMicros int64 `json:"late_us"`
 	// HoldCommits is the setting of that name in broker.Config.
 	HoldCommits bool `json:"hold_commits,omitempty"`
-	// Mixed: the nodes have different ticks and sizes, such as the size of their journals.
+	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run the oldest release, which supports only api.Level 0.
 	Older bool `json:"older,omitempty"`
@@ -100,12 +102,12 @@ type Families struct {
 	Load       bool `json:"load,omitempty"`
 }
 
-// Kind is the kind of a fault or an administrative act.
+// Kind is the kind of a fault, or of an operator action such as moving a replica.
 type Kind string
 
-// Kinds of faults and administrative acts. Strength, Length, Inward and OneWay are fields of Fault.
-// Three acts have no kind here, because clients do them as operations: creating topics, deleting
-// topics, and deleting records.
+// Kinds of faults and operator actions. Strength, Length, Inward and OneWay are fields of Fault.
+// Creating topics, deleting topics and deleting records are not listed, because they are part of
+// the clients' workload.
 const (
 	// Crash: a node loses power, and restarts after Length.
 	Crash Kind = "crash"
@@ -240,7 +242,7 @@ const (
 	Permit Kind = "permit"
 )
 
-// Kinds are all kinds of faults and acts.
+// Kinds lists all kinds of faults and operator actions.
 var Kinds = []Kind{
 	Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, SlowDisk, StallDisk, FullDisk,
 	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, JournalRot, LostJournal, OldImage, FailWrite, FailSync,
@@ -271,14 +273,14 @@ func (k Kind) Family() string {
 	case Join, Move, Leave, Elect, Permit:
 		return "membership"
 	}
-	return "" // no kind
+	return "" // k is not a valid Kind
 }
 
 // Moment is the event for which a fault waits. The fault begins to wait at its planned time.
 type Moment string
 
-// Moments. With AtOnce, a fault does not wait. With any other moment, it waits until the event next
-// happens, and strikes Delay microseconds later.
+// The events that can trigger a fault. Except with AtOnce, the fault waits for the first such event
+// after its planned time, and is injected Fault.Delay microseconds later.
 const (
 	// AtOnce: the fault strikes at its planned time.
 	AtOnce Moment = ""
@@ -293,10 +295,10 @@ const (
 	Voting Moment = "voting"
 	// Elected: a node becomes the leader. The fault hits this node.
 	Elected Moment = "elected"
-	// Copying: a node starts to copy a snapshot of any group. The fault hits this node. But if the
-	// target has a role, the fault hits the node with that role.
+	// Copying triggers the fault when a node starts to copy a snapshot of any group. The fault hits
+	// that node, unless Target.Role is set and selects another.
 	Copying Moment = "copying"
-	// Mending: a node finds a damaged segment of any group.
+	// Mending triggers the fault when a node finds a damaged segment of any group.
 	Mending Moment = "mending"
 	// Beginning: a member of the consumer group begins to read a partition. The fault hits this
 	// member.
@@ -306,7 +308,7 @@ const (
 // Role selects the node that a fault hits, at the time of the fault.
 type Role string
 
-// Roles.
+// The raft roles by which a fault can select its target node.
 const (
 	// Leader and Follower are roles in a partition, MetaLeader in the meta group.
 	Leader     Role = "leader"
@@ -336,12 +338,12 @@ type Fault struct {
 	// Client is the number of the client that the fault hits, from 0. Most kinds hit no client.
 	Client int    `json:"client,omitempty"`
 	Moment Moment `json:"moment,omitempty"`
-	// Delay is the time from the moment to the fault, in microseconds.
+	// Delay is the time from the triggering event (Moment) to the fault, in microseconds.
 	Delay int64 `json:"delay_us,omitempty"`
 	// What Strength and Inward mean depends on the kind of the fault; see Kind.
 	Strength int64 `json:"strength,omitempty"`
 	Inward   bool  `json:"inward,omitempty"`
-	// OneWay makes a bridge or a ring cut messages in only one direction; see Bridge and Ring.
+	// OneWay makes a fault of kind Bridge or Ring drop messages in only one direction.
 	OneWay bool `json:"one_way,omitempty"`
 	// BetweenEntries makes a LostSegment fault cut segments exactly between two entries, so that no
 	// checksum shows the loss.

@@ -22,8 +22,8 @@ func (g *generator) addScenarios() {
 	g.maybeAddScenario("dirty pages", f.Process, play.dirtyPages)
 	g.maybeAddScenario("rotten absence", f.Process && f.Disk, play.rottenAbsence)
 	g.maybeAddScenario("interrupted copy", f.Membership && f.Process && f.Network, play.interruptedCopy)
-	// This scenario works only if the paused leader has a read under way. That is rare, so it is
-	// drawn three times. Each name seeds its own random numbers.
+	// This scenario works only if the paused leader has a read in flight. That is rare, so it gets
+	// three chances to be added. The names differ because they seed the random choices.
 	for _, name := range []string{"deaf sleeper", "deaf sleeper again", "deaf sleeper once more"} {
 		g.maybeAddScenario(name, f.Process && f.Network, play.deafSleeper)
 	}
@@ -175,8 +175,8 @@ func (g script) staleSource(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	victim := g.damagedNode()
-	// BitFlip damages only synced segment data. So that there is some, start no earlier than at 20
-	// s, and make checkpoints frequent.
+	// BitFlip damages only synced segment data. To make sure that some exists, start at least 20
+	// seconds into the run, and make checkpoints frequent.
 	at, g.plan.Config.CheckpointBytes = max(at, 20_000), min(g.plan.Config.CheckpointBytes, 24*kibi)
 	for node := range int64(g.plan.Nodes) {
 		f := Fault{Kind: StaleRead, At: at, Target: Target{Node: int(node) + 1}, Moment: Mending, Strength: s.Between(2, 12)}

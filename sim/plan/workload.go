@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// shares lists the kinds of workloads for standard seeds. A seed draws one entry, so a kind that is
-// listed more often is drawn more often. "" is the standard workload.
+// shares is the list from which Generate picks a kind of workload at random. Repeating a kind makes
+// it more likely. "" is the standard workload.
 var shares = []string{
 	"", "", "", "", "", "", workloads.Retention, workloads.Retention, workloads.Group,
 	workloads.Membership, workloads.Membership, workloads.Mixed,
@@ -33,7 +33,7 @@ func (g *generator) setWorkload(kind string) {
 	w := &g.plan.Workload
 	w.Kind = kind
 	if kind == workloads.Mixed {
-		w.Ops = w.Ops * 2 / 3 // the other parts of the workload make enough load
+		w.Ops = w.Ops * 2 / 3 // retention, consumers and replica moves add enough load
 	}
 	if w.Retains() {
 		g.setRetention()

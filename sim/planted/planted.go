@@ -15,11 +15,11 @@ import (
 	"strings"
 )
 
-// Bug is one planted bug.
+// Bug is a defect that is deliberately built into the broker to test that the simulator finds it.
 type Bug struct {
 	Name string
-	// Class is the number of a class of real bugs, such as "a batch appended twice"; see
-	// bugs/core.txt.
+	// Class identifies the category of real-world bugs that this one imitates, such as "a batch
+	// appended twice"; see bugs/core.txt.
 	Class int
 	// Loses: the bug loses or duplicates data, or makes a client read wrong data. The clients'
 	// history alone must show such a bug.

@@ -28,7 +28,8 @@ type Recorder struct {
 	states map[string]map[api.GroupID]State
 	// stacks maps a call stack to its position in Recording.Stacks, counted from 1.
 	stacks map[callers]int
-	// The list homeless has the positions of the events whose host is not known yet. See Operation.
+	// homeless holds the indexes of the recorded events whose host is not known yet; see
+	// Recorder.Operation.
 	homeless []int
 }
 
@@ -150,8 +151,8 @@ func (r *Recorder) Process(host env.Endpoint, kind Kind) {
 	r.add(Event{Kind: kind, Host: Name(host)})
 }
 
-// Failed notes that the latest event showed the run's failure, and which functions were on the call
-// stack. Only the first call counts.
+// Failed marks the latest event as the point at which the run failed, and saves the call stack.
+// Calls after the first are ignored.
 func (r *Recorder) Failed(stack func() string) {
 	if r.recording.Found == 0 {
 		r.recording.Found, r.recording.Code = len(r.recording.Events), Functions(stack())

@@ -21,7 +21,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// playSmallPlan runs a small plan, and returns it with the file of the run.
+// playSmallPlan runs a small plan. It returns the plan, the result, and the bytes that saved.Write
+// produces for them.
 func playSmallPlan(t testing.TB) (*plan.Plan, *sim.Result, []byte) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "histories", "kept", "torn-roll.plan.json"))

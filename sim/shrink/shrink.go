@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// Outcome is the result of running a candidate.
+// Outcome is the result of running a candidate, that is, a reduced version of the failing plan.
 type Outcome struct {
 	// Fails: the candidate fails in the same way as the original plan.
 	Fails bool
@@ -29,17 +29,17 @@ type Outcome struct {
 
 // Options are the callbacks of Shrink. All three are required.
 type Options struct {
-	// Try runs a candidate. It must not change the plan.
+	// Try runs a candidate plan, which it must not modify.
 	Try func(*plan.Plan) Outcome
 	// Over reports whether time has run out. Then the result is the smallest plan so far.
 	Over func() bool
-	// Tell is called after every try.
+	// Tell is a progress callback, called after each call of Try.
 	Tell func(Progress)
 }
 
-// Progress is the state of a reduction after a try.
+// Progress describes how far Shrink has come.
 type Progress struct {
-	// Stage is the kind of part that is being removed.
+	// Stage names what Shrink is currently removing from the plan, such as "time".
 	Stage string
 	Tries int
 	// Best is the smallest failing plan so far. It must not be changed.
@@ -50,7 +50,7 @@ type Progress struct {
 // reduction helped is the last.
 const maxRounds = 8
 
-// shrinker is one reduction under way.
+// shrinker holds the state of one call of Shrink.
 type shrinker struct {
 	Options
 	best *plan.Plan
@@ -58,7 +58,7 @@ type shrinker struct {
 	at    plan.Milliseconds
 	stage string
 	tries int
-	// tried are the digests of the candidates so far.
+	// tried holds the fingerprints of the plans already run, so that none runs twice.
 	tried map[string]bool
 }
 
@@ -98,7 +98,8 @@ func (s *shrinker) round() *plan.Plan {
 	return s.best
 }
 
-// try runs the best plan with a change, and keeps the change if the plan still fails.
+// try applies change to a copy of the smallest failing plan so far, and runs the copy. If it still
+// fails, try stores it in s.best and returns true.
 func (s *shrinker) try(change func(*plan.Plan)) bool {
 	if s.Over() {
 		return false
@@ -139,9 +140,9 @@ func (s *shrinker) cutAfterFailure() {
 	if cut(early, late) || cut(s.best.Safety, late) {
 		return
 	}
-	// Try again, but keep the late operations on topics that a client creates itself (Op.Own). One
-	// client polls every such topic in the plan from the start of the run (see
-	// clients/onlooker.go), so removing them can change the run even before the failure.
+	// Try again, but keep the operations on topics that a client creates itself (Op.Own), even
+	// those after the failure. One client polls every such topic in the plan from the start of the
+	// run (see clients/onlooker.go), so removing them can change the run even before the failure.
 	cut(s.best.Safety, func(o workloads.Op) bool { return late(o) && !o.Own })
 }
 
@@ -149,7 +150,7 @@ func (s *shrinker) cutAfterFailure() {
 type kind struct {
 	name  string
 	count func(*plan.Plan) int
-	// remove removes the parts between two indexes, the second excluded.
+	// remove deletes from p the elements (for example, faults) with indexes in [from, to).
 	remove func(p *plan.Plan, from, to int)
 }
 
@@ -165,7 +166,8 @@ func (s *shrinker) reduce(k kind, least int) {
 	}
 }
 
-// sweep divides the parts of a kind into chunks of a given size, and tries to remove each of them.
+// sweep splits the plan's elements of kind k (for example, its faults) into chunks of the given
+// size, and tries to remove each chunk.
 func (s *shrinker) sweep(k kind, size int) (changed bool) {
 	for to := k.count(s.best); to > 0; to -= size {
 		from := max(to-size, 0)

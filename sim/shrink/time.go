@@ -20,8 +20,8 @@ const (
 // endAfterLastEvent makes the phase with faults end soon after its last event.
 func endAfterLastEvent(p *plan.Plan) { p.Safety = min(p.Safety, last(p)+rest) }
 
-// compress makes the plan shorter. It removes the time after the last event, and then tries to
-// close all gaps between events at once. It returns false if gaps are left.
+// compress removes idle time from the plan: first the time after the last fault or operation, and
+// then all long pauses between them at once. It returns false if long pauses remain.
 func (s *shrinker) compress() bool {
 	s.stage = "time"
 	s.try(endAfterLastEvent)
@@ -44,7 +44,7 @@ func (s *shrinker) shorten() {
 	}
 }
 
-// span is a time in which no event begins or ends.
+// span is a time interval in which no fault or operation begins or ends.
 type span struct{ from, to plan.Milliseconds }
 
 // gaps returns the pauses between events that can be shortened, the latest first.

@@ -46,10 +46,11 @@ func (v *valuer) choose(until env.Time) []Line {
 	return lines
 }
 
-// candidates returns the events up to the failure that may be worth telling.
+// candidates returns the events up to the failure that are relevant enough to help explain it.
 func (v *valuer) candidates(until env.Time) (found []candidate) {
 	r := v.recording
-	// A run is called stuck long after the heal, and the cause is usually before the heal.
+	// A run is declared stuck long after all faults have ended, but the cause usually lies before
+	// their end. So measure the age of events from the end of the faults.
 	if healed := slices.IndexFunc(r.Events[:v.end], func(e recording.Event) bool { return e.Text == recording.Healed }); healed >= 0 && v.about.stuck {
 		until = r.Events[healed].At
 	}
@@ -57,7 +58,7 @@ func (v *valuer) candidates(until env.Time) (found []candidate) {
 		e := &r.Events[i]
 		text, worth := v.value(i)
 		if until-e.At > recent && worth >= least && worth < most {
-			worth = least + worth/least - 2 // what scored least is dropped
+			worth = least + worth/least - 2 // demote old events; the lowest scores drop out
 		}
 		if worth >= least && !v.repeats(found, e, text) {
 			found = append(found, candidate{event: i, text: text, worth: worth})
@@ -80,8 +81,9 @@ func best(found []candidate, n int) []candidate {
 	return found
 }
 
-// repeats reports whether a candidate of the last 10 ms has the same text as e. That happens, for
-// example, when a node deletes many files at once. A sent message is never a repetition.
+// repeats reports whether an event selected within 10 ms before e has the same text as e. That
+// happens, for example, when a node deletes many files at once. A sent message never counts as a
+// repetition.
 func (v *valuer) repeats(found []candidate, e *recording.Event, text string) bool {
 	const moment = 10 * env.Millisecond
 	for _, c := range slices.Backward(found) {
@@ -95,10 +97,10 @@ func (v *valuer) repeats(found []candidate, e *recording.Event, text string) boo
 	return false
 }
 
-// markFailure gives the highest relevance score to event i, after which an oracle found the
-// failure. Some checks run only when the process returns, a few events after the cause. So if the
-// last candidate has the same time as event i and a high score, that candidate is marked instead.
-// text describes event i, and may be "".
+// markFailure gives the highest relevance score to event i, at which an oracle detected the
+// failure. Some checks run only once the node's event handler has returned, a few events after the
+// cause. So if the last selected event has the same time as event i and a high score, it is marked
+// instead. text describes event i, and may be "".
 func (v *valuer) markFailure(found []candidate, i int, text string) []candidate {
 	r := v.recording
 	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {
@@ -130,11 +132,11 @@ func shorten(text string) string {
 	return text
 }
 
-// candidate is an event that the story may tell.
+// candidate is a recorded event that may be included in the summary of a failure.
 type candidate struct {
 	event int
 	text  string
 	worth int
-	// folded counts the similar events shortly before, for which this one stands too.
+	// folded is the number of similar events, shortly before this one, that were merged into it.
 	folded int
 }

@@ -17,8 +17,9 @@ const faultPrefix = "fault: "
 // needs every fault. A plan that was not shrunk has dozens.
 const maxFaults = 6
 
-// faults returns the faults before the failure that are closest to it, and a title that says whether
-// the failure needs them. Call it after choose.
+// faults returns a heading and one line for each of the most relevant faults before the failure.
+// The heading says whether all are known to be necessary to reproduce it. Call faults after
+// v.choose.
 func (v *valuer) faults(p *plan.Plan) (title string, lines []Line) {
 	r, limit := v.recording, maxFaults
 	if p.Minimal {
@@ -45,8 +46,8 @@ func (v *valuer) faults(p *plan.Plan) (title string, lines []Line) {
 
 func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPrefix) }
 
-// ofFault returns the relevance score of a fault. It is high if the fault hits what the failure is
-// about, and falls with each second between the two.
+// ofFault returns the relevance score of a fault. The score is high if the fault hit a node,
+// partition or user involved in the failure, and drops with each second from fault to failure.
 func (v *valuer) ofFault(e *recording.Event) int {
 	const perSecond = 3
 	kind, worth := plan.Kind(faultText.FindStringSubmatch(e.Text)[1]), 0
@@ -66,7 +67,8 @@ func (v *valuer) ofFault(e *recording.Event) int {
 	return worth - perSecond*int((v.recording.Events[v.end-1].At-e.At)/env.Second)
 }
 
-// faultText matches the text of every fault: its kind, length, moment, strength, and the rest.
+// faultText parses the description of a recorded fault. Its submatches are the kind, the duration,
+// the triggering event, Fault.Strength, and the remaining text.
 var faultText = regexp.MustCompile(`^` + faultPrefix + `([\w-]*)( for \d+ ms)?(?: \d+ us after (\w+))?(?:, strength (\d+))?(.*)`)
 
 // fault says in words where a fault strikes, and what it does.

@@ -30,7 +30,8 @@ func asked(client, request, response string) script {
 	}
 }
 
-// stuckStory tells of a run that is stuck after the events, which are 100 ms apart.
+// stuckStory returns the printed Story of a run that has the given events, 100 ms apart, and then
+// fails with testbed.Stuck.
 func stuckStory(t *testing.T, message string, events script) string {
 	t.Helper()
 	for i := range events {

@@ -28,7 +28,7 @@ var (
 	// aloneNumber matches a record's value without the word "value" before it, as in "produce
 	// 5497558146560". Timestamps and epochs may have as many digits.
 	aloneNumber = regexp.MustCompile(`\b\d{13,15}\b`)
-	// operationNumber matches the beginning of an operation in a message of the checker.
+	// operationNumber matches text such as "operation 12 (process 3: " in the checker's messages.
 	operationNumber = regexp.MustCompile(`\boperation (\d+) \(process \d+: `)
 	eventNumber     = regexp.MustCompile(`\bevent \d+(?: to \d+)?`)
 	memberNumber    = regexp.MustCompile(`\bmember \d+\b`)
@@ -76,7 +76,7 @@ func (n namer) text(message string) string {
 	return plain(hostName.ReplaceAllString(message, "$1"))
 }
 
-// operation replaces the numbers of an operation and its process by the name of the client.
+// operation rewrites a match such as "operation 12 (process 3: " to name the client instead.
 func (n namer) operation(found string) string {
 	index, _ := strconv.Atoi(digitsOnly.FindString(found)) // too large a number matches no event
 	for i := range n.recording.Events {

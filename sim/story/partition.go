@@ -24,7 +24,7 @@ func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int)
 	return "", 0
 }
 
-// vote describes a step of an election.
+// vote returns a description and a relevance score for a step of an election.
 func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
 	text := fmt.Sprintf("%s writes its %s to its disk", e.Host, p.Text)
 	switch e.Kind {
@@ -36,7 +36,8 @@ func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
 	return v.lowerIfRepeated(aLot, text)
 }
 
-// segment describes an event in which a node creates a segment of the failure's partition.
+// segment returns a description and a relevance score for an event in which a node creates a
+// segment of the partition that the failure is about.
 func (v *valuer) segment(e *recording.Event, p *recording.Part) (string, int) {
 	if v.story.Record >= 0 {
 		return "", 0

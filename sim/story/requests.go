@@ -16,7 +16,7 @@ const rogue = "raw"
 // movedBetween matches the node ids in a request to move a replica.
 var movedBetween = regexp.MustCompile(`from (\d+), to (\d+)`)
 
-// answeredRequests returns the requests that got a response, by the numbers of their messages.
+// answeredRequests returns the requests that got a response, keyed by message id (Event.Message).
 func answeredRequests(r *recording.Recording) map[uint64]*recording.Event {
 	requests, answered := make(map[uint64]*recording.Event), make(map[uint64]bool)
 	for i := len(r.Events) - 1; i >= 0; i-- {
@@ -29,8 +29,9 @@ func answeredRequests(r *recording.Recording) map[uint64]*recording.Event {
 	return requests
 }
 
-// exchange describes a response together with its request, if the request changed what the failure
-// is about, or came from a rogue client that the failure is about.
+// exchange returns a description and a relevance score for response e and its request. The score is
+// 0 unless the request changed a user, topic or replica involved in the failure, or came from a
+// misbehaving client that the failure message names.
 func (v *valuer) exchange(e *recording.Event) (string, int) {
 	q := v.requests[e.Answers]
 	if q == nil {
@@ -57,7 +58,8 @@ func (v *valuer) exchange(e *recording.Event) (string, int) {
 	return shorten(fmt.Sprintf("%s asks %s: %s -> %s", q.Host, e.Host, request, answer)), worth
 }
 
-// incarnation matches what follows the topic's name in the name of a partition, such as ".1/0".
+// incarnation matches the suffix of a partition name, such as ".1/0" in "orders.1/0". The optional
+// ".1" distinguishes topics created under the same name, and "/0" is the partition.
 var incarnation = regexp.MustCompile(`(\.\d+)?/\d+$`)
 
 // ofChange returns the relevance score of a successful request that changes users, topics or
@@ -69,7 +71,7 @@ func (v *valuer) ofChange(q *recording.Event) int {
 	case "put user", "delete user":
 		v.lastUser = field(q, "name")
 		fallthrough
-	case "create acls", "delete acls": // recorded without their user, but they follow a request that names it
+	case "create acls", "delete acls": // no user is recorded, but a preceding request named it
 		if v.about.user != "" && v.about.user == v.lastUser {
 			return most
 		}
@@ -89,8 +91,9 @@ func (v *valuer) ofChange(q *recording.Event) int {
 	return 0
 }
 
-// message describes a message between two hosts that the finding names, or one in which such a host
-// first announces an address.
+// message returns a description and a relevance score for a network message. The score is 0 unless
+// the sender is named in the failure, and either the receiver is too or the message is the first
+// announcement of an address.
 func (v *valuer) message(e *recording.Event) (string, int) {
 	switch {
 	case !v.about.names(e.Host) || e.Text == "":

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-// Story is the account of one run.
+// Story is a short, human-readable summary of a run: its verdict and the events that led to it.
 type Story struct {
 	Verdict checker.Verdict
 	// Name of the failure, such as ack-not-durable; "" if the run passed.
@@ -21,7 +21,8 @@ type Story struct {
 	Facts []string
 	// Also names the run's other findings in a sentence. It is "" if there are none.
 	Also string
-	// Faults are the faults before the failure. FaultsTitle says whether the failure needs them.
+	// Faults are the faults injected before the failure. FaultsTitle is their heading, which says
+	// whether all of them are known to be necessary to reproduce the failure.
 	FaultsTitle string
 	Faults      []Line
 	// Lines are the events that led to the failure, in order.

@@ -16,7 +16,8 @@ import (
 // its headline and commands.
 const MaxLines = 15
 
-// Tell tells the story of a recorded run.
+// Tell summarizes a recorded run: its verdict and, if it failed, the events that led to the
+// failure.
 func Tell(p *plan.Plan, r *sim.Result) *Story {
 	s := &Story{Verdict: r.Verdict, Offset: histories.NoOffset, Record: histories.Unreadable}
 	s.Facts = []string{fmt.Sprintf("seed %d", p.Seed), "workload " + cmp.Or(p.Workload.Kind, "log")}

@@ -18,7 +18,7 @@ type History struct {
 	Recorded histories.History
 	// Observe, if not nil, is called with each event.
 	Observe func(histories.Event)
-	// Recording records all events of the run for people; nil in most runs.
+	// Recording captures every event of the run for tools that display it. It is nil in most runs.
 	Recording *recording.Recorder
 
 	lines   *histories.Writer // writes into the trace hash

@@ -16,7 +16,8 @@ const (
 	MessageBytes   = "max.message.bytes"
 )
 
-// Partition finds the partition of a target in the meta group's state, nil if there is none.
+// Partition looks up the partition that a fault targets in the meta group's state. It returns nil
+// if there is no such partition.
 func (r *Run) Partition(t plan.Target) *meta.Partition {
 	m := r.Oracle.Meta()
 	if m == nil {

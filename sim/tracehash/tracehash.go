@@ -20,11 +20,11 @@ import (
 type Digest struct {
 	high, low uint64
 	notes     uint64
-	text      *bufio.Writer // nil: no text
+	text      *bufio.Writer // if not nil, receives a line for each event
 }
 
-// New returns an empty digest. If text is not nil, the digest also writes each note to it, as a
-// line.
+// New returns an empty digest. If text is not nil, the digest also writes a line to it for each
+// event.
 func New(text io.Writer) *Digest {
 	d := &Digest{high: 0x6a09e667f3bcc908, low: 0xbb67ae8584caa73b}
 	if text != nil {
@@ -52,7 +52,7 @@ func (d *Digest) String() string { return fmt.Sprintf("%016x%016x", d.high, d.lo
 // Notes returns the number of events in the digest.
 func (d *Digest) Notes() uint64 { return d.notes }
 
-// Close flushes the text.
+// Close flushes buffered lines to the writer passed to New, if any.
 func (d *Digest) Close() error {
 	if d.text == nil {
 		return nil

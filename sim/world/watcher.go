@@ -26,9 +26,9 @@ type NetworkWatcher interface {
 	// by its host's name, whatever its address. Every message has its own number.
 	Sent(from, to env.Endpoint, message *api.Message, number uint64)
 	// Delivered: a frame reaches a running host. If the sender is a client, from is the name of its
-	// connection. number is that of the message.
+	// connection. number is the message id that was passed to Sent.
 	Delivered(from, to env.Endpoint, frame []byte, number uint64)
-	// DroppedByCut: a cut drops a message, or breaks a connection, between two hosts.
+	// DroppedByCut: a network partition between two hosts drops a message or breaks a connection.
 	DroppedByCut(from, to env.Endpoint)
 }
 

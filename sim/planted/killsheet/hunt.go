@@ -18,8 +18,8 @@ type hunt struct {
 	simulator string
 	jobs      int
 	plans     []string // arguments that choose the plans; without them each seed draws its own
-	// blackBox: the clients' history alone must show the bug. Any failure then counts as finding
-	// the bug, except the unspecific ones in the list nameless.
+	// blackBox is set if the clients' history alone must reveal the bug. Any failure then counts as
+	// finding the bug, except unspecific ones such as a panic or a hang.
 	blackBox bool
 	// verdicts are the names of the verdicts that show the bug, if blackBox is not set.
 	verdicts []string
@@ -102,7 +102,8 @@ func (h *hunt) seedsFrom(ctx context.Context, from, to uint64) ([]outcome, error
 	return outcomes, nil
 }
 
-// take evaluates a seed's outcome. The bug is found if the seed failed with an expected verdict.
+// take records the outcome of one seed. The seed has found the bug if it failed in a way that the
+// bug is expected to cause; other failures are counted in h.missed.
 func (h *hunt) take(o *outcome) {
 	if h.found() || o.Verdict != "fail" {
 		return
@@ -122,7 +123,8 @@ func (h *hunt) isExpectedVerdict(name string) bool {
 	return slices.Contains(h.verdicts, name)
 }
 
-// String returns the part of a printed line that shows the result of the hunt.
+// String formats the result as table columns: the seed that found the bug, the number of seeds
+// tried, the CPU seconds, and the name of the failure.
 func (h *hunt) String() string {
 	seed, verdict := "-", "NOT FOUND"
 	if h.found() {
