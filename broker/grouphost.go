@@ -58,8 +58,8 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	}
 }
 
-// CopyFromAny implements replica.Copier. If the log of the meta group is damaged, the node does not
-// know the cluster's nodes. It then asks the nodes from which it receives messages.
+// CopyFromAny implements replica.Copier. It requests a range of a segment from another node that
+// may have the log. Each attempt goes to the next such node.
 func (h *groupHost) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
 	peers := h.directory.holders(id)
 	if len(peers) == 0 {

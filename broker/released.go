@@ -12,44 +12,44 @@ import (
 
 // Changed implements replica.Host.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) Changed(r *replica.Replica) { n.host.Changed(r) }
 
-// CopyFrom does what CopyFrom of replica.Copier does.
+// CopyFrom requests a range of a segment from the given replica.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) CopyFrom(group api.GroupID, from api.ReplicaID, file api.Index, position int64, length int, done func([]byte, error)) {
 	n.host.CopyFrom(group, from, file, position, length, done)
 }
 
-// CopyFromAny does what CopyFromAny of replica.Copier does.
+// CopyFromAny requests a range of a segment from any other replica.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) CopyFromAny(id api.GroupID, attempt int, segment api.Index, position int64, length int, done func([]byte, error)) {
 	n.host.CopyFromAny(id, attempt, segment, position, length, done)
 }
 
 // Dirty implements replica.Host.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) Dirty(r *replica.Replica) { n.host.Dirty(r) }
 
-// LogLost does what LogLost of replica.Copier does.
+// LogLost reports that no other replica can repair a damaged log.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) LogLost(id api.GroupID) { n.host.LogLost(id) }
 
-// Pause does what RetryLater of replica.Copier does.
+// Pause calls the function then after a backoff, as replica.Copier.RetryLater does.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) Pause(times int, then func()) { n.host.RetryLater(times, then) }
 
 // Transmit implements replica.Host.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) Transmit(group api.GroupID, m *raftpb.Message) { n.host.Transmit(group, m) }
 
 // Waits is equivalent to replica.Copier.NeedsLog.
 //
-// Deprecated: only replicas call it.
+// Deprecated: it is internal to the node, and programs have no need for it.
 func (n *Node) Waits(id api.GroupID) bool { return n.host.NeedsLog(id) }

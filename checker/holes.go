@@ -115,13 +115,13 @@ type tiler struct {
 	// invocation. The first used[c] batches of queues[c] have been placed.
 	queues [][]int
 	used   []int
-	// What the history shows about the log end offset (LEO). For each offset o:
-	// above[o] is the index of the earliest event by which LEO > o was certain.
-	// below[o] is the index of the latest invocation of a read that found LEO <= o.
-	// most[o] is the smallest offset m for which some read found o <= LEO <= m.
+	// below[o] and above[o] are positions in the history between which offset o was written: the
+	// last start of a read that did not find it yet, and the first event that proves that it exists.
 	above []histories.Index
 	below []histories.Index
-	most  []api.Offset
+	// most[o] limits where a batch that crosses offset o may end. Some read has shown that the log
+	// once ended between o and most[o], and a log never ends inside a batch.
+	most []api.Offset
 	// dead has the states from which the search found no solution. A state is the content of
 	// t.used, as text.
 	dead  map[string]struct{}

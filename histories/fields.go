@@ -106,7 +106,8 @@ var code = field{
 	get:  getCode,
 }
 
-// JSON fields of a Note: an event that no client saw, such as a fault.
+// JSON fields of a Note: an event that is neither a request nor a response, such as a fault or a
+// member's new assignment.
 var (
 	faultName     = text("name", func(e *Event) *string { return &e.Note.Name })
 	target        = text("target", func(e *Event) *string { return &e.Note.Target })

@@ -9,7 +9,8 @@ import (
 
 // Request is a request about consumer groups.
 type Request struct {
-	// Topic is the topic that stores the consumer groups, as the request names it.
+	// Topic is the client's reference to the topic __groups. The node resolves it like any other
+	// topic, to find the shard.
 	Topic *api.TopicRef
 	// Partition is the partition of Topic that the request is for. Named is true if the request is
 	// about a single consumer group; its name, Group, then determines the partition instead.

@@ -46,7 +46,8 @@ func everyKind() []*api.Request {
 	}
 }
 
-// The fields of a user that putUser makes, in hexadecimal.
+// The encoded salts and keys of the test's credentials 1 to 3, in hexadecimal, each after a length
+// byte. decoy is the cluster's key for inventing the salts of users that do not exist.
 var (
 	salt1, salt2, salt3 = "08" + strings.Repeat("01", 8), "08" + strings.Repeat("02", 8), "08" + strings.Repeat("03", 8)
 	key1, key2, key3    = "20" + strings.Repeat("01", 32), "20" + strings.Repeat("02", 32), "20" + strings.Repeat("03", 32)

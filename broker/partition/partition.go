@@ -6,6 +6,9 @@
 // It decides from the command and the state alone, so every replica decides the same. It never
 // holds a record, reads a clock or answers a request.
 //
+// Retention uses the age of the log as its clock: the milliseconds since the log began. The leader
+// measures the age and puts it into each produce, or into an age command if no records come.
+//
 // A command begins with the head that package command describes. What follows depends on its kind:
 //
 //	1 produce   uvarint  age of the log, as the leader measured it
@@ -42,9 +45,8 @@
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
 //
-// The age of the log is the time since it began, which retention uses as its clock. A span is a run
-// of consecutive batches. "Level" is the cluster level (api.Level). Package codec defines the
-// encodings. Equal states give equal bytes.
+// A span is a run of consecutive batches. "Level" is the cluster level (api.Level). Package codec
+// defines the encodings. Equal states give equal bytes.
 package partition
 
 import (

@@ -4,7 +4,7 @@
 // A comment on the line of a finding, or on the line above, allows the finding. It must give a
 // reason:
 //
-//	//detvet:allow maporder the counts are summed, which any order does alike
+//	//detvet:allow maporder the sum is the same in any order
 //
 // If there is no finding to allow, the comment itself is a finding.
 package rules
