@@ -13,6 +13,8 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
@@ -100,6 +102,9 @@ func details(m protoreflect.Message) string {
 	return " (" + text + ")"
 }
 
+// offsetFields are the fields that are shown even if they are 0, because 0 is a valid offset.
+var offsetFields = map[string]bool{"before": true, "log start": true, "offset": true}
+
 // fieldsOf returns the fields of a message that are set, each with its name. It leaves out bytes,
 // such as tokens.
 func fieldsOf(m protoreflect.Message) (list []string) {
@@ -108,7 +113,9 @@ func fieldsOf(m protoreflect.Message) (list []string) {
 		f := fields.Get(i)
 		name, value := strings.ReplaceAll(string(f.Name()), "_", " "), m.Get(f)
 		switch {
-		case !m.Has(f) || f.Kind() == protoreflect.BytesKind || f.IsMap():
+		case !m.Has(f) && !offsetFields[name] || f.Kind() == protoreflect.BytesKind || f.IsMap():
+		case f.IsList() && name == "offsets" && f.Message() != nil && value.List().Len() == 1:
+			list = append(list, fieldsOf(value.List().Get(0).Message())...)
 		case f.IsList():
 			list = append(list, fmt.Sprintf("%s: %d", name, value.List().Len()))
 		case f.Message() != nil:
@@ -158,6 +165,8 @@ func sequenceOf(data []byte) string {
 		return ""
 	case b.Producer == 0:
 		return ", without a producer id"
+	case b.Epoch > 0:
+		return fmt.Sprintf(", sequence %d of producer %d in epoch %d", b.Sequence, b.Producer, b.Epoch)
 	default:
 		return fmt.Sprintf(", sequence %d of producer %d", b.Sequence, b.Producer)
 	}
@@ -252,8 +261,17 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 	if len(p.Values) > 0 {
 		p.Text += " with " + Records(p.Values)
 	}
+	for _, e := range list {
+		in := codec.NewReader(e.GetData())
+		if head, ok := command.Read(in); ok && head.Kind == command.KindLevel && e.GetType() == raftpb.EntryNormal {
+			p.Text += fmt.Sprintf(" (%s %d)", RaisesLevel, in.Uvarint())
+		}
+	}
 	return p
 }
+
+// RaisesLevel occurs in Part.Text if one of the entries raises the level of its raft group.
+const RaisesLevel = "raising the log's level to"
 
 // records says what record batches contain.
 func (r *reader) records(batches []byte) Part {

@@ -34,6 +34,8 @@ func (v *valuer) choose(until env.Time) []Line {
 	}
 	if last >= 0 {
 		found = found[:last+1]
+	} else if n := len(found); n > 0 && !v.about.stuck && r.Events[found[n-1].event].At == until {
+		last = n - 1 // a check between two events found the failure
 	}
 	var lines []Line
 	for i, c := range found {

@@ -59,6 +59,11 @@ func TestLines(t *testing.T) {
 		{"n1", slices.Concat(write, crash), "not synced when it next loses power", "calls write"},
 		{"n1", slices.Concat(write, synced, crash), "41 bytes of unsynced data", "address"},
 		{"n1", slices.Concat(noted("n1", "bit-flip at byte 1"), noted("n1", "bit-flip at byte 2")), "byte 2 (and 1 more like it)", "byte 1"},
+		{strings.Repeat("word ", 20) + "next", crash, "word\nnext", "word next"},
+		{"n1", noted("n1", testbed.NodeStopped+": why"), "n1 stops with an error: why", testbed.NodeStopped},
+		{"the level of group 3", script{{Host: "n2", Kind: recording.Wrote, Parts: []recording.Part{
+			{Partition: "log/2", Text: recording.RaisesLevel},
+		}}}, "n2 writes " + recording.RaisesLevel, "its disk"},
 		{"user2", asked("admin", "delete user (name user2)", "delete user: done"), "delete user (name user2) -> done", "sends"},
 		{"group 3", slices.Concat(
 			noted("n2", "node serves: node 3 of cluster a"), crash,

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -28,8 +29,8 @@ func (v *valuer) ownership(e *recording.Event) (string, int) {
 	text, worth := member(e.Host, n), v.ofGroups()
 	switch n.Op {
 	case histories.Assigned:
-		text += v.otherReaders(e.Host)
-		v.reading[e.Host] = true
+		text += v.otherReaders(e.Host, e.At)
+		v.reading[e.Host], v.memberOn[e.Host] = true, int64(n.Member)
 	case histories.Processed:
 		worth = min(worth, some)
 	default:
@@ -52,7 +53,7 @@ func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int)
 	switch p.Text {
 	case recording.Keeps:
 		delete(v.assigned, link{e.Peer, e.Host}) // so the member's next release counts as a change
-		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, v.otherReaders(e.Peer)), v.ofGroups()
+		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, v.otherReaders(e.Peer, e.At)), v.ofGroups()
 	case recording.Gives:
 		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
 	}
@@ -60,9 +61,15 @@ func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int)
 }
 
 // otherReaders names the members that still read the failure's partition, except the given one.
-func (v *valuer) otherReaders(host string) (text string) {
+func (v *valuer) otherReaders(host string, now env.Time) (text string) {
 	for _, other := range slices.Sorted(maps.Keys(v.reading)) {
-		if other != host {
+		s := v.lastSessions[v.memberOn[other]]
+		expired := s.timeout > 0 && v.recording.Events[s.renewed].At+s.timeout < now
+		switch {
+		case other == host, expired && other == rogue: // the rogue never reports a lost partition
+		case expired:
+			text += fmt.Sprintf("; %s has not given it up, but its session has run out", other)
+		default:
 			text += fmt.Sprintf("; %s has not given it up", other)
 		}
 	}

@@ -57,6 +57,8 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 		return text, aLot
 	case begins("leadership of partitions changed"):
 		return "", 0 // omitted: each partition has a more detailed event of its own
+	case begins(testbed.NodeStopped) && v.about.names(e.Host) && e.At == v.recording.Events[v.end-1].At:
+		return shorten(e.Host + " stops with an error" + strings.TrimPrefix(e.Text, testbed.NodeStopped)), most
 	case begins(testbed.NodeStopped):
 		return "", 0 // omitted: the event for the end of the process has the same text
 	case begins(testbed.NodeServes) && e.At < v.recording.Events[v.end-1].At:

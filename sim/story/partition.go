@@ -8,8 +8,8 @@ import (
 )
 
 // background describes an event in the failure's partition, if the failure is about no single
-// record: an acknowledgement, a segment copy, a deletion or a vote. It also returns the event's
-// relevance score.
+// record: an acknowledgement, a segment copy, a deletion, a new level or a vote. It also returns
+// the event's relevance score.
 func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
 	case e.Text == "produce answered" && p.Offset >= 0 && !v.about.replicas:
@@ -18,6 +18,12 @@ func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int)
 		return v.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
 	case strings.HasPrefix(e.Text, "delete records: done"):
 		return fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, e.Text), some
+	case v.about.levels && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.RaisesLevel):
+		who := e.Host
+		if s := v.replicas[e.Host]; s != nil {
+			who += ", as " + s.Role + ","
+		}
+		return v.once(most, fmt.Sprintf("%s writes %s to %s", who, p.Text, p.Partition))
 	case v.about.votes && strings.Contains(p.Text, "vote"):
 		return v.vote(e, p)
 	}

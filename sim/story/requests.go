@@ -3,6 +3,7 @@ package story
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,9 @@ func (v *valuer) exchange(e *recording.Event) (string, int) {
 	}
 	worth := 0
 	if q.Host == rogue && v.about.names(rogue) && !v.about.stuck {
+		if v.ofOtherMember(e) {
+			return "", 0
+		}
 		worth = aLot
 	} else if succeeded(e) {
 		worth = v.ofChange(q)
@@ -58,12 +62,21 @@ func (v *valuer) exchange(e *recording.Event) (string, int) {
 	return shorten(fmt.Sprintf("%s asks %s: %s -> %s", q.Host, e.Host, request, answer)), worth
 }
 
+// ofOtherMember reports whether the failure is about the session of certain members, and neither a
+// message nor its request mentions one of them.
+func (v *valuer) ofOtherMember(e *recording.Event) bool {
+	named := func(m *recording.Event) bool {
+		return m != nil && slices.Contains(v.about.memberIDs, "member "+field(m, "member"))
+	}
+	return len(v.about.memberIDs) > 0 && strings.Contains(v.story.Detail, "session") && !named(e) && !named(v.requests[e.Answers])
+}
+
 // incarnation matches the suffix of a partition name, such as ".1/0" in "orders.1/0". The optional
 // ".1" distinguishes topics created under the same name, and "/0" is the partition.
 var incarnation = regexp.MustCompile(`(\.\d+)?/\d+$`)
 
-// ofChange returns the relevance score of a successful request that changes users, topics or
-// replicas. It is 0 for other requests.
+// ofChange returns the relevance score of a successful request that changes users, topics,
+// replicas or a log start. It is 0 for other requests.
 func (v *valuer) ofChange(q *recording.Event) int {
 	partition := v.story.Partition
 	ofTopic := partition != "" && field(q, "name") == incarnation.ReplaceAllString(partition, "")
@@ -78,6 +91,10 @@ func (v *valuer) ofChange(q *recording.Event) int {
 	case "move replica", "elect leader":
 		if ofTopic && strings.HasSuffix(partition, fmt.Sprintf("/%d", number(q, "partition"))) {
 			return aLot
+		}
+	case "delete records":
+		if len(q.Parts) > 0 && q.Parts[0].Partition == partition && v.story.Record < 0 && !v.about.replicas {
+			return some
 		}
 	case "replica changed":
 		if v.about.replicas && v.recording.Partition(api.GroupID(number(q, "group"))) == partition {
@@ -100,6 +117,10 @@ func (v *valuer) message(e *recording.Event) (string, int) {
 		return "", 0
 	case v.about.addresses && strings.HasPrefix(e.Text, "update node ("):
 		return v.once(most, fmt.Sprintf("%s announces %s as revision %d of the address of node %d", e.Host, field(e, "address"), number(e, "revision"), number(e, "node id")))
+	case e.At < v.recording.Ready && v.recording.Ready < v.recording.Events[v.end-1].At:
+		return "", 0 // omitted: the cluster's start-up, which went well
+	case v.ofOtherMember(e) && (e.Host == rogue || e.Peer == rogue):
+		return "", 0
 	case !v.about.names(e.Peer), len(e.Parts) > 0 && v.story.Partition != "" && e.Parts[0].Partition != v.story.Partition:
 		return "", 0
 	case kindOf(e) == "ping" && (e.Text == "ping" || succeeded(e)), kindOf(e) == "metadata" && succeeded(e), kindOf(e) == "update node":

@@ -65,6 +65,9 @@ func (v *valuer) lastHeartbeats(events []recording.Event) (found []candidate) {
 			continue
 		}
 		e := &events[s.renewed]
+		if !named && len(v.about.memberIDs) > 0 && e.At+s.timeout+recent < events[len(events)-1].At {
+			continue // this member is long gone, and the failure is about others
+		}
 		text := fmt.Sprintf("%s (member %d) last renews its session, at %s, and holds %s", e.Peer, id, e.Host, held(e))
 		worth := some
 		if s.timeout > 0 && e.At+s.timeout < events[len(events)-1].At && !s.ended {

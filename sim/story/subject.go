@@ -24,6 +24,8 @@ type subject struct {
 	// These flags say whether the message is about, respectively, a consumer group, an election, a
 	// partition's replica set, node addresses, or disk syncs.
 	members, votes, replicas, addresses, syncs bool
+	// levels: the message is about cluster levels.
+	levels bool
 	// stuck: the failure is that something did not happen.
 	stuck bool
 }
@@ -56,6 +58,7 @@ func (n namer) subject(name, message string) subject {
 		replicas:  ofReplicas.MatchString(message), addresses: ofAddresses.MatchString(message),
 		syncs: strings.Contains(message, "synced"), stuck: name == string(testbed.Stuck) || strings.Contains(message, "ms after the heal"),
 	}
+	about.levels = strings.Contains(message, "level")
 	about.votes = ofVotes.MatchString(message) && !about.replicas
 	if name == "unbalanced" { // its message names a partition only as an example
 		about.partition, about.votes = "", false

@@ -34,6 +34,12 @@ type valuer struct {
 	requests map[uint64]*recording.Event
 	// lastUser is the user that an operator changed last.
 	lastUser string
+	// rival is another record that was acknowledged at the failure's offset; see findRival.
+	rival histories.Value
+	// lastSessions has the session of each member at the end of the run, and memberOn has the id
+	// under which each host last began to read.
+	lastSessions map[int64]session
+	memberOn     map[string]int64
 	// struck lists the injected faults among the events seen so far.
 	struck []candidate
 
@@ -78,6 +84,7 @@ func newValuer(r *recording.Recording, h *histories.History, s *Story, about sub
 			v.arrived[e.Message] = true
 		}
 	}
+	v.rival, v.lastSessions, v.memberOn = v.findRival(), v.sessions(r.Events), make(map[string]int64)
 	return v
 }
 
@@ -138,6 +145,9 @@ func (v *valuer) value(i int) (string, int) {
 		return v.circumstances(i), 2 * most
 	}
 	if text, worth := v.exchange(e); worth > 0 {
+		return text, worth
+	}
+	if text, worth := v.otherProduce(e); worth > 0 {
 		return text, worth
 	}
 	for i := range e.Parts {

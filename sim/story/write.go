@@ -16,7 +16,7 @@ func (s *Story) Write(w io.Writer) error {
 	}
 	fmt.Fprintf(&b, "%s\n%s\n", verdict, s.Headline)
 	if s.Detail != "" {
-		fmt.Fprintf(&b, "%s\n", s.Detail)
+		fmt.Fprintf(&b, "%s\n", wrap(s.Detail))
 	}
 	fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
 	if s.FaultsTitle != "" {
@@ -32,7 +32,7 @@ func (s *Story) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "    %s\n", function)
 	}
 	if s.Also != "" {
-		fmt.Fprintf(&b, "\n%s\n", s.Also)
+		fmt.Fprintf(&b, "\n%s\n", wrap(s.Also))
 	}
 	if s.LookAt != "" {
 		fmt.Fprintf(&b, "\nThe cause is often here: %s.\n", s.LookAt)
@@ -66,4 +66,20 @@ func millis(micros int64) string {
 		sign, tenths = "-", -tenths
 	}
 	return fmt.Sprintf("%s%d.%d ms", sign, tenths/10, tenths%10)
+}
+
+// columns is the width at which findings are wrapped.
+const columns = 100
+
+// wrap breaks a text into lines at its spaces. A word that is longer than a line stays whole.
+func wrap(text string) string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= columns {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
