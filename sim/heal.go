@@ -65,7 +65,8 @@ func (r *run) awaitBalance() {
 	}
 	for restless := true; restless && !r.Over(); {
 		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && r.convergence.Unbalanced() == "" }) {
-			r.Fail(Unbalanced, "%d ms after all was well: %s", r.Plan.Liveness, cmp.Or(r.convergence.Unbalanced(), r.convergence.Explain()))
+			r.Fail(Unbalanced, "%d ms after all was well: %s. %s",
+				r.Plan.Liveness, cmp.Or(r.convergence.Unbalanced(), r.convergence.Explain()), r.convergence.Leaders())
 			return
 		}
 		r.LogEvent("", "leaders are balanced")
@@ -75,8 +76,8 @@ func (r *run) awaitBalance() {
 		// sync of the file reports the error. An election after such a stop is expected, so the
 		// loop starts over.
 		if restless && r.Counts.Marks[testbed.NodeStopped] == failures {
-			r.Fail(Restless, "%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced",
-				r.elected, r.election.Group, r.election.Term)
+			r.Fail(Restless, "%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced. %s",
+				r.elected, r.election.Group, r.election.Term, r.convergence.Leaders())
 		}
 	}
 }

@@ -49,7 +49,11 @@ func (a *audit) describeLag() string {
 		if committed == histories.NoOffset {
 			progress = "has no commit"
 		}
-		member, state := ownerOf(members, consumergroup.Partition{Topic: run.SharedTopic(), Number: api.Partition(p)})
+		partition := consumergroup.Partition{Topic: run.SharedTopic(), Number: api.Partition(p)}
+		member, state := ownerOf(members, partition)
+		if next := uint64(run.Oracle.Assignee(plan.GroupName, partition)); next != 0 && next != member {
+			state += fmt.Sprintf("; it is assigned to member %d, but not granted to it", next)
+		}
 		partitions = append(partitions, fmt.Sprintf("partition %d of %s ends at offset %d, %s, and %s", p, run.Plan.Workload.Topic, end, progress, state))
 		if text := c.describeMember(member); member != 0 && !slices.Contains(owners, text) {
 			owners = append(owners, text)

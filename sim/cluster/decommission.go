@@ -27,6 +27,9 @@ type decommission struct {
 	spareAdded bool
 	// blocked is the last reason why the drain could not continue.
 	blocked string
+	// asked describes the latest request. answer is the outcome of the latest one that has ended.
+	asked  string
+	answer core.Result
 	// done: the node is out of the cluster. step keeps running, because a delayed join request may
 	// register the node again.
 	done bool
@@ -60,6 +63,44 @@ func (c *Cluster) StillLeaving() string {
 		}
 	}
 	return ""
+}
+
+// ExplainLeaving says what the removal of the node in StillLeaving waits for. The text is "" or
+// begins with ". ", so that it can be appended to a failure message.
+func (c *Cluster) ExplainLeaving() string {
+	for _, d := range c.decommissions {
+		if !d.done {
+			return d.explain()
+		}
+	}
+	return ""
+}
+
+func (d *decommission) explain() string {
+	state := "is down"
+	if d.node.retired {
+		state = "is down for good"
+	} else if d.node.Host.Up() {
+		state = "is running"
+	}
+	text := fmt.Sprintf(". %s %s", d.node.Host.Name, state)
+	if held := d.cluster.run.Oracle.Meta().ReplicasOn(d.id); len(held) > 0 {
+		text += fmt.Sprintf(". The operator waits for its replicas to move away (%d left), first that of group %d", len(held), held[0].Group)
+		for _, r := range held[0].Replicas {
+			if r.Removing {
+				text += fmt.Sprintf(", where %s is being removed", d.cluster.NameOf(r.Node))
+			} else if r.Adding {
+				text += fmt.Sprintf(", where %s is being added", d.cluster.NameOf(r.Node))
+			}
+		}
+	}
+	switch {
+	case d.asked == "":
+		return text
+	case d.answer.Err != nil:
+		return fmt.Sprintf("%s. The operator last %s; its last answer was %v", text, d.asked, d.answer.Err)
+	}
+	return fmt.Sprintf("%s. The operator last %s, and got no error", text, d.asked)
 }
 
 // HasLostData reports whether the node has lost or damaged data, and other nodes have not taken
@@ -150,6 +191,7 @@ func (d *decommission) step() {
 	case len(held) > 0:
 		d.drain()
 	case !m.Node(d.id).Removing:
+		d.asked = "asked to remove the node"
 		d.request(func(c *core.Client, done func(core.Result)) { c.RemoveNode(d.id, testbed.AdminTimeout, done) })
 	}
 	d.cluster.run.World.Agenda.After(StepPause, d.step)
@@ -180,7 +222,9 @@ func (d *decommission) handleRemovedNode() {
 func (d *decommission) drain() {
 	d.request(func(c *core.Client, done func(core.Result)) {
 		c.Metadata(&api.MetadataRequest{Linearizable: true}, testbed.AdminTimeout, func(result core.Result) {
+			d.asked = "asked for metadata, from which core.PlanDrain planned no move"
 			if result.Err != nil {
+				d.asked = "asked for metadata"
 				done(result)
 				return
 			}
@@ -194,6 +238,7 @@ func (d *decommission) drain() {
 				done(result) // the moves are under way
 			default:
 				m := moves[0]
+				d.asked = "asked to move a replica away"
 				c.MoveReplica(m.Topic, api.Partition(m.Partition), api.NodeID(m.From), api.NodeID(m.To), testbed.AdminTimeout, done)
 			}
 		})
@@ -212,6 +257,6 @@ func (d *decommission) addSpare() {
 func (d *decommission) request(call func(*core.Client, func(core.Result))) {
 	d.busy = true
 	d.cluster.admin.Do(func(c *core.Client) {
-		call(c, func(core.Result) { d.busy = false })
+		call(c, func(result core.Result) { d.busy, d.answer = false, result })
 	})
 }

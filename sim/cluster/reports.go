@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -112,9 +113,22 @@ func (r *reports) checkLag(b *broker.Node) {
 	}
 	for _, g := range b.ConsumerGroups() {
 		if g.Lag > there {
-			r.run.Fail(PhantomLag, "%s says that group %q is behind by %d records, but all its partitions hold only %d", r.host.Name, g.Group, g.Lag, there)
+			r.run.Fail(PhantomLag, "%s says that group %q is behind by %d records, but all its partitions hold only %d%s",
+				r.host.Name, g.Group, g.Lag, there, r.describeOffsets(b, g.Group))
 		}
 	}
+}
+
+// describeOffsets lists a group's committed offsets, each with the bounds of the node's log.
+func (r *reports) describeOffsets(b *broker.Node, group string) (text string) {
+	for _, o := range r.run.Oracle.CommittedOffsets(group) {
+		for _, p := range b.Partitions() {
+			if t := r.run.Oracle.Meta().TopicByName(p.Topic); t != nil && t.ID == o.Partition.Topic && p.Partition == o.Partition.Number {
+				text += fmt.Sprintf("; %s/%d is committed up to %d, starts at %d and ends at %d", p.Topic, p.Partition, o.Offset, p.LogStart, p.LogEnd)
+			}
+		}
+	}
+	return text
 }
 
 // checkCopyRate counts a request for length bytes of another node's segment, and fails the run if

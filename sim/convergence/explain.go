@@ -11,7 +11,7 @@ import (
 // state of the first raft group that has not recovered. It is slower than c.Missing, so it is meant
 // for a run that has failed.
 func (c *Check) Explain() string {
-	text, all := c.Missing(), c.replicas()
+	text, all := c.Missing()+c.cluster.ExplainLeaving(), c.replicas()
 	for _, id := range c.wantedGroups() {
 		what := c.missingInGroup(id, all[id])
 		if _, _, known := c.run.Oracle.Conf(id); what == "" || !known {
@@ -71,4 +71,23 @@ func progress(replicas []replica) string {
 		all = append(all, text)
 	}
 	return "Entries applied: " + strings.Join(all, ", ")
+}
+
+// Leaders says how many partitions prefer each node as their leader, and how many it leads.
+func (c *Check) Leaders() string {
+	m := c.run.Oracle.Meta()
+	var all []string
+	for _, n := range m.Nodes() {
+		held, preferred, led := m.ReplicasOn(n.ID), 0, 0
+		for _, p := range held {
+			if p.Replicas[0].Node == n.ID {
+				preferred++
+			}
+			if host, _, ok := c.run.Oracle.Leader(p.Group); len(p.Replicas) == 1 || ok && c.cluster.Named(host).MemberID() == n.ID {
+				led++
+			}
+		}
+		all = append(all, fmt.Sprintf("%s is preferred in %d and leader in %d of %d", c.cluster.NameOf(n.ID), preferred, led, len(held)))
+	}
+	return "Partitions by node: " + strings.Join(all, "; ")
 }

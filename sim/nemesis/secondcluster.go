@@ -38,6 +38,9 @@ type secondNode struct {
 	broker *broker.Node
 	// knowsFirst: a node of the first cluster has sent a message to this node.
 	knowsFirst bool
+	// heardFrom sent the first such message, which arrived at heardAt.
+	heardFrom env.Endpoint
+	heardAt   env.Time
 	// isolation is the id of a network cut that lasts until knowsFirst is set. The cut keeps away
 	// the nodes and clients that do not know the first cluster's id yet, because they could not
 	// tell that this node belongs to the wrong cluster.
@@ -107,8 +110,8 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a request for cluster %s, but belongs to cluster %s",
 			s.host.Name, s.host.Address, named, own)
 	case s.knowsFirst:
-		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a client's request, but must refuse it, because it has heard from the first cluster",
-			s.host.Name, s.host.Address)
+		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a client's request, but must refuse it, because it has heard from the first cluster: from %s, %d ms ago",
+			s.host.Name, s.host.Address, s.heardFrom, (c.run.World.Agenda.Now()-s.heardAt)/env.Millisecond)
 	}
 }
 
@@ -120,7 +123,7 @@ func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 			continue
 		}
 		if m, err := api.DecodeFrame(frame); err == nil && m.GetPeer() != nil && !s.knowsFirst {
-			s.knowsFirst = true
+			s.knowsFirst, s.heardFrom, s.heardAt = true, from, c.run.World.Agenda.Now()
 			c.run.World.HealFault(s.isolation)
 			c.run.World.Agenda.After(newClientPause, func() { c.startNewClient(s) })
 		}

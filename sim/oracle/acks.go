@@ -146,8 +146,7 @@ func (t *ackTracker) checkAck(a *ack) {
 		return
 	}
 	if f := &g.at(index).frame; f.Base != a.offset || !sameBatch(f.Data, a.batch) {
-		t.fail(AckMismatch, "%s acknowledges offset %d of group %d, and entry %d there holds another batch, from offset %d",
-			a.from, a.offset, g.id, index, f.Base)
+		t.fail(AckMismatch, "%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
 	var tried *raftpb.ConfState

@@ -48,6 +48,9 @@ func (l *logs) checkBound(leader *host, g *group, index api.Index, data []byte) 
 		}
 	}
 	if int64(len(data)) > most {
-		l.fail(BatchTooLarge, "%s: entry %d of group %d is a batch of %d bytes, and topic %s allows %d", leader.name, index, g.id, len(data), p.Topic.Name, most)
+		last := bounds[len(bounds)-1]
+		l.fail(BatchTooLarge, "%s: entry %d of group %d is a batch of %d bytes, and topic %s allows %d. "+
+			"Its max.message.bytes became %d in meta's entry %d, %d ms ago, and %s has applied meta up to %d",
+			leader.name, index, g.id, len(data), p.Topic.Name, most, last.bytes, last.index, millis(l.world.Now()-last.from), leader.name, heard)
 	}
 }

@@ -49,7 +49,8 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	case fingerprint(v.State) != g.state(v.Applied):
 		o.fail(LiveReplay, "%s: the state of replica %d of group %d after entry %d does not follow from the log: %s. %s",
 			h.name, v.Replica, v.Group, v.Applied,
-			stateDifference(g.id, labelled{"in memory", v.State}, labelled{"by the log", g.stateAfter(v.Applied)}), o.origin(h, g.id))
+			stateDifference(g.id, labelled{"in memory", v.State}, labelled{"by the log", g.stateAfter(v.Applied)}),
+			o.origin(h, g.id)+g.lostBySaving())
 	case !sameConf(v.Conf, g.conf(v.Applied)):
 		o.fail(ConfMismatch, "%s: replica %d of group %d after entry %d has %s, but by the log it has %s. %s",
 			h.name, v.Replica, v.Group, v.Applied, g.confNames(v.Conf), g.confNames(g.conf(v.Applied)), o.origin(h, g.id))

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // mostDifferences is the maximum number of differing state fields listed in a failure message.
-const mostDifferences = 3
+const mostDifferences = 8
 
 // labelled is a saved state of a state machine. Its label says whose it is, such as "in memory".
 type labelled struct {
@@ -42,10 +43,28 @@ func stateDifference(id api.GroupID, a, b labelled) string {
 			len(a.data), a.label, len(b.data), b.label, firstDifference(a.data, b.data))
 	case len(all) == 0:
 		return orderDifference(a.label, x, b.label, y)
-	case len(all) > mostDifferences:
-		all = append(all[:mostDifferences], fmt.Sprintf("%d fields differ in all", len(all)))
 	}
-	return strings.Join(all, "; ")
+	shown := oneOfEachKind(all)
+	if len(shown) < len(all) {
+		shown = append(shown, fmt.Sprintf("%d fields differ in all", len(all)))
+	}
+	return strings.Join(shown, "; ")
+}
+
+// incidental matches what differences of one kind do not share: numbers, values, and the single
+// fields of a clock, a retention span or a remembered batch, which change together.
+var incidental = regexp.MustCompile(`^.*? of (the log's clock|retention span|remembered batch).*|\d+| is .*`)
+
+// oneOfEachKind returns the first difference of each kind, and at most mostDifferences.
+func oneOfEachKind(all []string) (shown []string) {
+	seen := make(map[string]bool)
+	for _, text := range all {
+		if kind := incidental.ReplaceAllString(text, "$1"); !seen[kind] && len(shown) < mostDifferences {
+			seen[kind] = true
+			shown = append(shown, text)
+		}
+	}
+	return shown
 }
 
 func valueOf(list []field, name string) (string, bool) {

@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -266,8 +265,8 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		conf = next
 	}
 	if f.Base != base || f.Count != count || (f.Kind == segment.KindRecords) != (count > 0) {
-		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d",
-			h.name, f.Index, g.id, f.Count, f.Base, count, base)
+		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
+			h.name, f.Index, g.id, f.Count, f.Base, count, base, g.lostBySaving())
 	}
 	if count > 0 {
 		g.records = append(g.records, located{base: base, count: count, index: f.Index})
@@ -328,7 +327,8 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 			h.name, g.id, f.Index, f.Term, f.Base, g.term(f.Index), g.nextAfter(f.Index))
 	case fingerprint(st.machine) != g.state(f.Index):
 		l.fail(LiveReplay, "%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
-			stateDifference(g.id, labelled{"in the frame", st.machine}, labelled{"by the log", g.stateAfter(f.Index)}), l.origin(h, g.id))
+			stateDifference(g.id, labelled{"in the frame", st.machine}, labelled{"by the log", g.stateAfter(f.Index)}),
+			l.origin(h, g.id)+g.lostBySaving())
 	case !sameConf(st.conf, g.conf(f.Index)):
 		l.fail(ConfMismatch, "%s: the state frame of group %d at index %d has %s, but by the log it has %s",
 			h.name, g.id, f.Index, g.confNames(st.conf), g.confNames(g.conf(f.Index)))
@@ -359,18 +359,6 @@ func (l *logs) LogStart(id api.GroupID) api.Offset {
 		return start
 	}
 	return 0
-}
-
-// Members returns the members of a consumer group, according to the committed log of its shard.
-func (l *logs) Members(name string) []consumergroup.MemberInfo {
-	for _, id := range l.Groups() {
-		if shard := l.groups[id].machine.groups; shard != nil {
-			if d, ok := shard.Describe(name); ok {
-				return d.Members
-			}
-		}
-	}
-	return nil
 }
 
 // Batches calls a function with every committed batch of records of a group.

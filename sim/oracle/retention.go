@@ -18,6 +18,7 @@ type retained struct {
 	batches []retainedBatch
 	bytes   int64
 	start   api.Offset
+	age     api.Milliseconds // of the log, after the last entry that was checked
 }
 
 type retainedBatch struct {
@@ -59,8 +60,8 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
-		l.fail(AgeLeapt, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago",
-			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond)
+		l.fail(AgeLeapt, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
+			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond, g.clockReadings())
 	}
 	trimmed := isTrim(f.Data)
 	for len(k.batches) > 0 && k.batches[0].end <= p.LogStart() {
@@ -70,7 +71,7 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 			l.fail(GivenUp, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
 		}
 	}
-	k.start = p.LogStart()
+	k.start, k.age = p.LogStart(), p.Age()
 }
 
 // firstSentTime returns the time at which the leader first sent an entry. If the oracle did not see

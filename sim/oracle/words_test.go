@@ -34,3 +34,13 @@ func TestBrokenRetentionRuleComesFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestOneDifferenceOfEachKind(t *testing.T) {
+	all := []string{
+		"the size of retention span 1 is 3", "the last age of retention span 2 is 4ms",
+		"the epoch of producer 1 is 0", "the epoch of producer 2 is missing",
+	}
+	if got := oneOfEachKind(all); len(got) != 2 || got[1] != all[2] {
+		t.Errorf("%q", got)
+	}
+}

@@ -1,0 +1,57 @@
+package oracle
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// shardOf returns the raft group that stores a consumer group, or nil.
+func (l *logs) shardOf(name string) *group {
+	for _, id := range l.Groups() {
+		if g := l.groups[id]; g.machine.groups != nil {
+			if _, ok := g.machine.groups.Describe(name); ok {
+				return g
+			}
+		}
+	}
+	return nil
+}
+
+// Members returns the members of a consumer group, according to the committed log of its shard.
+func (l *logs) Members(name string) []consumergroup.MemberInfo {
+	g := l.shardOf(name)
+	if g == nil {
+		return nil
+	}
+	d, _ := g.machine.groups.Describe(name)
+	return d.Members
+}
+
+// CommittedOffsets returns the offsets of a consumer group, according to the same log as Members.
+func (l *logs) CommittedOffsets(name string) []consumergroup.Offset {
+	if g := l.shardOf(name); g != nil {
+		return g.machine.groups.Offsets(name)
+	}
+	return nil
+}
+
+// Assignee returns the member that the coordinator has chosen for a partition, or 0. The member
+// need not own the partition yet. Assignee is slow, because only the saved state has the answer.
+func (l *logs) Assignee(name string, p consumergroup.Partition) consumergroup.MemberID {
+	g := l.shardOf(name)
+	if g == nil {
+		return 0
+	}
+	list, _ := fields(g.id, g.machine.save()) // the fields before an error are still valid
+	want := fmt.Sprintf("partition %d of topic %d", p.Number, p.Topic)
+	for _, m := range l.Members(name) {
+		for _, f := range list {
+			if f.value == want && strings.HasSuffix(f.name, fmt.Sprintf(" of member %d", m.ID)) {
+				return m.ID
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,90 @@
+package oracle
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/partition"
+)
+
+// describeMismatch names an acknowledged batch and the other batch that an entry holds, and says
+// where the acknowledged one really is.
+func (g *group) describeMismatch(index api.Index, acknowledged []byte) string {
+	f := &g.at(index).frame
+	other, _ := partition.Batch(f.Data) // an entry with offsets is a batch
+	place := "is nowhere in this log"
+	for _, r := range g.records {
+		if sameBatch(g.at(r.index).frame.Data, acknowledged) {
+			place = fmt.Sprintf("really begins at offset %d", r.base)
+		}
+	}
+	return fmt.Sprintf("entry %d there holds the batch (%s) that begins at offset %d. The acknowledged batch (%s) %s",
+		index, batchName(other), f.Base, batchName(acknowledged), place)
+}
+
+// batchName lists the fields by which a leader recognizes the retry of a batch.
+func batchName(data []byte) string {
+	switch b, err := batch.Parse(data); {
+	case err != nil:
+		return "malformed"
+	case b.Producer == 0:
+		return fmt.Sprintf("no producer id, record count %d", b.Count)
+	default:
+		return fmt.Sprintf("producer %d, epoch %d, sequence %d, record count %d", b.Producer, b.Epoch, b.Sequence, b.Count)
+	}
+}
+
+// clockReadings describes the wall clock readings in the last entry and in the command before it,
+// and the log's age before the last entry.
+func (g *group) clockReadings() string {
+	wall := func(index api.Index) (api.Milliseconds, bool) {
+		f := &g.at(index).frame
+		head, ok := command.Read(codec.NewReader(f.Data))
+		return head.Now, ok && f.Type == raftpb.EntryNormal
+	}
+	now, _ := wall(g.last()) // only a command changes the age
+	text := fmt.Sprintf("The leader put this age into the entry when its wall clock read %dms. Before, the age was %d ms", now, g.kept.age)
+	for i := g.last() - 1; i > firstIndex; i-- {
+		if before, ok := wall(i); ok {
+			return fmt.Sprintf("%s, and the wall clock in the previous command read %dms", text, before)
+		}
+	}
+	return text + ", and the log had no clock reading"
+}
+
+// lostBySaving saves and restores the reference state of a partition, and describes the first
+// change that this makes. A comparison of saved states cannot show a field that Save leaves out,
+// because both states lack it. The text is "" or begins with ". ".
+func (g *group) lostBySaving() string {
+	p, restored := g.machine.partition, partition.New(0, 0)
+	if p == nil || restored.Restore(p.Save()) != nil {
+		return ""
+	}
+	before, after := visibleFields(p), visibleFields(restored)
+	for i := range min(len(before), len(after)) {
+		if before[i] != after[i] {
+			return fmt.Sprintf(". Saving and restoring the state changes %s from %s to %s", before[i].name, before[i].value, after[i].value)
+		}
+	}
+	return ""
+}
+
+// visibleFields lists the state of a partition without the help of Save.
+func visibleFields(p *partition.State) []field {
+	list := []field{
+		{"the log start", fmt.Sprint(p.LogStart())},
+		{"the next offset", fmt.Sprint(p.End())},
+		{"the log's age", fmt.Sprint(p.Age())},
+		{"the settings", fmt.Sprintf("%+v", p.Settings())},
+		{"the number of producers", fmt.Sprint(p.KnownProducers())},
+	}
+	for _, one := range p.Producers(p.KnownProducers(), 0) {
+		list = append(list, field{fmt.Sprintf("the epoch of producer %d", one.ID), fmt.Sprint(one.Epoch)})
+	}
+	return list
+}
