@@ -137,6 +137,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	if err != nil {
 		return server.Config{}, err
 	}
+	f.warnIfOpen(log)
 	auth, first, err := f.authentication()
 	if err != nil {
 		return server.Config{}, err
@@ -173,6 +174,13 @@ func (f *serveFlags) credentials() (rpc.Credentials, error) {
 		return rpc.Credentials{}, nil
 	}
 	return rpc.Credentials{}, cli.Usagef("--listen %s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.listen)
+}
+
+// warnIfOpen warns if TLS only encrypts. An operator may think that it keeps strangers out.
+func (f *serveFlags) warnIfOpen(log *slog.Logger) {
+	if f.files.CA == "" && !f.auth && !f.insecure && !isLoopback(f.listen) {
+		log.Warn("the node lets everyone in", "try", "give --tls-ca or --auth, or say --insecure")
+	}
 }
 
 // isWildcard reports whether an address is a wildcard such as 0.0.0.0. A node can listen there,

@@ -201,3 +201,21 @@ func TestServeStopsWhileItWaitsForRoom(t *testing.T) {
 		t.Error("the node goes on")
 	}
 }
+
+func TestWarningOfAnOpenNode(t *testing.T) {
+	for name, change := range map[string]func(*serveFlags){
+		"open":     func(*serveFlags) {},
+		"ca":       func(f *serveFlags) { f.files.CA = "ca.pem" },
+		"auth":     func(f *serveFlags) { f.auth = true },
+		"insecure": func(f *serveFlags) { f.insecure = true },
+		"loopback": func(f *serveFlags) { f.listen = "127.0.0.1:9092" },
+	} {
+		var log strings.Builder
+		f := &serveFlags{listen: "0.0.0.0:9092"}
+		change(f)
+		f.warnIfOpen(slog.New(slog.NewTextHandler(&log, nil)))
+		if strings.Contains(log.String(), "lets everyone in") != (name == "open") {
+			t.Errorf("%s: %q", name, log.String())
+		}
+	}
+}
