@@ -45,7 +45,7 @@ type Options struct {
 	Record bool
 	// Until stops the run this long after the cluster is ready; 0 lets it finish. Events within the
 	// microsecond that begins at Until still happen. Result.Nodes then says what each node was
-	// doing.
+	// doing. If the cluster never becomes ready, Until counts from the start.
 	Until env.Time
 	// Traced is called with each trace event of a node, and with the time; nil for none.
 	Traced func(at env.Time, host string, e trace.Event)
@@ -67,11 +67,15 @@ type run struct {
 
 // Run runs a plan to its end or to the first failure.
 func Run(p *plan.Plan, o Options) *Result {
+	stopsBeforeReady := o.Until > 0 && !becomesReady(p, o.BlackBox)
 	d := tracehash.New(o.Text)
 	r := &run{asked: o}
 	w := world.New(p.Seed, p.Config.Network, d, watcher{r})
 	defer w.Close()
 	r.setUp(p, w, o)
+	if stopsBeforeReady {
+		r.stopAt(o.Until)
+	}
 	for _, phase := range []func(){
 		r.foundCluster, r.injectFaults, r.heal, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention, r.blackout, r.readAll, r.lastRestart,
 	} {
@@ -138,10 +142,24 @@ func (r *run) foundCluster() {
 	r.BeginFaults()
 	r.LogEvent("", "the cluster of %s is ready", nodeCount(r.Plan.Nodes))
 	if r.asked.Until > 0 {
-		last := r.ReadyAt() + r.asked.Until
-		r.World.Agenda.At(last, Moment)
-		r.StopAt = last + env.Microsecond - 1
+		r.stopAt(r.ReadyAt() + r.asked.Until)
 	}
+}
+
+// stopAt ends the run after the microsecond that begins at the given time.
+func (r *run) stopAt(last env.Time) {
+	r.World.Agenda.At(last, Moment)
+	r.StopAt = last + env.Microsecond - 1
+}
+
+// becomesReady founds the plan's cluster in a run of its own, and reports whether that succeeds.
+func becomesReady(p *plan.Plan, blackBox bool) bool {
+	r := &run{}
+	w := world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r})
+	defer w.Close()
+	r.setUp(p, w, Options{BlackBox: blackBox})
+	r.foundCluster()
+	return r.Ready()
 }
 
 func nodeCount(n int) string {

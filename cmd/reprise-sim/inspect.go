@@ -1,6 +1,7 @@
 package main
 
 import (
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -78,7 +79,7 @@ history (JSON Lines). With --out, a page for browsers is written: the story, eve
 as an arrow between clients and nodes, the logs of the replicas, and their state at each
 moment. It is one file that needs no network. If its name ends in .run.gz, the run itself
 is written, which 'inspect' and 'trace' can show again after the code has changed. If it
-ends in .jsonl, the history of the clients is written, also of a run that passes.`,
+ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`,
 		Example: `  reprise-sim inspect --seed 7
   reprise-sim inspect --workload group --seed 7
   reprise-sim inspect failures/seed-7.plan.json --out report.html`,
@@ -166,7 +167,11 @@ func (a *account) write(w io.Writer) error {
 			at := int64(v.At/env.Millisecond) - a.result.Counts.ReadyMillis
 			fmt.Fprintf(&b, "%s at %d ms: %s\n", v.Name, at, v.Message)
 		}
-		b.WriteString("\nWhat happened (milliseconds since the cluster was ready):\n")
+		since := "the cluster was ready"
+		if a.result.Counts.ReadyMillis == 0 {
+			since = "the start"
+		}
+		fmt.Fprintf(&b, "\nWhat happened (milliseconds since %s):\n", since)
 		for _, e := range a.result.Events {
 			fmt.Fprintf(&b, "%10d  %-9s %s\n", e.At, e.Who, e.What)
 		}
@@ -192,12 +197,18 @@ func (a *account) biography(b *strings.Builder) {
 	}
 }
 
-// page writes the file for --out. The suffix chooses the content: the history for .jsonl, the saved
-// run for .run.gz, and otherwise an HTML page. The page of a recorded history has the checker's
-// report in place of the story of a run.
+// page writes the file for --out. The suffix chooses the content: the history for .jsonl and
+// .jsonl.gz, the saved run for .run.gz, and otherwise an HTML page. The page of a recorded history
+// has the checker's report in place of the story of a run.
 func (a *account) page(name string) error {
 	if strings.HasSuffix(name, ".jsonl") {
 		return writeFile(name, a.history.Write)
+	}
+	if strings.HasSuffix(name, ".jsonl.gz") {
+		return writeFile(name, func(w io.Writer) error {
+			packed := gzip.NewWriter(w)
+			return errors.Join(a.history.Write(packed), packed.Close())
+		})
 	}
 	if strings.HasSuffix(name, saved.Suffix) {
 		if a.result == nil {

@@ -67,3 +67,28 @@ func TestSavedRun(t *testing.T) {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }
+
+// If the cluster never becomes ready, the time of --until counts from the start.
+func TestReplayUntilBeforeReady(t *testing.T) {
+	slow := filepath.Join(t.TempDir(), "slow.json")
+	plan := strings.Replace(read(t, kept), `"latency": 333000`, `"latency": 5000000000`, 1)
+	if err := os.WriteFile(slow, []byte(plan), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, stdout, stderr := call("inspect", slow, "--all"); !strings.Contains(stdout, "since the start") {
+		t.Fatalf("the cluster was ready: %s%.500s", stderr, stdout)
+	}
+	_, early, _ := call("replay", slow, "--until", "0.001")
+	_, late, _ := call("replay", slow, "--until", "2000")
+	if strings.Contains(early, "meta is leader") || !strings.Contains(late, "meta is leader") {
+		t.Errorf("%s\n%s", early, late)
+	}
+}
+
+func TestCompressedHistoryOfARun(t *testing.T) {
+	history := filepath.Join(t.TempDir(), "history.jsonl.gz")
+	call("inspect", kept, "--out", history)
+	if _, stdout, stderr := call("check", history); stdout == "" || strings.Contains(stderr, "doctype") || !strings.HasPrefix(read(t, history), "\x1f\x8b") {
+		t.Errorf("%s%s", stdout, stderr)
+	}
+}

@@ -46,6 +46,9 @@ far its log is written, synced, committed and applied.`,
 			if err != nil {
 				return err
 			}
+			if !slices.ContainsFunc(r.Recording.Events, func(e recording.Event) bool { return f.chooses(r.Recording, r.History, &e) }) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "no event of this run matches --partition and --host; leave them out to see its names")
+			}
 			return f.print(cmd.OutOrStdout(), r)
 		},
 	}

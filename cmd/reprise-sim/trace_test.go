@@ -28,6 +28,9 @@ func TestTraceInWords(t *testing.T) {
 			t.Errorf("not asked for: %s", line)
 		}
 	}
+	if _, _, stderr := call("trace", kept, "--partition", "log/99"); !strings.Contains(stderr, "no event of this run matches") {
+		t.Errorf("a partition that the run does not have: %q", stderr)
+	}
 	if code, _, stderr := call("trace", kept, "--from", "2", "--until", "1"); code != cli.Usage || !strings.Contains(stderr, "--until") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
