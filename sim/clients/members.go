@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
@@ -24,6 +25,7 @@ func (c *Clients) addMembers() {
 			c.Group.Assigned(member, p)
 			c.Assigned(one)
 		}
+		config.Closes = func(reason string) { c.run.Recording.Note(one.Host.Name, recording.Closes+reason) }
 		if config.Options.Instance != "" {
 			static = config.Options.Instance
 		} else {

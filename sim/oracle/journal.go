@@ -147,6 +147,8 @@ type image struct {
 	replica api.ReplicaID
 	folder  uint64
 	hard    journal.HardState
+	// earlier is the value of hard before its last update.
+	earlier journal.HardState
 	// forgot: the last update lowered the term, or changed a vote within its term.
 	forgot     bool
 	base       journal.Base
@@ -169,7 +171,7 @@ func (im *image) apply(u *journal.Update) {
 	}
 	if u.Hard != nil {
 		was := im.hard
-		im.hard = *u.Hard
+		im.earlier, im.hard = was, *u.Hard
 		im.forgot = im.hard.Term < was.Term || im.hard.Term == was.Term && was.Vote != 0 && im.hard.Vote != was.Vote
 	}
 	for _, e := range u.Entries {

@@ -266,7 +266,8 @@ func (o *Oracle) Durable(name env.Endpoint, op disk.Operation) {
 	}
 	for _, u := range h.durable.take(op.Data) {
 		if im := h.durable.image(u.Group); im != nil && im.forgot {
-			o.fail(PromiseBroken, "%s: the journal takes back a vote or a term of group %d: it has %s now", h.name, u.Group, voteText(im.hard))
+			o.fail(PromiseBroken, "%s: the journal takes back a vote or a term of group %d: it had %s, and now has %s",
+				h.name, u.Group, voteText(im.earlier), voteText(im.hard))
 		}
 		if u.Install != nil {
 			o.noteInstall(h, u.Group, u.Install)

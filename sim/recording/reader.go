@@ -139,7 +139,7 @@ func (r *reader) request(q *api.Request) (string, []Part) {
 	case *api.Request_Fetch:
 		return "fetch", []Part{{
 			Partition: r.place(body.Fetch.GetTopic(), body.Fetch.GetPartition()),
-			Offset:    api.Offset(body.Fetch.GetOffset()), Text: fmt.Sprintf("from offset %d", body.Fetch.GetOffset()),
+			Offset:    api.Offset(body.Fetch.GetOffset()), Text: fmt.Sprintf("(topic id %d) from offset %d", body.Fetch.GetTopic().GetId(), body.Fetch.GetOffset()),
 		}}
 	case *api.Request_CopySegment:
 		return "copy segment", []Part{groupPart(api.GroupID(body.CopySegment.GetGroup()), "segment %d from byte %d", body.CopySegment.GetSegment(), body.CopySegment.GetPosition())}
@@ -262,6 +262,10 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 		p.Text += " with " + Records(p.Values)
 	}
 	for _, e := range list {
+		p.Text += confChange(e)
+		if group == api.MetaGroup {
+			p.Text += confReport(e)
+		}
 		in := codec.NewReader(e.GetData())
 		if head, ok := command.Read(in); ok && head.Kind == command.KindLevel && e.GetType() == raftpb.EntryNormal {
 			p.Text += fmt.Sprintf(" (%s %d)", RaisesLevel, in.Uvarint())

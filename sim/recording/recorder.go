@@ -110,7 +110,10 @@ func (r *Recorder) Durable(host env.Endpoint, op disk.Operation) {
 	}
 }
 
-// journalParts returns the log entries and votes that a write to the journal contains. If op
+// Mark begins the Part.Text of a checkpoint in the journal.
+const Mark = "checkpoint mark"
+
+// journalParts returns the entries, votes and marks that a write to the journal contains. If op
 // creates or removes a segment file, the result names that segment and its raft group.
 func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
 	if name, ofLog := strings.CutPrefix(op.Name, "groups/"); ofLog && (op.Kind == disk.Remove || op.Kind == disk.Create) {
@@ -135,6 +138,9 @@ func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
 			}
 			if u.Hard != nil && u.Hard.Vote != 0 {
 				parts = append(parts, groupPart(u.Group, "vote for replica %d in term %d", u.Hard.Vote, u.Hard.Term))
+			}
+			if c := u.Checkpoint; c != nil {
+				parts = append(parts, groupPart(u.Group, "%s: all is durable up to byte %d of segment %d", Mark, c.Length, c.Segment))
 			}
 		}
 		data = rest
@@ -165,6 +171,9 @@ func (r *Recorder) Note(host env.Endpoint, text string) {
 		r.add(Event{Kind: Noted, Host: Name(host), Text: text})
 	}
 }
+
+// Closes begins the note that a member closes its consumer. The reason follows.
+const Closes = "closes its consumer, because "
 
 // Traced adds an event that a node reported in its trace.
 func (r *Recorder) Traced(host env.Endpoint, e trace.Event) {

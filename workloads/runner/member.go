@@ -35,6 +35,8 @@ type MemberConfig struct {
 	// Begins is called when the member starts to read a partition, with the member's id. It may be
 	// nil.
 	Begins func(member uint64, p core.AssignedPartition)
+	// Closes, if set, is called before the member closes its consumer.
+	Closes func(reason string)
 }
 
 func (c *MemberConfig) name(p core.TopicPartition) string {
@@ -154,7 +156,14 @@ func (m *Member) close() {
 	}
 	m.markProcessed()
 	m.consumer.Done()
+	m.closes("its work is done")
 	m.consumer.Close(m.onClosed())
+}
+
+func (m *Member) closes(reason string) {
+	if m.config.Closes != nil {
+		m.config.Closes(reason)
+	}
 }
 
 // onClosed returns the function to call when the consumer is closed. If the member was told to
@@ -278,6 +287,7 @@ func (m *Member) fail(records []core.ConsumedRecord) {
 		}
 	}
 	m.failing = true
+	m.closes("its worker has failed halfway through the records of a poll")
 	m.consumer.Close(m.onClosed())
 }
 
