@@ -38,9 +38,24 @@ var causes = map[string][]string{
 	"wrong-time-offset": {"looked for time stamp 17"},
 }
 
-func TestCauses(t *testing.T) {
+func TestCauses(t *testing.T) { checkCauses(t, filepath.Join("..", "page", "testdata"), causes) }
+
+// A story shows the event that decided the failure, or says that it never came.
+func TestDecidingEvents(t *testing.T) {
+	checkCauses(t, "testdata", map[string][]string{
+		"second-cluster":  {"second1 receives from n3, a node of the first cluster"},
+		"recreated-topic": {"own-4-1.2 the second", "for own-4-1.2/0", "asked its client for own-4-1.1/0"},
+		"forgotten-term":  {"a run ends by cutting the power", "opens its replica 2 of roaming.1/3 in term 1"},
+		"no-hand-over":    {"never tells another replica to take over", "n2 is last seen as follower"},
+		"deleted-voter":   {"its replica 1 still counts as a voter"},
+		"late-commit":     {"the committed log has", "n2 steps down", ">", "afterwards record c2.3 is committed"},
+	})
+}
+
+func checkCauses(t *testing.T, folder string, causes map[string][]string) {
+	t.Helper()
 	for name, parts := range causes {
-		data, err := os.ReadFile(filepath.Join("..", "page", "testdata", name+saved.Suffix))
+		data, err := os.ReadFile(filepath.Join(folder, name+saved.Suffix))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -21,13 +22,15 @@ func (v *valuer) choose(until env.Time) []Line {
 	found := v.fold(v.candidates(until))
 	if v.about.members {
 		found = append(found, v.lastHeartbeats(r.Events[:v.end])...)
-	} else if v.about.stuck && v.about.path == "" {
+	} else if v.about.balance || v.about.stuck && v.about.path == "" {
 		found = append(found, v.lastStates()...)
 	}
 	if v.about.stuck {
 		found = append(found, v.silences()...)
 	}
-	found = best(found, MaxLines)
+	found = slices.Concat(found, v.firstContact(), v.fetchBehindRead(), v.lastSizeRefusal(), v.lastReport())
+	later := v.laterCommit()
+	found = best(found, MaxLines-len(later))
 	last := len(found) - 1
 	for last >= 0 && found[last].worth < 2*most {
 		last--
@@ -38,7 +41,7 @@ func (v *valuer) choose(until env.Time) []Line {
 		last = n - 1 // a check between two events found the failure
 	}
 	var lines []Line
-	for i, c := range found {
+	for i, c := range append(found, later...) {
 		text := n.line(c.text)
 		if c.folded > 0 {
 			text += fmt.Sprintf(" (and %d more like it)", c.folded)
@@ -84,12 +87,12 @@ func best(found []candidate, n int) []candidate {
 }
 
 // repeats reports whether an event selected within 10 ms before e has the same text as e. That
-// happens, for example, when a node deletes many files at once. A sent message never counts as a
-// repetition.
+// happens, for example, when a node deletes many files at once. A produce request or its response
+// never counts as a repetition, because the second one may explain a duplicate.
 func (v *valuer) repeats(found []candidate, e *recording.Event, text string) bool {
 	const moment = 10 * env.Millisecond
 	for _, c := range slices.Backward(found) {
-		if e.Kind == recording.Sent || e.At-v.recording.Events[c.event].At > moment {
+		if strings.HasPrefix(e.Text, "produce") || e.At-v.recording.Events[c.event].At > moment {
 			break
 		}
 		if c.text == text {

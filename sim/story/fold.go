@@ -35,6 +35,9 @@ func (v *valuer) fold(found []candidate) (kept []candidate) {
 			continue
 		}
 		kind := alike{e.Host, particulars.ReplaceAllString(c.text, "")}
+		if file := written.FindStringSubmatch(e.Text); file != nil && len(e.Parts) == 0 {
+			kind.words += file[1] // keep different files apart
+		}
 		note := e.Kind == recording.Noted
 		disk := (e.Kind == recording.Wrote || e.Kind == recording.Synced) && len(e.Parts) == 0
 		if at, ok := next[kind]; ok && (note || disk) && c.worth < aLot && events[kept[at].event].At-e.At <= burst {

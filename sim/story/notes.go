@@ -26,8 +26,9 @@ func (v *valuer) ofHost(host string) int {
 	return 0
 }
 
-// start describes the start of a process, and returns the event's relevance score.
-func (v *valuer) start(e *recording.Event) (string, int) {
+// start describes event i, the start of a process, and returns the event's relevance score.
+func (v *valuer) start(i int) (string, int) {
+	e := &v.recording.Events[i]
 	text, worth := e.Host+" starts", v.ofHost(e.Host)
 	v.told[text]++
 	switch {
@@ -40,7 +41,28 @@ func (v *valuer) start(e *recording.Event) (string, int) {
 	case v.about.names(e.Host):
 		worth = aLot
 	}
-	return text + " again, from what is on its disk", worth
+	return text + " again, from what is on its disk" + finalCheck(v.recording.Events[:i], e), worth
+}
+
+// finalCheck explains a node's start that belongs to the checks at the end of a run: the cluster has
+// recovered, and the node stopped in the same instant. It returns "" for other starts.
+func finalCheck(before []recording.Event, start *recording.Event) string {
+	recovered, stopped, how := false, false, "killing"
+	for i := range before {
+		switch e := &before[i]; {
+		case strings.HasPrefix(e.Text, "all is well again"):
+			recovered = true
+		case e.At != start.At:
+		case e.Kind == recording.Stopped && e.Host == start.Host:
+			stopped = true
+		case e.Text == "the power of all nodes fails":
+			how = "cutting the power of"
+		}
+	}
+	if !recovered || !stopped {
+		return ""
+	}
+	return " (no fault: a run ends by " + how + " all nodes, to check their disks)"
 }
 
 // note describes an event of the kind recording.Noted, such as a node's report about a partition,
@@ -55,6 +77,12 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 		return "", 0
 	case begins(losesPower) && v.holders[e.Host], begins(losesPower) && v.about.names(e.Host), begins(recording.SyncFailed):
 		return text, aLot
+	case begins(recording.Closes) && v.reading[e.Host]:
+		return text, v.ofGroups()
+	case begins(recording.Closes):
+		return "", 0
+	case e.Text == recording.Healed:
+		return text + ": faults end here, even if they were planned to last longer", worth
 	case begins("leadership of partitions changed"):
 		return "", 0 // omitted: each partition has a more detailed event of its own
 	case begins(testbed.NodeStopped) && v.about.names(e.Host) && e.At == v.recording.Events[v.end-1].At:

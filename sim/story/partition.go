@@ -8,11 +8,11 @@ import (
 )
 
 // background describes an event in the failure's partition, if the failure is about no single
-// record: an acknowledgement, a segment copy, a deletion, a new level or a vote. It also returns
-// the event's relevance score.
+// record: an acknowledgement, a segment copy, a deletion, a new level, a change of leader or voters,
+// a checkpoint or a vote. It also returns the event's relevance score.
 func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
-	case e.Text == "produce answered" && p.Offset >= 0 && !v.about.replicas:
+	case e.Text == "produce answered" && p.Offset >= 0 && !v.about.replicas && !v.about.balance:
 		return fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, recording.Records(p.Values), p.Offset), little
 	case e.Text == "copy segment" && strings.HasSuffix(p.Text, " from byte 0"):
 		return v.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
@@ -24,6 +24,15 @@ func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int)
 			who += ", as " + s.Role + ","
 		}
 		return v.once(most, fmt.Sprintf("%s writes %s to %s", who, p.Text, p.Partition))
+	case v.about.balance && p.Text == handOver:
+		return fmt.Sprintf("%s tells %s to take over as leader of %s", e.Host, e.Peer, p.Partition), aLot
+	case v.about.replicas && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.Reconfigures):
+		return v.once(aLot, fmt.Sprintf("%s writes %s to %s", e.Host, p.Text, p.Partition))
+	case v.about.path != "" && v.about.names(e.Host) && strings.HasPrefix(p.Text, recording.Mark):
+		if e.Kind == recording.Synced {
+			return fmt.Sprintf("%s has synced the %s of %s", e.Host, p.Text, p.Partition), aLot
+		}
+		return fmt.Sprintf("%s writes to its journal the %s of %s", e.Host, p.Text, p.Partition), aLot
 	case v.about.votes && strings.Contains(p.Text, "vote"):
 		return v.vote(e, p)
 	}
@@ -39,7 +48,7 @@ func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
 	case recording.Synced:
 		text = fmt.Sprintf("%s has synced its %s", e.Host, p.Text)
 	}
-	return v.lowerIfRepeated(aLot, text)
+	return v.once(aLot, text) // the journal repeats the vote in later writes
 }
 
 // segment returns a description and a relevance score for an event in which a node creates a

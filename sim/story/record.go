@@ -85,7 +85,7 @@ func (v *valuer) produce(e *recording.Event, p *recording.Part, name, lost strin
 	}
 	text := fmt.Sprintf("%s sends %s to %s%s%s", e.Host, name, e.Peer, sequence, lost)
 	if v.refused[e.Message] {
-		return v.lowerIfRepeated(some, text+", and gets an error")
+		return v.lowerIfRepeated(some, text+"; the answer will be an error")
 	}
 	// v.requests is empty for runs saved by earlier releases, which do not link responses to
 	// requests. In that case we cannot tell whether the request was answered.

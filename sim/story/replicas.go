@@ -31,6 +31,9 @@ func (v *valuer) lastStates() (found []candidate) {
 		if e := &v.recording.Events[i]; e.State != nil && e.State == v.replicas[e.Host] {
 			s := e.State
 			text := fmt.Sprintf("%s is last seen as %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, v.story.Partition, s.Term, s.Replica, s.Applied, s.Written)
+			if v.about.balance && s.Role == leader {
+				text += v.handOvers(e.Host, s)
+			}
 			found = append(found, candidate{event: i, text: text, worth: aLot})
 		}
 	}
@@ -48,6 +51,9 @@ func (v *valuer) replica(e *recording.Event) (string, int) {
 	v.replicas[e.Host], v.holders[e.Host] = now, true
 	applied := v.applied
 	v.applied = max(applied, now.Applied)
+	if text := v.roleChange(e, before); text != "" {
+		return text, aLot
+	}
 	isNew := func(p *recording.Part) bool { return applied < p.Last && p.Last <= now.Applied }
 	if before == nil || !slices.ContainsFunc(v.written[e.Host], isNew) {
 		return "", 0

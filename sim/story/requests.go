@@ -44,6 +44,9 @@ func (v *valuer) exchange(e *recording.Event) (string, int) {
 			return "", 0
 		}
 		worth = aLot
+		if v.unrelatedRefusal(e) {
+			return "", 0
+		}
 	} else if succeeded(e) {
 		worth = v.ofChange(q)
 	}
@@ -59,8 +62,21 @@ func (v *valuer) exchange(e *recording.Event) (string, int) {
 	if kindOf(q) == "replica changed" {
 		return v.lowerIfRepeated(worth, fmt.Sprintf("%s reports to %s that entry %d has changed the replicas of %s", q.Host, e.Host, number(q, "index"), v.story.Partition))
 	}
+	if name := field(q, "name"); kindOf(q) == "create topic" && succeeded(e) && strings.HasPrefix(v.story.Partition, name+".") {
+		if legend, first := v.once(worth, fmt.Sprintf("; %[1]s.1 is the first topic of this name, %[1]s.2 the second", name)); first > 0 {
+			answer += legend
+		}
+	}
 	return shorten(fmt.Sprintf("%s asks %s: %s -> %s", q.Host, e.Host, request, answer)), worth
 }
+
+// unrelatedRefusal reports whether a response, well before the failure, refuses a request as
+// invalid or misdirected. The client raw sends many such requests on purpose.
+func (v *valuer) unrelatedRefusal(e *recording.Event) bool {
+	return e.At < v.recording.Events[v.end-1].At-burst && routineRefusal.MatchString(detail(e))
+}
+
+var routineRefusal = regexp.MustCompile(`\b(UNKNOWN_TOPIC_OR_PARTITION|INVALID_REQUEST|NOT_LEADER)\b`)
 
 // ofOtherMember reports whether the failure is about the session of certain members, and neither a
 // message nor its request mentions one of them.
@@ -119,7 +135,7 @@ func (v *valuer) message(e *recording.Event) (string, int) {
 		return v.once(most, fmt.Sprintf("%s announces %s as revision %d of the address of node %d", e.Host, field(e, "address"), number(e, "revision"), number(e, "node id")))
 	case e.At < v.recording.Ready && v.recording.Ready < v.recording.Events[v.end-1].At:
 		return "", 0 // omitted: the cluster's start-up, which went well
-	case v.ofOtherMember(e) && (e.Host == rogue || e.Peer == rogue):
+	case (e.Host == rogue || e.Peer == rogue) && (v.ofOtherMember(e) || v.unrelatedRefusal(e)):
 		return "", 0
 	case !v.about.names(e.Peer), len(e.Parts) > 0 && v.story.Partition != "" && e.Parts[0].Partition != v.story.Partition:
 		return "", 0

@@ -26,6 +26,8 @@ type subject struct {
 	members, votes, replicas, addresses, syncs bool
 	// levels: the message is about cluster levels.
 	levels bool
+	// balance: the message is about a partition whose preferred leader does not lead.
+	balance bool
 	// stuck: the failure is that something did not happen.
 	stuck bool
 }
@@ -60,8 +62,14 @@ func (n namer) subject(name, message string) subject {
 	}
 	about.levels = strings.Contains(message, "level")
 	about.votes = ofVotes.MatchString(message) && !about.replicas
-	if name == "unbalanced" { // its message names a partition only as an example
-		about.partition, about.votes = "", false
+	if name == "unbalanced" {
+		about.balance, about.votes = strings.Contains(message, "but its preferred leader"), false
+		if !about.balance { // the message names a partition only as an example
+			about.partition = ""
+		}
+	}
+	if name == "mark-not-durable" {
+		about.path = about.path[:strings.LastIndex(about.path, "/")+1] // a mark covers the whole folder
 	}
 	if r := n.recording; strings.Contains(name, "-input-") || r.Found > 0 && r.Found <= len(r.Events) && r.Events[r.Found-1].Host == rogue {
 		about.hosts = append(about.hosts, rogue)

@@ -118,7 +118,7 @@ func (v *valuer) value(i int) (string, int) {
 	e := &v.recording.Events[i]
 	switch e.Kind {
 	case recording.Started:
-		return v.start(e)
+		return v.start(i)
 	case recording.Noted:
 		if isFault(e) { // faults are printed in a list of their own
 			v.struck = append(v.struck, candidate{event: i, text: fault(e), worth: v.ofFault(e)})
@@ -188,7 +188,8 @@ func (v *valuer) part(e *recording.Event, p *recording.Part) (string, int) {
 		return v.memberFetch(e, p)
 	case strings.HasPrefix(e.Text, "remove "):
 		v.holders[e.Host] = v.replicas[e.Host] != nil
-		return v.lowerIfRepeated(aLot, fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition))
+		text := fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition)
+		return v.lowerIfRepeated(aLot, text+v.stillVoter(e))
 	case e.Kind == recording.Wrote && strings.HasPrefix(e.Text, "create "):
 		return v.segment(e, p)
 	case e.Kind == recording.Wrote:

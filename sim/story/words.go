@@ -24,6 +24,9 @@ var rewordings = []rewording{
 	reword(`records (c\d+\.\d+) to c\d+\.\d+\+(\d+)`, "record $1 and the next $2"),
 	reword(`(c\d+\.\d+)(?: to |\.\.)c\d+\.\d+\+(\d+)(?: \(\d+\))?`, "$1 and the next $2"),
 	reword(`and the next 1\b`, "and the next"),
+	reword(`the log itself saw`, "the committed log has"),
+	reword(`for the log itself`, "in the committed log"),
+	reword(`\S+ \(commit by (member \d+ \(\w+\)) of group "[^"]*" of (\S+) at \d+ -> done\) commits (offset \d+)`, "$1 commits $3 of $2"),
 	reword(`is to lead now`, "take the leadership over now"),
 	reword(`is to lead (\d)`, "is the preferred leader of $1"),
 
