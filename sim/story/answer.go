@@ -14,21 +14,21 @@ import (
 // differ.
 var responses = map[histories.Op]string{histories.Commit: "commit offsets", histories.FetchOffset: "fetch offsets"}
 
-// response takes the index of the event at which a client's operation completed. It returns the
+// findResponse takes the index of the event at which a client's operation completed. It returns the
 // index of the event in which a node sent the response, or -1 if there is none.
-func (v *valuer) response(i int) int {
-	e := &v.recording.Events[i]
-	call, end := findCall(v.history, e.Index), &v.history.Events[e.Index]
+func findResponse(f *facts, i int) int {
+	e := &f.recording.Events[i]
+	call, end := findCall(f.history, e.Index), &f.history.Events[e.Index]
 	kind, differs := responses[call.Op]
 	if !differs {
 		kind = strings.ReplaceAll(call.Op.String(), "_", " ")
 	}
 	arrived := make(map[uint64]bool)
 	for ; i >= 0; i-- {
-		switch m := &v.recording.Events[i]; {
+		switch m := &f.recording.Events[i]; {
 		case m.Kind == recording.Arrived && m.Host == e.Host:
 			arrived[m.Message] = true
-		case m.Kind == recording.Asked && v.history.Events[m.Index].Process == end.Process:
+		case m.Kind == recording.Asked && f.history.Events[m.Index].Process == end.Process:
 			return -1
 		case m.Kind != recording.Sent || !arrived[m.Message]:
 		case len(m.Parts) > 0 && m.Parts[0].Partition != Place(call.Topic, call.Partition):
@@ -48,42 +48,37 @@ func (v *valuer) response(i int) int {
 // operations that prove the failure. It returns the event that sent this response, or -1. It
 // returns -1 for fetched records and for acknowledged writes, because these usually only reveal an
 // earlier mistake.
-func (v *valuer) doubtfulResponse() int {
-	if len(v.witness) == 0 {
+func doubtfulResponse(f *facts) int {
+	if len(f.witness) == 0 {
 		return -1
 	}
-	last := &v.history.Events[slices.Max(v.witness)]
-	i := slices.IndexFunc(v.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Told && e.Index == last.Index })
+	last := &f.history.Events[slices.Max(f.witness)]
+	i := slices.IndexFunc(f.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Told && e.Index == last.Index })
 	wrote := last.Kind == histories.Ok && (last.Op == histories.Commit || last.Op == histories.Produce)
 	if i < 0 || wrote || last.Answer != nil && len(last.Answer.Records) > 0 {
 		return -1
 	}
-	return v.response(i)
+	return findResponse(f, i)
 }
 
 // circumstances says what a node knew when it sent the response in event i, and whether it was
 // behind other nodes.
-func (v *valuer) circumstances(i int) string {
-	e := &v.recording.Events[i]
-	text := fmt.Sprintf("%s answers %s%s", e.Host, e.Peer, v.wait(i))
-	own := v.replicas[e.Host]
+func circumstances(f *facts, r *replicas, i int) string {
+	e := &f.recording.Events[i]
+	text := fmt.Sprintf("%s answers %s%s", e.Host, e.Peer, responseDelay(f, i))
+	own := r.state(e.Host)
 	// A response that names no partition may have nothing to do with this replica.
 	if own == nil || len(e.Parts) == 0 {
 		return text
 	}
 	text += fmt.Sprintf("; it is %s in term %d, and has applied %d of its %d entries", own.Role, own.Term, own.Applied, own.Written)
-	for _, host := range slices.Sorted(maps.Keys(v.replicas)) {
-		if s := v.replicas[host]; s.Role == leader && s.Term > own.Term {
-			text += fmt.Sprintf("; but %s leads in term %d by now", host, s.Term)
-		}
-	}
-	return text
+	return text + r.newerLeaders(own)
 }
 
-// wait says how long a node took for the response in event i, and from which nodes it received
+// responseDelay says how long a node took for the response in event i, and from which nodes it received
 // messages meanwhile. It returns "" if the request is not in the recording.
-func (v *valuer) wait(i int) string {
-	r := v.recording
+func responseDelay(f *facts, i int) string {
+	r := f.recording
 	e := &r.Events[i]
 	fromNode := func(m recording.Event) bool {
 		return m.Kind == recording.Arrived && m.Host == e.Host && nodeName.MatchString(m.Peer)
@@ -105,4 +100,14 @@ func (v *valuer) wait(i int) string {
 		}
 	}
 	return ""
+}
+
+// witnessOperation describes event i, the end of an operation that proves the failure.
+func witnessOperation(f *facts, i int) string {
+	e := &f.recording.Events[i]
+	text := operation(f.history, e.Host, e.Index, f.about.record)
+	if sent := findResponse(f, i); sent >= 0 {
+		text = fmt.Sprintf("%s (%s answered)", text, f.recording.Events[sent].Host)
+	}
+	return text
 }

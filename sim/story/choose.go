@@ -13,23 +13,11 @@ import (
 // choose returns the events that say most about a failure, in the order in which they happened. It
 // sets Line.Wrong on the event at which the failure showed: the event in which an oracle found the
 // failure, or the last of the operations that prove it.
-func (v *valuer) choose(until env.Time) []Line {
-	r, n := v.recording, namer{v.recording, v.history}
-	// Events after r.Found follow the failure, even if they have the same time.
-	for v.end < len(r.Events) && r.Events[v.end].At <= until && (r.Found == 0 || v.end < r.Found) {
-		v.end++
-	}
-	found := v.fold(v.candidates(until))
-	if v.about.members {
-		found = append(found, v.lastHeartbeats(r.Events[:v.end])...)
-	} else if v.about.balance || v.about.stuck && v.about.path == "" {
-		found = append(found, v.lastStates()...)
-	}
-	if v.about.stuck {
-		found = append(found, v.silences()...)
-	}
-	found = slices.Concat(found, v.firstContact(), v.fetchBehindRead(), v.lastSizeRefusal(), v.lastReport())
-	later := v.laterCommit()
+func choose(f *facts, d *dispatcher) []Line {
+	r, n := f.recording, namer{f.recording, f.history}
+	found := fold(f, candidates(f, d))
+	found = append(found, d.hindsight()...)
+	later := laterCommit(f)
 	found = best(found, MaxLines-len(later))
 	last := len(found) - 1
 	for last >= 0 && found[last].worth < 2*most {
@@ -37,7 +25,7 @@ func (v *valuer) choose(until env.Time) []Line {
 	}
 	if last >= 0 {
 		found = found[:last+1]
-	} else if n := len(found); n > 0 && !v.about.stuck && r.Events[found[n-1].event].At == until {
+	} else if n := len(found); n > 0 && !f.about.stuck && r.Events[found[n-1].event].At == f.until {
 		last = n - 1 // a check between two events found the failure
 	}
 	var lines []Line
@@ -52,24 +40,24 @@ func (v *valuer) choose(until env.Time) []Line {
 }
 
 // candidates returns the events up to the failure that are relevant enough to help explain it.
-func (v *valuer) candidates(until env.Time) (found []candidate) {
-	r := v.recording
+func candidates(f *facts, d *dispatcher) (found []candidate) {
+	r, until := f.recording, f.until
 	// A run is declared stuck long after all faults have ended, but the cause usually lies before
 	// their end. So measure the age of events from the end of the faults.
-	if healed := slices.IndexFunc(r.Events[:v.end], func(e recording.Event) bool { return e.Text == recording.Healed }); healed >= 0 && v.about.stuck {
+	if healed := slices.IndexFunc(f.events(), func(e recording.Event) bool { return e.Text == recording.Healed }); healed >= 0 && f.about.stuck {
 		until = r.Events[healed].At
 	}
-	for i := range v.end {
+	for i := range f.end {
 		e := &r.Events[i]
-		text, worth := v.value(i)
+		text, worth := d.describe(i)
 		if until-e.At > recent && worth >= least && worth < most {
 			worth = least + worth/least - 2 // demote old events; the lowest scores drop out
 		}
-		if worth >= least && !v.repeats(found, e, text) {
+		if worth >= least && !repeats(f, found, e, text) {
 			found = append(found, candidate{event: i, text: text, worth: worth})
 		}
 		if i == r.Found-1 {
-			found = v.markFailure(found, i, text)
+			found = markFailure(f, found, i, text)
 		}
 	}
 	return found
@@ -89,10 +77,10 @@ func best(found []candidate, n int) []candidate {
 // repeats reports whether an event selected within 10 ms before e has the same text as e. That
 // happens, for example, when a node deletes many files at once. A produce request or its response
 // never counts as a repetition, because the second one may explain a duplicate.
-func (v *valuer) repeats(found []candidate, e *recording.Event, text string) bool {
+func repeats(f *facts, found []candidate, e *recording.Event, text string) bool {
 	const moment = 10 * env.Millisecond
 	for _, c := range slices.Backward(found) {
-		if strings.HasPrefix(e.Text, "produce") || e.At-v.recording.Events[c.event].At > moment {
+		if strings.HasPrefix(e.Text, "produce") || e.At-f.recording.Events[c.event].At > moment {
 			break
 		}
 		if c.text == text {
@@ -106,14 +94,14 @@ func (v *valuer) repeats(found []candidate, e *recording.Event, text string) boo
 // failure. Some checks run only once the node's event handler has returned, a few events after the
 // cause. So if the last selected event has the same time as event i and a high score, it is marked
 // instead. text describes event i, and may be "".
-func (v *valuer) markFailure(found []candidate, i int, text string) []candidate {
-	r := v.recording
+func markFailure(f *facts, found []candidate, i int, text string) []candidate {
+	r := f.recording
 	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {
 		found[n-1].worth = 3 * most
 		return found
 	}
 	e := &r.Events[i]
-	text = cmp.Or(text, diskWords(r, e), Event(r, v.history, e))
+	text = cmp.Or(text, diskWords(r, e), Event(r, f.history, e))
 	if e.Kind == recording.Arrived {
 		if sent := slices.IndexFunc(r.Events, func(m recording.Event) bool { return m.Message == e.Message }); sent < i {
 			text = e.Host + " receives from " + e.Peer + " " + detail(&r.Events[sent])
@@ -135,13 +123,4 @@ func shorten(text string) string {
 		return string(r[:maxText]) + "..."
 	}
 	return text
-}
-
-// candidate is a recorded event that may be included in the summary of a failure.
-type candidate struct {
-	event int
-	text  string
-	worth int
-	// folded is the number of similar events, shortly before this one, that were merged into it.
-	folded int
 }

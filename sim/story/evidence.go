@@ -13,11 +13,11 @@ import (
 
 // firstContact finds the first message that a second cluster's node got from a node of the first
 // cluster, if the failure names both.
-func (v *valuer) firstContact() []candidate {
-	events := v.recording.Events[:v.end]
+func firstContact(f *facts) []candidate {
+	events := f.events()
 	for i := range events {
 		e := &events[i]
-		if e.Kind == recording.Arrived && secondCluster.MatchString(e.Host) && nodeName.MatchString(e.Peer) && v.about.names(e.Host) && v.about.names(e.Peer) {
+		if e.Kind == recording.Arrived && secondCluster.MatchString(e.Host) && nodeName.MatchString(e.Peer) && f.about.names(e.Host) && f.about.names(e.Peer) {
 			sent := slices.IndexFunc(events, func(m recording.Event) bool { return m.Message == e.Message })
 			text := fmt.Sprintf("%s receives from %s, a node of the first cluster, %s", e.Host, e.Peer, strings.TrimSuffix(detail(&events[sent]), ":"))
 			return []candidate{{event: i, text: shorten(text), worth: most}}
@@ -28,19 +28,19 @@ func (v *valuer) firstContact() []candidate {
 
 // fetchBehindRead finds the request that brought the failure's record to the last read that proves
 // the failure. It shows whether the client asked for the wrong thing or the node answered wrongly.
-func (v *valuer) fetchBehindRead() []candidate {
-	if len(v.witness) == 0 {
+func fetchBehindRead(f *facts) []candidate {
+	if len(f.witness) == 0 {
 		return nil
 	}
-	read, client := slices.Max(v.witness), ""
-	call := findCall(v.history, read)
-	for i := v.end - 1; i >= 0 && call.Op == histories.Fetch; i-- {
-		e := &v.recording.Events[i]
+	read, client := slices.Max(f.witness), ""
+	call := findCall(f.history, read)
+	for i := f.end - 1; i >= 0 && call.Op == histories.Fetch; i-- {
+		e := &f.recording.Events[i]
 		if e.Kind == recording.Told && e.Index == read {
 			client = e.Host
 		}
-		q := v.requests[e.Answers]
-		if q == nil || q.Host != client || q.Text != "fetch" || len(e.Parts) == 0 || !slices.Contains(e.Parts[0].Values, v.story.Record) {
+		q := f.answered[e.Answers]
+		if q == nil || q.Host != client || q.Text != "fetch" || len(e.Parts) == 0 || !slices.Contains(e.Parts[0].Values, f.about.record) {
 			continue
 		}
 		p := &q.Parts[0]
@@ -55,10 +55,10 @@ func (v *valuer) fetchBehindRead() []candidate {
 
 // lastSizeRefusal finds the last batch that the accused node refused for its size, if the failure is
 // about that limit. The error shows which limit the node applies to the topic.
-func (v *valuer) lastSizeRefusal() []candidate {
-	for i := v.end - 1; i >= 0 && v.story.Name == "batch-too-large"; i-- {
-		e := &v.recording.Events[i]
-		if !v.about.names(e.Host) || len(e.Parts) == 0 || topicOf(e.Parts[0].Partition) != topicOf(v.story.Partition) {
+func lastSizeRefusal(f *facts) []candidate {
+	for i := f.end - 1; i >= 0 && f.about.name == "batch-too-large"; i-- {
+		e := &f.recording.Events[i]
+		if !f.about.names(e.Host) || len(e.Parts) == 0 || topicOf(e.Parts[0].Partition) != topicOf(f.about.partition) {
 			continue
 		}
 		if _, reason, found := strings.Cut(e.Parts[0].Text, api.Code_BATCH_TOO_LARGE.String()); found {
@@ -71,19 +71,19 @@ func (v *valuer) lastSizeRefusal() []candidate {
 
 // laterCommit finds the event in which the failure's record gets its offset, if a client was told
 // before that event that the record was not written.
-func (v *valuer) laterCommit() []candidate {
-	s := v.story
-	if s.Record < 0 || s.Offset < 0 || !slices.ContainsFunc(v.witness, func(i histories.Index) bool { return v.history.Events[i].Kind == histories.Fail }) {
+func laterCommit(f *facts) []candidate {
+	s := &f.about
+	if s.record < 0 || s.offset < 0 || !slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail }) {
 		return nil
 	}
-	i := slices.IndexFunc(v.recording.Events, func(e recording.Event) bool {
-		return e.State != nil && e.State.Offset > s.Offset && v.recording.Partition(e.State.Group) == s.Partition
+	i := slices.IndexFunc(f.recording.Events, func(e recording.Event) bool {
+		return e.State != nil && e.State.Offset > s.offset && f.recording.Partition(e.State.Group) == s.partition
 	})
-	if i < v.end {
+	if i < f.end {
 		return nil
 	}
-	e := &v.recording.Events[i]
-	text := fmt.Sprintf("afterwards record %s is committed: %s, %s in term %d, applies it at offset %d", recording.RecordName(s.Record), e.Host, e.State.Role, e.State.Term, s.Offset)
+	e := &f.recording.Events[i]
+	text := fmt.Sprintf("afterwards record %s is committed: %s, %s in term %d, applies it at offset %d", recording.RecordName(s.record), e.Host, e.State.Role, e.State.Term, s.offset)
 	return []candidate{{event: i, text: text}}
 }
 
@@ -98,16 +98,16 @@ var report = regexp.MustCompile(`\((group \d+) reports: ([^)]*)\)`)
 
 // lastReport finds the first write of the partition's last report to meta, if the failure is about
 // the set of its replicas.
-func (v *valuer) lastReport() (found []candidate) {
-	n := namer{v.recording, v.history}
-	for i := range v.end {
-		e := &v.recording.Events[i]
-		if !v.about.replicas || e.Kind != recording.Wrote {
+func lastReport(f *facts) (found []candidate) {
+	n, told := namer{f.recording, f.history}, tally{}
+	for i := range f.end {
+		e := &f.recording.Events[i]
+		if !f.about.replicas || e.Kind != recording.Wrote {
 			continue
 		}
 		for _, m := range report.FindAllStringSubmatch(parts(e), -1) {
-			if _, worth := v.once(most, m[0]); worth > 0 && n.partition(m[1]) == v.story.Partition {
-				found = []candidate{{event: i, text: fmt.Sprintf("%s writes to meta the last report of %s: %s", e.Host, v.story.Partition, m[2]), worth: worth}}
+			if _, worth := told.once(most, m[0]); worth > 0 && n.partition(m[1]) == f.about.partition {
+				found = []candidate{{event: i, text: fmt.Sprintf("%s writes to meta the last report of %s: %s", e.Host, f.about.partition, m[2]), worth: worth}}
 			}
 		}
 	}

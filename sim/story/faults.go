@@ -11,21 +11,37 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
+// faults collects the injected faults, which a story prints in a list of their own.
+type faults struct {
+	*facts
+	replicas *replicas
+	// injected lists the faults among the events seen so far.
+	injected []candidate
+}
+
+func newFaults(f *facts, r *replicas) *faults { return &faults{facts: f, replicas: r} }
+
+// add describes and scores the fault in event i.
+func (f *faults) add(i int) {
+	e := &f.recording.Events[i]
+	f.injected = append(f.injected, candidate{event: i, text: fault(e), worth: f.worth(e)})
+}
+
 const faultPrefix = "fault: "
 
 // maxFaults is the maximum number of faults in a story, unless shrinking has shown that the failure
 // needs every fault. A plan that was not shrunk has dozens.
 const maxFaults = 6
 
-// faults returns a heading and one line for each of the most relevant faults before the failure.
-// The heading says whether all are known to be necessary to reproduce it. Call faults after
-// v.choose.
-func (v *valuer) faults(p *plan.Plan) (title string, lines []Line) {
-	r, limit := v.recording, maxFaults
+// lines returns a heading and one line for each of the most relevant faults before the failure.
+// The heading says whether all are known to be necessary to reproduce it. Call lines after
+// choose, which has the dispatcher add the faults.
+func (f *faults) lines(p *plan.Plan) (title string, lines []Line) {
+	r, limit := f.recording, maxFaults
 	if p.Minimal {
-		limit = len(v.struck)
+		limit = len(f.injected)
 	}
-	for _, c := range best(v.struck, limit) {
+	for _, c := range best(f.injected, limit) {
 		lines = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event})
 	}
 	switch {
@@ -38,33 +54,33 @@ func (v *valuer) faults(p *plan.Plan) (title string, lines []Line) {
 	default:
 		title = "Faults, of which shrinking may remove some"
 	}
-	if len(lines) < len(v.struck) {
-		title += fmt.Sprintf(" (the %d of %d that are closest to the failure)", len(lines), len(v.struck))
+	if len(lines) < len(f.injected) {
+		title += fmt.Sprintf(" (the %d of %d that are closest to the failure)", len(lines), len(f.injected))
 	}
 	return title + ":", lines
 }
 
 func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPrefix) }
 
-// ofFault returns the relevance score of a fault. The score is high if the fault hit a node,
+// worth returns the relevance score of a fault. The score is high if the fault hit a node,
 // partition or user involved in the failure, and drops with each second from fault to failure.
-func (v *valuer) ofFault(e *recording.Event) int {
+func (f *faults) worth(e *recording.Event) int {
 	const perSecond = 3
 	kind, worth := plan.Kind(faultText.FindStringSubmatch(e.Text)[1]), 0
 	switch target := e.Host; {
-	case kind == plan.Malformed && !v.about.names(rogue):
+	case kind == plan.Malformed && !f.about.names(rogue):
 	case target == "", strings.Contains(target, " "): // such as "all links" and "3 nodes"
 		worth = some
-	case v.about.names(target), target == v.story.Partition, target == v.about.user, kind == plan.RogueMember && v.about.members:
+	case f.about.names(target), target == f.about.partition, target == f.about.user, kind == plan.RogueMember && f.about.members:
 		worth = most
-	case v.holders[target]:
+	case f.replicas.heldBy(target):
 		worth = aLot
-	case target == incarnation.ReplaceAllString(v.story.Partition, ""):
+	case target == incarnation.ReplaceAllString(f.about.partition, ""):
 		worth = (some + aLot) / 2
-	case nodeName.MatchString(target) && (v.story.Partition == "" || v.about.members):
+	case nodeName.MatchString(target) && (f.about.partition == "" || f.about.members):
 		worth = some
 	}
-	return worth - perSecond*int((v.recording.Events[v.end-1].At-e.At)/env.Second)
+	return worth - perSecond*int((f.endTime()-e.At)/env.Second)
 }
 
 // faultText parses the description of a recorded fault. Its submatches are the kind, the duration,

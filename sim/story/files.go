@@ -17,22 +17,22 @@ var (
 	segmentFile = regexp.MustCompile(`^groups/(\d+)/\S+/0*(\d+)\.seg$`)
 )
 
-// file describes event i, a write or sync, and returns its relevance score. The event is relevant
+// fileWrite describes event i, a write or sync, and returns its relevance score. The event is relevant
 // only on a node that the failure message names, and only if the message names the file too, or a
 // small file such as the node's identity stays unsynced. Unsynced writes to the journal and the
 // segments are normal.
-func (v *valuer) file(i int) (string, int) {
-	e := &v.recording.Events[i]
-	if !v.about.names(e.Host) {
+func fileWrite(f *facts, i int) (string, int) {
+	e := &f.recording.Events[i]
+	if !f.about.names(e.Host) {
 		return "", 0
 	}
 	switch found := written.FindStringSubmatch(e.Text); {
 	case found == nil:
-	case v.about.path != "" && strings.HasPrefix(found[1], v.about.path) && e.At >= v.recording.Ready:
-		return diskWords(v.recording, e), some
+	case f.about.path != "" && strings.HasPrefix(found[1], f.about.path) && e.At >= f.recording.Ready:
+		return diskWords(f.recording, e), some
 	case e.Kind == recording.Wrote && !strings.Contains(found[1], "/"):
-		if fate := unsynced(v.recording.Events[i:v.end], found[1]); fate != "" {
-			return diskWords(v.recording, e) + fate, most
+		if fate := unsynced(f.recording.Events[i:f.end], found[1]); fate != "" {
+			return diskWords(f.recording, e) + fate, most
 		}
 	}
 	return "", 0

@@ -25,8 +25,8 @@ const (
 // fold keeps near-duplicate lines from filling a story. Log messages or disk operations that repeat
 // in quick succession merge into the last one, which gets a repeat count. Among other
 // near-duplicates, the earlier ones get a lower relevance score or are dropped.
-func (v *valuer) fold(found []candidate) (kept []candidate) {
-	events := v.recording.Events
+func fold(f *facts, found []candidate) (kept []candidate) {
+	events := f.recording.Events
 	next, count := make(map[alike]int), make(map[alike]int) // next[k] is an index into kept
 	for _, c := range slices.Backward(found) {
 		e := &events[c.event]

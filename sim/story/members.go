@@ -10,33 +10,68 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// ofGroups returns the relevance score of a consumer group event. It is high only if the failure is
+// members tracks and describes the consumer group members that read the failure's partition.
+type members struct {
+	*facts
+	// reading maps each host that now reads the partition to the id of its member.
+	reading map[string]int64
+	// assigned has what a member and its coordinator last told each other.
+	assigned map[link]string
+	// lastSessions has the session of each member at the end of the run.
+	lastSessions map[int64]session
+	told         tally
+}
+
+func newMembers(f *facts) *members {
+	return &members{
+		facts: f, reading: make(map[string]int64), assigned: make(map[link]string),
+		lastSessions: sessions(f, f.recording.Events), told: tally{},
+	}
+}
+
+// reads reports whether the member on a host now reads the partition.
+func (m *members) reads(host string) bool {
+	_, found := m.reading[host]
+	return found
+}
+
+// worth returns the relevance score of a consumer group event. It is high only if the failure is
 // about a consumer group. Other failures, such as a lost record, need not involve the group.
-func (v *valuer) ofGroups() int {
-	if v.about.members {
+func (m *members) worth() int {
+	if m.about.members {
 		return aLot
 	}
 	return least
 }
 
-// ownership returns a line of text and its relevance score for an event in which a group member
-// gets, processes or loses the failure's partition.
-func (v *valuer) ownership(e *recording.Event) (string, int) {
-	if !Concerns(v.history, e.Index, v.story.Partition) {
+// stop forgets the member on a host whose process has ended. It returns a line of text and its
+// relevance score if that member was reading the partition.
+func (m *members) stop(host string) (string, int) {
+	if !m.reads(host) {
 		return "", 0
 	}
-	n := v.history.Events[e.Index].Note
-	text, worth := member(e.Host, n), v.ofGroups()
+	delete(m.reading, host)
+	return host + " ends while it reads " + m.about.partition, m.worth()
+}
+
+// ownership returns a line of text and its relevance score for an event in which a group member
+// gets, processes or loses the failure's partition.
+func (m *members) ownership(e *recording.Event) (string, int) {
+	if !Concerns(m.history, e.Index, m.about.partition) {
+		return "", 0
+	}
+	n := m.history.Events[e.Index].Note
+	text, worth := member(e.Host, n), m.worth()
 	switch n.Op {
 	case histories.Assigned:
-		text += v.otherReaders(e.Host, e.At)
-		v.reading[e.Host], v.memberOn[e.Host] = true, int64(n.Member)
+		text += m.otherReaders(e.Host, e.At)
+		m.reading[e.Host] = int64(n.Member)
 	case histories.Processed:
 		worth = min(worth, some)
 	default:
-		delete(v.reading, e.Host)
+		delete(m.reading, e.Host)
 	}
-	if slices.Contains(v.witness, e.Index) {
+	if slices.Contains(m.witness, e.Index) {
 		return text, 2 * most
 	}
 	return text, worth
@@ -45,26 +80,26 @@ func (v *valuer) ownership(e *recording.Event) (string, int) {
 // assignment returns a line of text and its relevance score for a message in which a member or its
 // coordinator grants, revokes or releases the failure's partition. Every heartbeat repeats this
 // information, so only a change yields a line.
-func (v *valuer) assignment(e *recording.Event, p *recording.Part) (string, int) {
-	if v.assigned[link{e.Host, e.Peer}] == p.Text || !v.arrived[e.Message] {
+func (m *members) assignment(e *recording.Event, p *recording.Part) (string, int) {
+	if m.assigned[link{e.Host, e.Peer}] == p.Text || !m.arrived[e.Message] {
 		return "", 0
 	}
-	v.assigned[link{e.Host, e.Peer}] = p.Text
+	m.assigned[link{e.Host, e.Peer}] = p.Text
 	switch p.Text {
 	case recording.Keeps:
-		delete(v.assigned, link{e.Peer, e.Host}) // so the member's next release counts as a change
-		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, v.otherReaders(e.Peer, e.At)), v.ofGroups()
+		delete(m.assigned, link{e.Peer, e.Host}) // so the member's next release counts as a change
+		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, m.otherReaders(e.Peer, e.At)), m.worth()
 	case recording.Gives:
-		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
+		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), m.worth()
 	}
-	return fmt.Sprintf("%s tells the coordinator %s that it has given %s up", e.Host, e.Peer, p.Partition), v.ofGroups()
+	return fmt.Sprintf("%s tells the coordinator %s that it has given %s up", e.Host, e.Peer, p.Partition), m.worth()
 }
 
 // otherReaders names the members that still read the failure's partition, except the given one.
-func (v *valuer) otherReaders(host string, now env.Time) (text string) {
-	for _, other := range slices.Sorted(maps.Keys(v.reading)) {
-		s := v.lastSessions[v.memberOn[other]]
-		expired := s.timeout > 0 && v.recording.Events[s.renewed].At+s.timeout < now
+func (m *members) otherReaders(host string, now env.Time) (text string) {
+	for _, other := range slices.Sorted(maps.Keys(m.reading)) {
+		s := m.lastSessions[m.reading[other]]
+		expired := s.timeout > 0 && m.recording.Events[s.renewed].At+s.timeout < now
 		switch {
 		case other == host, expired && other == rogue: // the rogue never reports a lost partition
 		case expired:
@@ -76,24 +111,24 @@ func (v *valuer) otherReaders(host string, now env.Time) (text string) {
 	return text
 }
 
-// memberOperation returns a line of text and its relevance score for a group member's successful
+// operation returns a line of text and its relevance score for a group member's successful
 // commit or poll in the failure's partition.
-func (v *valuer) memberOperation(e *recording.Event) (string, int) {
-	h := &v.history.Events[e.Index]
+func (m *members) operation(e *recording.Event) (string, int) {
+	h := &m.history.Events[e.Index]
 	switch {
-	case !v.about.members || h.Kind != histories.Ok || !Concerns(v.history, e.Index, v.story.Partition):
+	case !m.about.members || h.Kind != histories.Ok || !Concerns(m.history, e.Index, m.about.partition):
 	case h.Op == histories.Commit:
-		return v.lowerIfRepeated(some, operation(v.history, e.Host, e.Index, v.story.Record))
-	case h.Op == histories.Fetch && len(h.Answer.Records) > 0 && findCall(v.history, e.Index).Member != 0:
-		return fmt.Sprintf("a poll hands %s of %s to the application of %s", offsets(h.Answer.Records), v.story.Partition, e.Host), some
+		return m.told.lowerIfRepeated(some, operation(m.history, e.Host, e.Index, m.about.record))
+	case h.Op == histories.Fetch && len(h.Answer.Records) > 0 && findCall(m.history, e.Index).Member != 0:
+		return fmt.Sprintf("a poll hands %s of %s to the application of %s", offsets(h.Answer.Records), m.about.partition, e.Host), some
 	}
 	return "", 0
 }
 
-// memberFetch returns a line of text and its relevance score for a fetch response that brings
+// fetch returns a line of text and its relevance score for a fetch response that brings
 // records of the failure's partition to a group member.
-func (v *valuer) memberFetch(e *recording.Event, p *recording.Part) (string, int) {
-	if e.Text != "fetch answered" || !v.reading[e.Peer] || len(p.Values) == 0 || !v.arrived[e.Message] {
+func (m *members) fetch(e *recording.Event, p *recording.Part) (string, int) {
+	if e.Text != "fetch answered" || !m.reads(e.Peer) || len(p.Values) == 0 || !m.arrived[e.Message] {
 		return "", 0
 	}
 	return fmt.Sprintf("%s fetches %s up to offset %d from %s", e.Peer, p.Partition, int(p.Offset)+len(p.Values), e.Host), some

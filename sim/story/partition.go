@@ -7,40 +7,52 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
+// partitionLog describes what happens to the log of the failure's partition as a whole, such as new
+// segments, checkpoints and elections.
+type partitionLog struct {
+	*facts
+	replicas *replicas
+	told     tally
+}
+
+func newPartitionLog(f *facts, r *replicas) *partitionLog {
+	return &partitionLog{facts: f, replicas: r, told: tally{}}
+}
+
 // background describes an event in the failure's partition, if the failure is about no single
 // record: an acknowledgement, a segment copy, a deletion, a new level, a change of leader or voters,
 // a checkpoint or a vote. It also returns the event's relevance score.
-func (v *valuer) background(e *recording.Event, p *recording.Part) (string, int) {
+func (l *partitionLog) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
-	case e.Text == "produce answered" && p.Offset >= 0 && !v.about.replicas && !v.about.balance:
+	case e.Text == "produce answered" && p.Offset >= 0 && !l.about.replicas && !l.about.balance:
 		return fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, recording.Records(p.Values), p.Offset), little
 	case e.Text == "copy segment" && strings.HasSuffix(p.Text, " from byte 0"):
-		return v.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
+		return l.told.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
 	case strings.HasPrefix(e.Text, "delete records: done"):
 		return fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, e.Text), some
-	case v.about.levels && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.RaisesLevel):
+	case l.about.levels && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.RaisesLevel):
 		who := e.Host
-		if s := v.replicas[e.Host]; s != nil {
+		if s := l.replicas.state(e.Host); s != nil {
 			who += ", as " + s.Role + ","
 		}
-		return v.once(most, fmt.Sprintf("%s writes %s to %s", who, p.Text, p.Partition))
-	case v.about.balance && p.Text == handOver:
+		return l.told.once(most, fmt.Sprintf("%s writes %s to %s", who, p.Text, p.Partition))
+	case l.about.balance && p.Text == handOver:
 		return fmt.Sprintf("%s tells %s to take over as leader of %s", e.Host, e.Peer, p.Partition), aLot
-	case v.about.replicas && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.Reconfigures):
-		return v.once(aLot, fmt.Sprintf("%s writes %s to %s", e.Host, p.Text, p.Partition))
-	case v.about.path != "" && v.about.names(e.Host) && strings.HasPrefix(p.Text, recording.Mark):
+	case l.about.replicas && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.Reconfigures):
+		return l.told.once(aLot, fmt.Sprintf("%s writes %s to %s", e.Host, p.Text, p.Partition))
+	case l.about.path != "" && l.about.names(e.Host) && strings.HasPrefix(p.Text, recording.Mark):
 		if e.Kind == recording.Synced {
 			return fmt.Sprintf("%s has synced the %s of %s", e.Host, p.Text, p.Partition), aLot
 		}
 		return fmt.Sprintf("%s writes to its journal the %s of %s", e.Host, p.Text, p.Partition), aLot
-	case v.about.votes && strings.Contains(p.Text, "vote"):
-		return v.vote(e, p)
+	case l.about.votes && strings.Contains(p.Text, "vote"):
+		return l.vote(e, p)
 	}
 	return "", 0
 }
 
 // vote returns a description and a relevance score for a step of an election.
-func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
+func (l *partitionLog) vote(e *recording.Event, p *recording.Part) (string, int) {
 	text := fmt.Sprintf("%s writes its %s to its disk", e.Host, p.Text)
 	switch e.Kind {
 	case recording.Sent:
@@ -48,14 +60,14 @@ func (v *valuer) vote(e *recording.Event, p *recording.Part) (string, int) {
 	case recording.Synced:
 		text = fmt.Sprintf("%s has synced its %s", e.Host, p.Text)
 	}
-	return v.once(aLot, text) // the journal repeats the vote in later writes
+	return l.told.once(aLot, text) // the journal repeats the vote in later writes
 }
 
 // segment returns a description and a relevance score for an event in which a node creates a
 // segment of the partition that the failure is about.
-func (v *valuer) segment(e *recording.Event, p *recording.Part) (string, int) {
-	if v.story.Record >= 0 {
+func (l *partitionLog) segment(e *recording.Event, p *recording.Part) (string, int) {
+	if l.about.record >= 0 {
 		return "", 0
 	}
-	return v.lowerIfRepeated(max(little, v.ofHost(e.Host)), fmt.Sprintf("%s creates %s of %s", e.Host, p.Text, p.Partition))
+	return l.told.lowerIfRepeated(max(little, l.replicas.hostWorth(e.Host)), fmt.Sprintf("%s creates %s of %s", e.Host, p.Text, p.Partition))
 }

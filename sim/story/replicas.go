@@ -2,37 +2,107 @@ package story
 
 import (
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
+
+// replicas tracks and describes the replicas of the failure's partition. Its maps are keyed by host.
+type replicas struct {
+	*facts
+	// states has the latest state of the replica on each running node.
+	states map[string]*recording.State
+	// applied is the highest index that any replica has applied.
+	applied api.Index
+	// holders is the set of nodes that have a replica at some point in the run. A node leaves the
+	// set when it deletes the files of a replica that it no longer runs.
+	holders map[string]bool
+	// written lists each node's disk writes that contain the failure's record.
+	written map[string][]*recording.Part
+	told    tally
+}
+
+func newReplicas(f *facts) *replicas {
+	r := &replicas{
+		facts: f, states: make(map[string]*recording.State), holders: make(map[string]bool),
+		written: make(map[string][]*recording.Part), told: tally{},
+	}
+	for i := range f.recording.Events {
+		if e := &f.recording.Events[i]; e.State != nil && f.recording.Partition(e.State.Group) == f.about.partition {
+			r.holders[e.Host] = true
+		}
+	}
+	return r
+}
+
+// state returns the latest state of a host's replica, or nil if none is known.
+func (r *replicas) state(host string) *recording.State { return r.states[host] }
+
+// heldBy reports whether a host is one of the partition's holders.
+func (r *replicas) heldBy(host string) bool { return r.holders[host] }
+
+// hostWorth returns the relevance score of what happens to a host as a whole. The score
+// depends on whether the failure names the host, and whether the host holds a replica.
+func (r *replicas) hostWorth(host string) int {
+	switch {
+	case r.about.names(host):
+		return some
+	case host == "", r.about.partition == "", r.holders[host], r.about.members:
+		return little
+	}
+	return 0
+}
+
+// newerLeaders returns a remark for each replica that leads in a later term than that of own.
+func (r *replicas) newerLeaders(own *recording.State) (text string) {
+	for _, host := range slices.Sorted(maps.Keys(r.states)) {
+		if s := r.states[host]; s.Role == leader && s.Term > own.Term {
+			text += fmt.Sprintf("; but %s leads in term %d by now", host, s.Term)
+		}
+	}
+	return text
+}
+
+// stop forgets the replica's state on a host whose process has ended.
+func (r *replicas) stop(host string) { delete(r.states, host) }
+
+// deletion describes a node's removal of files of the partition, and returns its relevance score.
+func (r *replicas) deletion(e *recording.Event, p *recording.Part) (string, int) {
+	r.holders[e.Host] = r.states[e.Host] != nil
+	text := fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition)
+	return r.told.lowerIfRepeated(aLot, text+r.stillVoter(e))
+}
 
 // leader is the role of a replica that leads.
 const leader = "leader"
 
 // noteWrite tracks which entries of a node's log hold the record that the failure is about. A write
 // replaces all entries from its first one on.
-func (v *valuer) noteWrite(host string, p *recording.Part) {
+func (r *replicas) noteWrite(host string, p *recording.Part) {
 	if p.First == 0 {
 		return
 	}
-	v.written[host] = slices.DeleteFunc(v.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
+	r.written[host] = slices.DeleteFunc(r.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
 	// A follower that catches up writes many entries at once, and any of them may hold the record
 	// that the failure is about. So a follower's write is tracked only if it has a single entry.
-	leads := v.replicas[host] != nil && v.replicas[host].Role == leader
-	if slices.Contains(p.Values, v.story.Record) && (leads || p.First == p.Last) {
-		v.written[host] = append(v.written[host], p)
+	leads := r.states[host] != nil && r.states[host].Role == leader
+	if slices.Contains(p.Values, r.about.record) && (leads || p.First == p.Last) {
+		r.written[host] = append(r.written[host], p)
 	}
 }
 
 // lastStates describes the last known state of each running replica of the failure's partition.
-func (v *valuer) lastStates() (found []candidate) {
-	for i := range v.end {
-		if e := &v.recording.Events[i]; e.State != nil && e.State == v.replicas[e.Host] {
+func (r *replicas) lastStates() (found []candidate) {
+	for i := range r.end {
+		if e := &r.recording.Events[i]; e.State != nil && e.State == r.states[e.Host] {
 			s := e.State
-			text := fmt.Sprintf("%s is last seen as %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, v.story.Partition, s.Term, s.Replica, s.Applied, s.Written)
-			if v.about.balance && s.Role == leader {
-				text += v.handOvers(e.Host, s)
+			text := fmt.Sprintf("%s is last seen as %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, r.about.partition, s.Term, s.Replica, s.Applied, s.Written)
+			if r.about.balance && s.Role == leader {
+				text += r.handOvers(e.Host, s)
 			}
 			found = append(found, candidate{event: i, text: text, worth: aLot})
 		}
@@ -40,22 +110,22 @@ func (v *valuer) lastStates() (found []candidate) {
 	return found
 }
 
-// replica records the new state of a replica. It returns a line of text and its relevance score if
+// change records the new state of a replica. It returns a line of text and its relevance score if
 // the replica is the first to apply an entry with the record that the failure is about. That is
 // when the record gets its offset, or is recognized as a retry.
-func (v *valuer) replica(e *recording.Event) (string, int) {
-	before, now := v.replicas[e.Host], e.State
-	if v.recording.Partition(now.Group) != v.story.Partition {
+func (r *replicas) change(e *recording.Event) (string, int) {
+	before, now := r.states[e.Host], e.State
+	if r.recording.Partition(now.Group) != r.about.partition {
 		return "", 0
 	}
-	v.replicas[e.Host], v.holders[e.Host] = now, true
-	applied := v.applied
-	v.applied = max(applied, now.Applied)
-	if text := v.roleChange(e, before); text != "" {
+	r.states[e.Host], r.holders[e.Host] = now, true
+	applied := r.applied
+	r.applied = max(applied, now.Applied)
+	if text := r.roleChange(e, before); text != "" {
 		return text, aLot
 	}
 	isNew := func(p *recording.Part) bool { return applied < p.Last && p.Last <= now.Applied }
-	if before == nil || !slices.ContainsFunc(v.written[e.Host], isNew) {
+	if before == nil || !slices.ContainsFunc(r.written[e.Host], isNew) {
 		return "", 0
 	}
 	entries := fmt.Sprintf("entry %d", now.Applied)
@@ -64,7 +134,64 @@ func (v *valuer) replica(e *recording.Event) (string, int) {
 	}
 	effect := "appends nothing"
 	if now.Offset > before.Offset {
-		effect = fmt.Sprintf("the end of %s moves from offset %d to %d", v.story.Partition, before.Offset, now.Offset)
+		effect = fmt.Sprintf("the end of %s moves from offset %d to %d", r.about.partition, before.Offset, now.Offset)
 	}
-	return fmt.Sprintf("%s applies %s with record %s, and %s", e.Host, entries, recording.RecordName(v.story.Record), effect), most
+	return fmt.Sprintf("%s applies %s with record %s, and %s", e.Host, entries, recording.RecordName(r.about.record), effect), most
+}
+
+// handOver is the recorded text of the raft message that transfers leadership.
+const handOver = "is to lead now"
+
+// roleChange describes the term with which a replica starts, if the failure is about votes, and a
+// leader that steps down before the failure's record is committed. Otherwise it returns "".
+func (r *replicas) roleChange(e *recording.Event, before *recording.State) string {
+	now, writes := e.State, r.written[e.Host]
+	switch {
+	case before == nil && r.about.votes && r.about.names(e.Host):
+		return fmt.Sprintf("%s opens its replica %d of %s in term %d", e.Host, now.Replica, r.about.partition, now.Term)
+	case before != nil && before.Role == leader && now.Role != leader && len(writes) > 0 && writes[0].Last > now.Committed:
+		return fmt.Sprintf("%s steps down as leader of %s; entry %d stays in its log, and may still be committed", e.Host, r.about.partition, writes[0].Last)
+	}
+	return ""
+}
+
+// handOvers says how often a leader has told another replica to take over in its current term.
+func (r *replicas) handOvers(host string, last *recording.State) string {
+	count := 0
+	for i := range r.end {
+		e := &r.recording.Events[i]
+		if e.Host != host {
+			continue
+		}
+		if s := e.State; s != nil && s.Group == last.Group && s.Term != last.Term {
+			count = 0
+		}
+		for j := range e.Parts {
+			if p := &e.Parts[j]; p.Partition == r.about.partition && p.Text == handOver {
+				count++
+			}
+		}
+	}
+	if count == 0 {
+		return "; in this term it never tells another replica to take over"
+	}
+	return fmt.Sprintf("; in this term it tells another replica to take over %d times", count)
+}
+
+// voterList matches the voters in a failure message, such as "voters [n1 (replica 1)]".
+var voterList = regexp.MustCompile(`has voters \[[^]]*`)
+
+// stillVoter returns a remark if the failure message lists the replica on the host of e as a voter,
+// and that replica is never seen after e. Otherwise it returns "".
+func (r *replicas) stillVoter(e *recording.Event) string {
+	s := r.states[e.Host]
+	if s == nil || !strings.Contains(voterList.FindString(r.about.detail), fmt.Sprintf("%s (replica %d)", e.Host, s.Replica)) {
+		return ""
+	}
+	if slices.ContainsFunc(r.events(), func(m recording.Event) bool {
+		return m.At > e.At && m.Host == e.Host && m.State != nil && m.State.Group == s.Group
+	}) {
+		return ""
+	}
+	return fmt.Sprintf("; its replica %d still counts as a voter", s.Replica)
 }

@@ -23,11 +23,11 @@ type session struct {
 }
 
 // sessions returns the sessions in the events, by the ids of their members.
-func (v *valuer) sessions(events []recording.Event) map[int64]session {
+func sessions(f *facts, events []recording.Event) map[int64]session {
 	all := make(map[int64]session)
 	for i := range events {
 		e := &events[i]
-		kind, q := kindOf(e), v.requests[e.Answers]
+		kind, q := kindOf(e), f.answered[e.Answers]
 		if kind != "beat" && kind != "join group" && kind != "leave group" {
 			continue
 		}
@@ -46,7 +46,7 @@ func (v *valuer) sessions(events []recording.Event) map[int64]session {
 			s.ended = true
 		case kind == "join group":
 			s = session{renewed: i, timeout: env.Time(number(q, "session ms")) * env.Millisecond}
-		case v.arrived[e.Message]:
+		case f.arrived[e.Message]:
 			s.renewed, s.tries = i, 0
 		}
 		all[id] = s
@@ -56,22 +56,23 @@ func (v *valuer) sessions(events []recording.Event) map[int64]session {
 
 // lastHeartbeats describes the last session renewal of each member that the failure message names.
 // If the consumer group is stuck, it also covers all other members that have not left.
-func (v *valuer) lastHeartbeats(events []recording.Event) (found []candidate) {
-	all := v.sessions(events)
+func lastHeartbeats(f *facts) (found []candidate) {
+	events := f.events()
+	all := sessions(f, events)
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
-		named := slices.Contains(v.about.memberIDs, fmt.Sprintf("member %d", id))
-		if s.renewed == 0 || !named && (s.ended || !v.about.stuck) {
+		named := slices.Contains(f.about.memberIDs, fmt.Sprintf("member %d", id))
+		if s.renewed == 0 || !named && (s.ended || !f.about.stuck) {
 			continue
 		}
 		e := &events[s.renewed]
-		if !named && len(v.about.memberIDs) > 0 && e.At+s.timeout+recent < events[len(events)-1].At {
+		if !named && len(f.about.memberIDs) > 0 && e.At+s.timeout+recent < events[len(events)-1].At {
 			continue // this member is long gone, and the failure is about others
 		}
 		text := fmt.Sprintf("%s (member %d) last renews its session, at %s, and holds %s", e.Peer, id, e.Host, held(e))
 		worth := some
 		if s.timeout > 0 && e.At+s.timeout < events[len(events)-1].At && !s.ended {
-			text += fmt.Sprintf("; the session of %d ms runs until %s", s.timeout/env.Millisecond, millis(v.recording.Micros(e)+int64(s.timeout/env.Microsecond)))
+			text += fmt.Sprintf("; the session of %d ms runs until %s", s.timeout/env.Millisecond, millis(f.recording.Micros(e)+int64(s.timeout/env.Microsecond)))
 			if worth = aLot; s.tries == 0 {
 				text += "; it sends no more heartbeats"
 			} else {

@@ -9,9 +9,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// link is the one-way connection from one host to another.
-type link struct{ from, to string }
-
 // silence is a series of consecutive messages from one host to another that were all lost.
 type silence struct {
 	first, count int // the event of the first message, and the number of messages
@@ -28,8 +25,8 @@ const (
 // the longest outage first. They often explain why a cluster does not recover. Messages to a
 // stopped host count only if the failure message names that host or the sending client, because a
 // removed node never receives anything.
-func (v *valuer) silences() (found []candidate) {
-	r := v.recording
+func silences(f *facts) (found []candidate) {
+	r := f.recording
 	lasting := make(map[link]*silence)
 	ended := make(map[string]bool)
 	for i := range r.Events {
@@ -39,8 +36,8 @@ func (v *valuer) silences() (found []candidate) {
 		case e.Kind == recording.Started, e.Kind == recording.Stopped:
 			ended[e.Host] = e.Kind == recording.Stopped
 		case e.Kind != recording.Sent:
-		case v.arrived[e.Message]:
-			// v.arrived also includes all messages of the run's last second, which may still be in
+		case f.arrived[e.Message]:
+			// f.arrived also includes all messages of the run's last second, which may still be in
 			// flight. Only an earlier message proves that the link works.
 			if e.At <= r.Events[len(r.Events)-1].At-unfinished {
 				delete(lasting, at)
@@ -55,7 +52,7 @@ func (v *valuer) silences() (found []candidate) {
 		return cmp.Or(-cmp.Compare(lasting[a].count, lasting[b].count), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
 	})
 	for _, at := range links {
-		if ended[at.from] || ended[at.to] && !v.about.names(at.to) && (nodeName.MatchString(at.from) || !v.about.names(at.from)) {
+		if ended[at.from] || ended[at.to] && !f.about.names(at.to) && (nodeName.MatchString(at.from) || !f.about.names(at.from)) {
 			continue
 		}
 		if s := lasting[at]; s.count >= fewest && len(found) < mostSilences {

@@ -1,6 +1,40 @@
 // Package story tells in a few lines what went wrong in a run: the verdict in one sentence, the
 // events that led to it, and commands with which the reader can find out more. People read it on a
 // terminal and at the top of a run's page.
+//
+// # How a story is made
+//
+//  1. [Tell] takes the run's first finding, and works out its subject: the partition, record and
+//     hosts that it is about. The subject and the recording form the facts, which are read-only.
+//  2. The dispatcher passes each event up to the failure to a narrator. The narrator returns a text
+//     and a relevance score, called worth. A score of 0 leaves the event out.
+//  3. fold merges near-duplicates. dispatcher.hindsight adds the lines that need a view of the whole
+//     run, such as a member's last heartbeat.
+//  4. choose keeps at most [MaxLines] lines, those with the highest scores. namer replaces their
+//     numbers by names, and [Story.Write] prints them.
+//
+// A narrator is a type that lives in one file and owns its state:
+//
+//	recordPath    record.go     the failure's record, from its producer to its readers
+//	replicas      replicas.go   roles and progress of the partition's replicas
+//	partitionLog  partition.go  segments, checkpoints, votes
+//	members       members.go    members of a consumer group
+//	requests      requests.go   operators' requests, and other messages
+//	hosts         hosts.go      starts, power failures, log messages
+//	faults        faults.go     injected faults
+//
+// Other narrators may query replicas and members through their methods, but never change them. A
+// line that needs no state comes from a plain function of the facts.
+//
+// # Where to add a kind of line
+//
+//   - A line about one event: add a case to the narrator of its topic. If the event does not reach
+//     that narrator yet, route it in dispatch.go. Keep new state in the narrator, not in the facts.
+//   - A line that needs a search of the run: add a function to evidence.go, and call it in
+//     dispatcher.hindsight.
+//   - A line for certain failures only: add a flag to subject, and test it in the narrator.
+//   - Other words: words.go has those for log messages, effects.go those for faults, and
+//     meanings.go those for failures.
 package story
 
 import (

@@ -8,14 +8,19 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// subject holds what a failure message mentions, such as a partition and hosts.
+// subject says what a failure is about. Most of it is read from the failure message.
 type subject struct {
-	// These are the first partition, log entry, user and path that the message mentions. The path
-	// is that of a segment file or its folder.
-	partition  string
+	// Tell sets these five to the fields of Story with the same names. Until then, partition is the
+	// first one that the message mentions.
+	name, detail, partition string
+	offset                  api.Offset
+	record                  histories.Value
+	// These are the first log entry, user and path that the message mentions. The path is that of a
+	// segment file or its folder.
 	entry      api.Index
 	user, path string
 	// hosts are the nodes and clients that the message names, and memberIDs the members, such as
@@ -99,3 +104,10 @@ func (n namer) partition(message string) string {
 	}
 	return ""
 }
+
+// rogue is the client that breaks rules on purpose.
+const rogue = "raw"
+
+// incarnation matches the suffix of a partition name, such as ".1/0" in "orders.1/0". The optional
+// ".1" distinguishes topics created under the same name, and "/0" is the partition.
+var incarnation = regexp.MustCompile(`(\.\d+)?/\d+$`)

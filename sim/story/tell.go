@@ -42,11 +42,14 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	}
 	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name)), meaning.LookAt
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
-	v := newValuer(r.Recording, r.History, s, about, first.Proof)
-	s.Lines = v.choose(until)
-	s.FaultsTitle, s.Faults = v.faults(p)
-	if v.doubtful >= 0 {
-		s.Code = r.Recording.CodeOf(&r.Recording.Events[v.doubtful])
+	about.name, about.detail = s.Name, s.Detail
+	about.partition, about.offset, about.record = s.Partition, s.Offset, s.Record
+	f := newFacts(r, about, first.Proof, until)
+	d := newDispatcher(f)
+	s.Lines = choose(f, d)
+	s.FaultsTitle, s.Faults = d.faults.lines(p)
+	if f.doubtful >= 0 {
+		s.Code = r.Recording.CodeOf(&r.Recording.Events[f.doubtful])
 	}
 	return s
 }

@@ -8,6 +8,19 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
+// hosts describes the starts of processes, and the notes about them, such as log messages and power
+// failures.
+type hosts struct {
+	*facts
+	replicas *replicas
+	members  *members
+	told     tally
+}
+
+func newHosts(f *facts, r *replicas, m *members) *hosts {
+	return &hosts{facts: f, replicas: r, members: m, told: tally{}}
+}
+
 // firstTerm is the text of a note about the first leader of a raft group. A new group's log begins
 // in term 1, so its first election is for term 2.
 const firstTerm = "in term 2"
@@ -15,33 +28,22 @@ const firstTerm = "in term 2"
 // losesPower is the prefix of the text of a power failure event.
 const losesPower = "loses power"
 
-// ofHost returns the relevance score of what happens to a host as a whole.
-func (v *valuer) ofHost(host string) int {
-	switch {
-	case v.about.names(host):
-		return some
-	case host == "", v.story.Partition == "", v.holders[host], v.about.members:
-		return little
-	}
-	return 0
-}
-
 // start describes event i, the start of a process, and returns the event's relevance score.
-func (v *valuer) start(i int) (string, int) {
-	e := &v.recording.Events[i]
-	text, worth := e.Host+" starts", v.ofHost(e.Host)
-	v.told[text]++
+func (h *hosts) start(i int) (string, int) {
+	e := &h.recording.Events[i]
+	text, worth := e.Host+" starts", h.replicas.hostWorth(e.Host)
+	h.told[text]++
 	switch {
-	case e.At <= v.recording.Ready:
+	case e.At <= h.recording.Ready:
 		return "", 0
-	case v.told[text] == 1:
+	case h.told[text] == 1:
 		return text, worth
 	case !nodeName.MatchString(e.Host):
 		return text + " again", worth
-	case v.about.names(e.Host):
+	case h.about.names(e.Host):
 		worth = aLot
 	}
-	return text + " again, from what is on its disk" + finalCheck(v.recording.Events[:i], e), worth
+	return text + " again, from what is on its disk" + finalCheck(h.recording.Events[:i], e), worth
 }
 
 // finalCheck explains a node's start that belongs to the checks at the end of a run: the cluster has
@@ -67,31 +69,31 @@ func finalCheck(before []recording.Event, start *recording.Event) string {
 
 // note describes an event of the kind recording.Noted, such as a node's report about a partition,
 // and returns its relevance score.
-func (v *valuer) note(e *recording.Event) (string, int) {
-	text, worth := strings.TrimSpace(e.Host+" "+e.Text), v.ofHost(e.Host)
+func (h *hosts) note(e *recording.Event) (string, int) {
+	text, worth := strings.TrimSpace(e.Host+" "+e.Text), h.replicas.hostWorth(e.Host)
 	begins := func(words string) bool { return strings.HasPrefix(e.Text, words) }
 	switch {
 	case len(e.Parts) > 0:
-		return v.partitionNote(e, &e.Parts[0])
-	case e.At < v.recording.Ready:
+		return h.partitionNote(e, &e.Parts[0])
+	case e.At < h.recording.Ready:
 		return "", 0
-	case begins(losesPower) && v.holders[e.Host], begins(losesPower) && v.about.names(e.Host), begins(recording.SyncFailed):
+	case begins(losesPower) && h.replicas.heldBy(e.Host), begins(losesPower) && h.about.names(e.Host), begins(recording.SyncFailed):
 		return text, aLot
-	case begins(recording.Closes) && v.reading[e.Host]:
-		return text, v.ofGroups()
+	case begins(recording.Closes) && h.members.reads(e.Host):
+		return text, h.members.worth()
 	case begins(recording.Closes):
 		return "", 0
 	case e.Text == recording.Healed:
 		return text + ": faults end here, even if they were planned to last longer", worth
 	case begins("leadership of partitions changed"):
 		return "", 0 // omitted: each partition has a more detailed event of its own
-	case begins(testbed.NodeStopped) && v.about.names(e.Host) && e.At == v.recording.Events[v.end-1].At:
+	case begins(testbed.NodeStopped) && h.about.names(e.Host) && e.At == h.endTime():
 		return shorten(e.Host + " stops with an error" + strings.TrimPrefix(e.Text, testbed.NodeStopped)), most
 	case begins(testbed.NodeStopped):
 		return "", 0 // omitted: the event for the end of the process has the same text
-	case begins(testbed.NodeServes) && e.At < v.recording.Events[v.end-1].At:
+	case begins(testbed.NodeServes) && e.At < h.endTime():
 		return "", 0 // omitted: the node's Started event already covers this
-	case begins(newAddress) && v.about.addresses && v.about.names(e.Host):
+	case begins(newAddress) && h.about.addresses && h.about.names(e.Host):
 		return text, aLot
 	case begins("journal: "), begins("node back"), begins(newAddress):
 		return text, worth / 5 // routine events are less relevant
@@ -100,18 +102,18 @@ func (v *valuer) note(e *recording.Event) (string, int) {
 }
 
 // partitionNote describes a node's report about a partition, and returns its relevance score.
-func (v *valuer) partitionNote(e *recording.Event, p *recording.Part) (string, int) {
+func (h *hosts) partitionNote(e *recording.Event, p *recording.Part) (string, int) {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s of %s %s", e.Host, e.Text, p.Partition, p.Text))
 	elected := e.Text == testbed.BecameLeader
 	switch {
-	case p.Partition == v.story.Partition && (v.about.members || e.At < v.recording.Ready && !elected):
+	case p.Partition == h.about.partition && (h.about.members || e.At < h.recording.Ready && !elected):
 		return text, little
-	case p.Partition == v.story.Partition:
-		return v.lowerIfRepeated(aLot, text)
-	case v.story.Partition != "", e.At < v.recording.Ready, elected && p.Text == firstTerm:
+	case p.Partition == h.about.partition:
+		return h.told.lowerIfRepeated(aLot, text)
+	case h.about.partition != "", e.At < h.recording.Ready, elected && p.Text == firstTerm:
 		return "", 0
 	case elected && p.Partition != "meta":
 		return text, least
 	}
-	return text, v.ofHost(e.Host)
+	return text, h.replicas.hostWorth(e.Host)
 }
