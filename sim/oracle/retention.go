@@ -28,6 +28,8 @@ type retainedBatch struct {
 	// taken is when the leader accepted the batch. The batch's age counts from then, not from the
 	// commit. The commit may come much later, for example if most disks are full.
 	taken env.Time
+	// segmentBytes was the topic's segment size when the batch was appended.
+	segmentBytes uint64
 }
 
 const (
@@ -56,7 +58,10 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	k := &g.kept
 	now := l.world.Now()
 	if data, ok := partition.Batch(f.Data); ok && f.Count > 0 {
-		k.batches = append(k.batches, retainedBatch{end: f.Base + api.Offset(f.Count), bytes: int64(len(data)), at: now, taken: g.firstSentTime(f, now)})
+		k.batches = append(k.batches, retainedBatch{
+			end: f.Base + api.Offset(f.Count), bytes: int64(len(data)), at: now, taken: g.firstSentTime(f, now),
+			segmentBytes: p.Settings().SegmentBytes,
+		})
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
@@ -130,7 +135,13 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	if len(k.batches) == 0 {
 		return ""
 	}
-	spare := int64(want.SegmentBytes) + spanSlack
+	// Retention deletes about a segment at a time, and old segments keep their size if the topic's
+	// segment size is lowered.
+	largest := want.SegmentBytes
+	for _, b := range k.batches {
+		largest = max(largest, b.segmentBytes)
+	}
+	spare := int64(largest) + spanSlack
 	if want.RetentionBytes != partition.NoLimit && k.bytes-spare > want.RetentionBytes {
 		return fmt.Sprintf("group %d still has %d bytes, although retention.bytes is %d", id, k.bytes, want.RetentionBytes)
 	}
