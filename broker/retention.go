@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
-// Retention deletes records only when a replica applies an entry; see package partition. So the
-// leader has to propose entries with the topic's settings, and with the current time on the
-// retention clock (the age of the log).
+// Retention deletes records only when a replica applies an entry; see package partition. Applying
+// reads no clock. So the leader proposes entries with the topic's settings, and with the log's age:
+// the time since the partition was created.
 
 // proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
 // Otherwise, when State.Due asks for it, it proposes an entry that advances the log's age, the

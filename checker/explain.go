@@ -17,7 +17,7 @@ import (
 type limits struct {
 	// The maximum numbers of anomalies to show:
 	//   - explained: those shown in detail, with their proof and the affected record's timeline
-	//   - alike: those shown in detail that share one anomaly name and partition
+	//   - alike: of those, how many for each anomaly name and partition
 	//   - listed: further ones, summarized in one line each
 	explained, alike, listed int
 	// The maximum numbers of lines for, in this order: a record's timeline, the results of the

@@ -156,8 +156,7 @@ func (p *partition) upperClaim(x *item) string {
 }
 
 // lowerClaim describes, for an anomaly's message, the lower bound that operation y puts on the end
-// of the log. y.lower encodes that bound e as 2e or 2e-1 (see the rank type), so it is halved,
-// rounding up.
+// of the log. The rank y.lower is 2e for a read of the end e, and 2e-1 for the append before e.
 func (p *partition) lowerClaim(y *item) string {
 	return fmt.Sprintf("had shown an end of at least %d", (y.lower+1)/2)
 }

@@ -109,10 +109,10 @@ func New(seed uint64, profile Profile) *Network {
 	return &Network{seed: seed, profile: profile, links: make(map[endpoints]*link)}
 }
 
-// Send puts a message on a link, and returns its deliveries: none if it is lost, several if it is
-// duplicated. On a Client link there is one delivery, or none if the connection broke. In that
-// case, call Break: it returns the times at which the two ends notice. The result of Send is valid
-// until the next Send.
+// Send puts a message on a link, and returns its deliveries. A lost message has no delivery, and a
+// duplicated message has several. On a Client link there is one delivery, or none if the connection
+// broke. In that case, call Break for the times at which the two ends notice. The result of Send is
+// valid until the next Send.
 func (n *Network) Send(now Time, from, to string, size int, class Class) []Delivery {
 	l := n.link(from, to, class)
 	d := draws{link: l.hash, number: l.sent}

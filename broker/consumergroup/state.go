@@ -174,8 +174,7 @@ type MemberView struct {
 	ID         MemberID
 	Generation Generation
 	Epoch      Epoch
-	// Keeps lists, in ascending order, the partitions that the member may read: those that it owns
-	// and does not have to give up.
+	// Keeps lists the partitions that the member owns and may go on reading, in ascending order.
 	Keeps []Partition
 	// Gives are the partitions that the member has to give up. It confirms that with a Sync.
 	// Ascending.

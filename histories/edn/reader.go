@@ -29,7 +29,7 @@ type Reader struct {
 	from *bufio.Reader
 	// line is the number of the current line. begun is the line on which the last form begins.
 	line, begun int
-	// around: the closing brackets of the lists that Next has entered.
+	// around is a stack of the brackets that must still come to close the enclosing lists.
 	around []byte
 	// nodes and text belong to the current form. The next form reuses their memory.
 	nodes []node

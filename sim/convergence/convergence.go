@@ -76,8 +76,8 @@ func (c *Check) absentNode() string {
 		switch b := n.Broker(); {
 		case !n.Host.Up() || b == nil:
 		case n.Expelled() && !b.Serves():
-			// A removed node that does not serve is tolerated. It may have no way to learn of its
-			// removal: if its meta log is damaged, it knows no other node to ask.
+			// A removed node that does not serve is tolerated. A node with a damaged meta log knows
+			// no peers, and so cannot learn of its removal.
 		case n.Expelled():
 			return fmt.Sprintf("%s was removed from the cluster, but still serves", n.Host.Name)
 		case !b.Serves():

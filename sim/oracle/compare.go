@@ -21,7 +21,8 @@ type replicaState struct {
 	commit, applied api.Index
 }
 
-// CompareState compares a node's state in memory with the oracle's reference logs.
+// CompareState compares a node's state in memory with the state that the oracle gets by applying
+// its own copy of the committed entries.
 func (o *Oracle) CompareState(name env.Endpoint, views []broker.GroupView) {
 	h := o.hosts.byName[name]
 	for i := range views {

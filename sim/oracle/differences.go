@@ -13,7 +13,7 @@ import (
 // mostDifferences is the maximum number of differing state fields listed in a failure message.
 const mostDifferences = 8
 
-// labelled is a saved state of a state machine. Its label says whose it is, such as "in memory".
+// labelled is a saved state of a state machine. The label names the source, such as "in memory".
 type labelled struct {
 	label string
 	data  []byte

@@ -9,8 +9,8 @@ import (
 )
 
 // picture returns an HTML page on which porcupine, the linearizability checker, shows the
-// operations on one partition. If possible, this is the partition that the failure is about. The
-// result is "" if there are no operations to show.
+// operations on one partition, preferably the failing one. A history without operations gives an
+// empty string.
 func picture(p Page) string {
 	if p.Report == nil || p.History == nil {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
-// confReport reads a command as package meta encodes it.
+// confReport decodes meta's ReplicaChanged command by hand. This test fails if the format changes.
 func TestConfReport(t *testing.T) {
 	report := &api.ReplicaChangedRequest{Group: 3, Index: 7, Voters: []uint64{1, 2}, Learners: []uint64{5}}
 	data, err := meta.Encode(1, meta.Tag{}, 0, api.NewRequest(report))

@@ -33,9 +33,9 @@ const faultPrefix = "fault: "
 // needs every fault. A plan that was not shrunk has dozens.
 const maxFaults = 6
 
-// lines returns a heading and one line for each of the most relevant faults before the failure.
-// The heading says whether all are known to be necessary to reproduce it. Call lines after
-// choose, which has the dispatcher add the faults.
+// lines returns a heading and one line for each of the most relevant faults before the failure. The
+// heading says whether all are known to be necessary to reproduce it. All faults must have been
+// passed to f.add before.
 func (f *faults) lines(p *plan.Plan) (title string, lines []Line) {
 	r, limit := f.recording, maxFaults
 	if p.Minimal {

@@ -16,8 +16,7 @@ const (
 	MessageBytes   = "max.message.bytes"
 )
 
-// Partition looks up the partition that a fault targets in the meta group's state. It returns nil
-// if there is no such partition.
+// Partition returns the metadata of a fault's target partition, or nil for an unknown partition.
 func (r *Run) Partition(t plan.Target) *meta.Partition {
 	m := r.Oracle.Meta()
 	if m == nil {

@@ -95,8 +95,8 @@ func TestGivenUpBeforeItWasSent(t *testing.T) {
 	}
 }
 
-// The caller cancels an operation with GiveUp after it was sent. Its outcome is unknown, and it is
-// not sent again.
+// The caller cancels a sent operation with GiveUp. The client reports an unknown outcome, and does
+// not retry.
 func TestGivenUpUnderWay(t *testing.T) {
 	for name := range newScene(t, core.Config{}).changes() {
 		if name == "unacknowledged" {
