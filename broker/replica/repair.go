@@ -22,8 +22,6 @@ type segmentRepair struct {
 	// asked in turn. refusals counts the replicas in a row that had none of the log's files.
 	// failures counts the failed attempts since a file was last repaired.
 	attempt, refusals, failures int
-	// hasWritten: data from another replica was written to disk since the queue was last empty.
-	hasWritten bool
 	// cancelled() reports whether the repair is no longer needed. dropped(i) reports whether the
 	// segment with index i has been removed from the log.
 	cancelled func() bool
@@ -96,7 +94,6 @@ func (s *segmentRepair) copyNext(file *segment.Repair) {
 			return
 		}
 		if err == nil {
-			s.hasWritten = true
 			err = file.Write(data)
 		}
 		if err != nil {
@@ -196,14 +193,9 @@ func (s *segmentRepair) retry() {
 	})
 }
 
-// fileIntact ends the repair of a file that turned out to be intact when checked again. If the
-// repair has written anything, it first syncs the file, because an interrupted copy may have fixed
-// the damage with writes that are not durable yet.
+// fileIntact ends the repair of a file that turned out to be intact when checked again. It first
+// syncs the file, because an interrupted copy may have fixed the damage with unsynced writes.
 func (s *segmentRepair) fileIntact(file segment.DamagedFile, before api.Index) {
-	if !s.hasWritten {
-		s.fileRepaired(file, before, nil)
-		return
-	}
 	segment.SyncFile(s.cfg.Files, s.folder, file.Segment, func(err error) { s.fileRepaired(file, before, err) })
 }
 
@@ -228,7 +220,6 @@ func (s *segmentRepair) removeFirst(before api.Index) {
 	file := s.queue[0]
 	s.queue = s.queue[1:]
 	s.failures = 0
-	s.hasWritten = s.hasWritten && len(s.queue) > 0
 	s.repaired(file, before)
 	s.repairNext()
 }
