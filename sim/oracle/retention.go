@@ -135,13 +135,7 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	if len(k.batches) == 0 {
 		return ""
 	}
-	// Retention deletes about a segment at a time, and old segments keep their size if the topic's
-	// segment size is lowered.
-	largest := want.SegmentBytes
-	for _, b := range k.batches {
-		largest = max(largest, b.segmentBytes)
-	}
-	spare := int64(largest) + spanSlack
+	spare := k.oldestSpanLimit() + spanSlack
 	if want.RetentionBytes != partition.NoLimit && k.bytes-spare > want.RetentionBytes {
 		return fmt.Sprintf("group %d still has %d bytes, although retention.bytes is %d", id, k.bytes, want.RetentionBytes)
 	}
@@ -150,4 +144,17 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.RetentionTime)
 	}
 	return ""
+}
+
+// oldestSpanLimit returns the segment size under which the oldest records were written. Retention
+// deletes these records together, even if the topic's segment size has changed since.
+func (k *retained) oldestSpanLimit() (limit int64) {
+	var bytes int64
+	for _, b := range k.batches {
+		if bytes >= int64(b.segmentBytes) {
+			break
+		}
+		bytes, limit = bytes+b.bytes, int64(b.segmentBytes)
+	}
+	return limit
 }
