@@ -19,8 +19,10 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 		h.refuse(c, e)
 		return
 	}
-	if !h.meta.hasState() {
+	if !h.meta.hasState() || h.directory.joinedLater(api.NodeID(r.GetNodeId())) {
 		h.announcer.introduce(env.Endpoint(r.GetAddress()))
+	}
+	if !h.meta.hasState() {
 		h.reply(c, api.NewResponse(&api.UpdateNodeResponse{Addresses: h.directory.addresses()}))
 		return
 	}

@@ -94,9 +94,9 @@ func (a *announcer) checkSender(id api.NodeID, from env.Endpoint) {
 	}
 }
 
-// introduce is called when a peer announces an address, but this node has no metadata yet to verify
-// the peer's token. If the address is new, this node sends a request there to learn which node
-// answers.
+// introduce is called when a peer announces an address, but the local metadata is missing or too
+// old to verify the peer's token. If the address is new, this node sends a request there to learn
+// which node answers.
 func (a *announcer) introduce(to env.Endpoint) {
 	if !slices.Contains(a.targets(), to) {
 		a.ask(to)
@@ -122,18 +122,13 @@ func (a *announcer) targets() []env.Endpoint {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(a.directory.newer)) {
-		if a.joinedLater(id) {
+		if a.directory.joinedLater(id) {
 			list = append(list, a.directory.newer[id].at)
 		}
 	}
 	slices.Sort(list)
 	return slices.DeleteFunc(slices.Compact(list), func(at env.Endpoint) bool { return at == a.cfg.Address })
 }
-
-// joinedLater reports whether the given node joined too recently to be in the local metadata. Such
-// a node may lead the meta group by now. Then it needs the local node's address, to send the newer
-// metadata there.
-func (a *announcer) joinedLater(id api.NodeID) bool { return id > a.meta.state.LastNode() }
 
 // noteAddress handles a node's address that another node has reported.
 //
@@ -143,7 +138,7 @@ func (a *announcer) joinedLater(id api.NodeID) bool { return id > a.meta.state.L
 func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64) {
 	node := a.meta.state.Node(id)
 	switch {
-	case id != a.identity.Node && a.joinedLater(id):
+	case id != a.identity.Node && a.directory.joinedLater(id):
 		if revision >= a.directory.newer[id].revision {
 			a.directory.newer[id] = location{at: at, revision: revision}
 		}

@@ -72,8 +72,8 @@ func (d *directory) isNewer(told location, node *meta.Node) bool {
 	return node.Address == told.before || node.Address == string(told.at)
 }
 
-// addresses returns the latest known addresses of all nodes. Without metadata, these are the
-// addresses that other nodes have reported.
+// addresses returns the latest known addresses of all nodes, including the nodes that are not in
+// the local metadata yet.
 func (d *directory) addresses() (list []*api.NodeAddress) {
 	add := func(id api.NodeID, l location) {
 		list = append(list, &api.NodeAddress{NodeId: uint64(id), Address: string(l.at), Revision: l.revision})
@@ -82,13 +82,19 @@ func (d *directory) addresses() (list []*api.NodeAddress) {
 		for _, node := range d.meta.state.Nodes() {
 			add(node.ID, d.locationOf(node))
 		}
-		return list
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.newer)) {
-		add(id, d.newer[id])
+		if !d.meta.hasState() || d.joinedLater(id) {
+			add(id, d.newer[id])
+		}
 	}
 	return list
 }
+
+// joinedLater reports whether the given node joined too recently to be in the local metadata. Such
+// a node may lead the meta group by now. Then it needs the local node's address, to send the newer
+// metadata there.
+func (d *directory) joinedLater(id api.NodeID) bool { return id > d.meta.state.LastNode() }
 
 // leaderTerm is the term of the leader that leaderOf returns.
 func (d *directory) leaderTerm(id api.GroupID) api.Term {
