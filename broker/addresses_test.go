@@ -95,6 +95,36 @@ func TestNodesMeetThroughOneWithoutMeta(t *testing.T) {
 	c.expectFine()
 }
 
+// Two nodes join while node 1 is down. Later both move, and can reach only node 1, which has never
+// heard of either. They still find each other through it.
+func TestNodesMeetThroughOneThatKnowsNeither(t *testing.T) {
+	c := newCluster(t, 52, three...)
+	c.prepareTopic(three...)
+	c.Run(5 * env.Second)
+	c.Hosts["n1:1"].Kill()
+	start := func(name, at, hub env.Endpoint) {
+		c.Start(name, func(cfg *broker.Config) { cfg.Address, cfg.Join = at, []env.Endpoint{hub} })
+	}
+	start("n4:1", "n4:1", "n2:1")
+	start("n5:1", "n5:1", "n2:1")
+	c.Run(20 * env.Second)
+	for _, name := range []env.Endpoint{"n2:1", "n3:1", "n4:1", "n5:1"} {
+		c.Hosts[name].Kill()
+	}
+	c.Hosts["n4:1"].MoveTo("m4:1")
+	c.Hosts["n5:1"].MoveTo("m5:1")
+	start("n1:1", "n1:1", "n2:1")
+	start("n4:1", "m4:1", "n1:1")
+	start("n5:1", "m5:1", "n1:1")
+	var there, back bool
+	c.sent = func(from, to env.Endpoint, _ *api.Message) { // from and to are the machines' names
+		there = there || from == "n4:1" && to == "n5:1"
+		back = back || from == "n5:1" && to == "n4:1"
+	}
+	c.waitFor("messages between the two", func() bool { return there && back })
+	c.expectFine()
+}
+
 // Node 2 is down while node 3 moves to another address. Then node 2 moves, too. It still finds node
 // 3, because node 1 tells it node 3's new address. At cluster level 0, node 1 can learn that
 // address only from the meta group.

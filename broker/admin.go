@@ -20,9 +20,9 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 		return
 	}
 	if !h.meta.hasState() || h.directory.joinedLater(api.NodeID(r.GetNodeId())) {
+		// The token cannot be verified. The sender still gets the addresses, because this may be the
+		// only node that it can reach.
 		h.announcer.introduce(env.Endpoint(r.GetAddress()))
-	}
-	if !h.meta.hasState() {
 		h.reply(c, api.NewResponse(&api.UpdateNodeResponse{Addresses: h.directory.addresses()}))
 		return
 	}
