@@ -21,7 +21,10 @@ const aliveTime = 5 * time.Second
 //	/readyz   200 while the node serves; 503 means send requests to other nodes
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{
+		// Scrapes of a hung node must end, or they would take the connections that /healthz needs.
+		Timeout: aliveTime, MaxRequestsInFlight: MaxMonitors,
+	}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeStatus(w, s.checkAlive()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeStatus(w, s.checkReady()) })
 	return mux

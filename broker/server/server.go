@@ -119,6 +119,8 @@ func Start(cfg Config) (*Server, error) {
 	s.network.ObserveBy(s.answered)
 	s.limitConnections()
 	if err := s.guard(cfg.Auth); err != nil {
+		s.network.Close()
+		s.disk.Close()
 		return nil, errors.Join(err, listener.Close(), folder.Close())
 	}
 	if cfg.Wire != nil {
