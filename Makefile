@@ -83,8 +83,10 @@ planted:
 # minimizing, most of the time would go into making large inputs smaller.
 FUZZTIME ?= 5m
 fuzz:
-	@set -e; for dir in $$(git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u); do \
+	@set -e; mkdir -p out; for dir in $$(git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u); do \
 	  for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$dir/*_test.go | cut -c6-); do \
 	    echo "== $$dir $$target"; \
-	    $(GO) test ./$$dir -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x | tail -n 2; \
+	    $(GO) test ./$$dir -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x >out/fuzz.log 2>&1 \
+	      || { cat out/fuzz.log; exit 1; }; \
+	    tail -n 3 out/fuzz.log; \
 	  done; done
