@@ -37,10 +37,7 @@ func (r *reconciler) createFirstUser() {
 // scrub checks a part of one group's log for damage. Each call goes on to the next group.
 func (r *reconciler) scrub() {
 	groups := r.local.order
-	next := slices.IndexFunc(groups, func(g *group) bool { return g.id > r.scrubbed })
-	if next < 0 {
-		next = 0
-	}
+	next := r.local.place(r.scrubbed+1) % len(groups)
 	r.scrubbed = groups[next].id
 	if log := groups[next].replica; log != nil {
 		log.Scrub(r.cfg.ScrubBytes)
