@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,7 @@ func newWorker() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if os.Getenv("GOGC") == "" {
 				debug.SetGCPercent(workerGC)
+				defer runtime.KeepAlive(make([]byte, ballastBytes))
 			}
 			w := worker{lines: make(chan []byte)}
 			go w.listen(cmd.InOrStdin())
@@ -96,8 +98,12 @@ func (w *worker) work(out *json.Encoder) error {
 	return nil
 }
 
-// workerGC is the GOGC of a worker. It makes garbage collections rare, because a run is short.
-const workerGC = 400
+// A run makes much garbage and keeps little, so a worker collects rarely. Go has no setting for a
+// minimum heap size. A ballast that is never touched has that effect, and takes no memory itself.
+const (
+	workerGC     = 200 // GOGC
+	ballastBytes = 96 << 20
+)
 
 func (t *task) run() (*outcome, error) {
 	p, err := t.plan()

@@ -64,7 +64,7 @@ func (d *Disk) PowerOff(c Crash) Loss {
 	p := power{disk: d, crash: c, loss: &loss, files: make(map[string]*file), folders: make(map[string]*folder)}
 	root := d.folders[""]
 	p.applyToFolder(root)
-	d.files, d.folders = p.files, p.folders
+	d.tree = tree{files: p.files, folders: p.folders}
 	return loss
 }
 
@@ -159,7 +159,7 @@ func (p *power) applyToFile(f *file) {
 	}
 	f.settled += uint64(len(f.pending))
 	f.pending = nil
-	f.seen = slices.Clone(f.durable)
+	f.seen = append(f.seen[:0], f.durable...)
 	f.queue = queue{}
 }
 

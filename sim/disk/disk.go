@@ -81,11 +81,13 @@ type Disk struct {
 type tree struct {
 	files   map[string]*file
 	folders map[string]*folder // the root is ""
+	// names caches the sorted keys of files. It is nil after they have changed.
+	names []string
 }
 
 // newTree makes a tree with only the root.
 func newTree() tree {
-	return tree{make(map[string]*file), map[string]*folder{"": newFolder("")}}
+	return tree{files: make(map[string]*file), folders: map[string]*folder{"": newFolder("")}}
 }
 
 // New returns an empty disk.
@@ -131,14 +133,31 @@ func (d *Disk) Free() int64 {
 }
 
 func (t *tree) used() (bytes int64) {
-	for _, name := range t.Names() {
+	for _, name := range t.sortedNames() {
 		bytes += int64(len(t.files[name].seen))
 	}
 	return bytes
 }
 
 // Names lists all files, as the process sees them, sorted.
-func (t *tree) Names() []string { return slices.Sorted(maps.Keys(t.files)) }
+func (t *tree) Names() []string { return slices.Clone(t.sortedNames()) }
+
+func (t *tree) sortedNames() []string {
+	if t.names == nil {
+		t.names = slices.Sorted(maps.Keys(t.files))
+	}
+	return t.names
+}
+
+// bind gives a name to a file, or removes the name if f is nil.
+func (t *tree) bind(name string, f *file) {
+	t.names = nil
+	if f == nil {
+		delete(t.files, name)
+	} else {
+		t.files[name] = f
+	}
+}
 
 // Folders lists all folders except the root, as the process sees them, sorted.
 func (t *tree) Folders() []string { return slices.Sorted(maps.Keys(t.folders))[1:] }
@@ -220,7 +239,7 @@ func (t *tree) makeFolder(name string) *folder {
 // list returns the direct entries of a folder.
 func (t *tree) list(folder string) []env.FileInfo {
 	var entries []env.FileInfo
-	for _, name := range slices.Sorted(maps.Keys(t.files)) {
+	for _, name := range t.sortedNames() {
 		if parent(name) == folder {
 			entries = append(entries, env.FileInfo{Name: name, Size: int64(len(t.files[name].seen))})
 		}

@@ -120,7 +120,7 @@ func (x *faults) ReadStale() { x.stale++ }
 // Unlink deletes a file, immediately and durably.
 func (t *tree) Unlink(name string) {
 	f := t.folders[parent(name)]
-	delete(t.files, name)
+	t.bind(name, nil)
 	delete(f.durable, name)
 	f.pending = slices.DeleteFunc(f.pending, func(r rename) bool { return r.name == name })
 }
@@ -155,6 +155,7 @@ func (t *tree) takeOut(name string) map[string]*file {
 
 func (t *tree) putIn(name string, in map[string]*file) {
 	maps.Copy(t.files, in)
+	t.names = nil
 	maps.Copy(t.makeFolder(name).durable, in)
 }
 

@@ -42,7 +42,7 @@ func (h *Handle) Create(name string, size int64) {
 	above := d.makeFolder(parent(name))
 	d.made++
 	f := &file{name: name, number: d.made}
-	d.files[name] = f
+	d.bind(name, f)
 	above.pending = append(above.pending, rename{name: name, file: f})
 	f.addChange(change{position: size})
 	d.watcher.Called(Operation{Kind: Create, Name: name, Position: size})
@@ -82,7 +82,7 @@ func (h *Handle) Remove(name string) {
 	case h.dead():
 		return
 	case d.files[name] != nil:
-		delete(d.files, name)
+		d.bind(name, nil)
 		delete(d.lengths, name)
 		delete(h.broken, name)
 	case name != "" && d.folders[name] != nil:

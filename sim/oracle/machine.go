@@ -181,12 +181,12 @@ func applyConfChange(before *raftpb.ConfState, f *segment.Frame) (*raftpb.ConfSt
 }
 
 // sameConf compares two configurations.
-func sameConf(a, b *raftpb.ConfState) bool { return confText(a) == confText(b) }
-
-// confText formats a configuration so that equal ones have equal texts.
-func confText(c *raftpb.ConfState) string {
-	return fmt.Sprintf("voters %v, outgoing %v, learners %v, next learners %v",
-		sorted(c.GetVoters()), sorted(c.GetVotersOutgoing()), sorted(c.GetLearners()), sorted(c.GetLearnersNext()))
+func sameConf(a, b *raftpb.ConfState) bool {
+	return sameIDs(a.GetVoters(), b.GetVoters()) && sameIDs(a.GetVotersOutgoing(), b.GetVotersOutgoing()) &&
+		sameIDs(a.GetLearners(), b.GetLearners()) && sameIDs(a.GetLearnersNext(), b.GetLearnersNext())
 }
+
+// sameIDs compares two lists, whatever their order.
+func sameIDs(a, b []uint64) bool { return slices.Equal(a, b) || slices.Equal(sorted(a), sorted(b)) }
 
 func sorted(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
