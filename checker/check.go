@@ -142,7 +142,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 		return nil, err
 	}
 	r := &run{operations: operations, findings: newFindings()}
-	origins := make(map[histories.Value]origin)
+	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
 	retained := retainedTopics(h)
 	at := func(key Key) *partition {
@@ -184,6 +184,14 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	}
 	slices.SortFunc(r.partitions, func(a, b *partition) int { return a.key.compare(b.key) })
 	return r, nil
+}
+
+// countValues returns how many values the operations have sent.
+func countValues(operations []histories.Operation) (n int) {
+	for i := range operations {
+		n += len(operations[i].Call.Values)
+	}
+	return n
 }
 
 // checkIncarnations returns an error if a topic was deleted and created again under the same name,

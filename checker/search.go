@@ -168,7 +168,7 @@ func (p *partition) searchWithin(left *int, begin api.Offset, list []porcupine.O
 // may have seen r. If a legal order of the whole log has such a read on the wrong side of r, the
 // read can be moved to r.
 func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
-	slices.SortStableFunc(list, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	list = sortedByCall(list)
 	left := stepsAtLeast + stepsPerOperation*len(list)
 	begin, all := api.Offset(0), Linearizable
 	for len(list) > 0 {
@@ -189,6 +189,25 @@ func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 		list = list[len(piece):]
 	}
 	return all
+}
+
+// sortedByCall returns the operations in order of their call times; ties keep their order. It sorts
+// small keys, because a stable sort in place would move each large operation many times.
+func sortedByCall(list []porcupine.Operation) []porcupine.Operation {
+	type key struct {
+		call  int64
+		index int
+	}
+	keys := make([]key, len(list))
+	for i := range list {
+		keys[i] = key{list[i].Call, i}
+	}
+	slices.SortFunc(keys, func(a, b key) int { return cmp.Or(cmp.Compare(a.call, b.call), a.index-b.index) })
+	sorted := make([]porcupine.Operation, len(list))
+	for i, k := range keys {
+		sorted[i] = list[k.index]
+	}
+	return sorted
 }
 
 // pieceLength returns how many operations of a list sorted by call time are searched next:

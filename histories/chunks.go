@@ -80,7 +80,7 @@ func (c *chunk) parse() {
 	var plain plainFields
 	c.events = make([]Event, len(c.lines))
 	for i, l := range c.lines {
-		c.events[i], c.lines[i].parsed = plain.parsePlain(c.text[l.start:l.end:l.end])
+		c.lines[i].parsed = plain.parsePlain(c.text[l.start:l.end:l.end], &c.events[i])
 	}
 }
 

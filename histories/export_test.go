@@ -4,4 +4,7 @@ package histories
 func ParseLine(line []byte) (Event, error) { return parseLine(line, map[string]bool{}) }
 
 // ParsePlain reads a line without encoding/json. It returns false if it cannot.
-func ParsePlain(line []byte) (Event, bool) { return new(plainFields).parsePlain(line) }
+func ParsePlain(line []byte) (e Event, ok bool) {
+	ok = new(plainFields).parsePlain(line, &e)
+	return e, ok
+}

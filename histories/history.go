@@ -82,7 +82,7 @@ func (o *Operation) Deadline() Index {
 // Operations returns each invocation together with its completion, in order of invocation. The
 // error names the first event that breaks a rule of the history format.
 func (h *History) Operations() ([]Operation, error) {
-	operations := make([]Operation, 0, len(h.Events)/2)
+	operations := make([]Operation, 0, h.invocations())
 	var rules rules
 	// open[p] is the index of the last operation of process p in the list operations.
 	open := make(map[Process]int)
@@ -106,6 +106,15 @@ func (h *History) Operations() ([]Operation, error) {
 		}
 	}
 	return operations, nil
+}
+
+func (h *History) invocations() (n int) {
+	for i := range h.Events {
+		if h.Events[i].Kind == Invoke {
+			n++
+		}
+	}
+	return n
 }
 
 // Notes returns the events that belong to no operation, such as faults and changes of leader, in

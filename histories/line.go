@@ -81,7 +81,8 @@ func parseLine(line []byte, unknown map[string]bool) (Event, error) {
 // parseFields builds an event from a line's JSON fields, and removes the fields it uses from raw.
 // It adds the names of unrecognized fields to the unknown map.
 func parseFields(raw rawFields, unknown map[string]bool) (Event, error) {
-	e, err := parseEvent(raw)
+	var e Event
+	err := parseEvent(raw, &e)
 	if err != nil {
 		return e, err
 	}
@@ -103,13 +104,12 @@ type fieldSet interface {
 	take(name string) (value []byte, ok bool)
 }
 
-// parseEvent builds an event from a line's JSON fields, and removes each field it uses from the
-// set.
-func parseEvent(from fieldSet) (Event, error) {
-	var e Event
+// parseEvent fills e from a line's JSON fields, and removes each field it uses from the set.
+func parseEvent(from fieldSet, e *Event) error {
+	*e = Event{}
 	for i := range header {
-		if err := getField(from, &header[i], &e); err != nil {
-			return e, err
+		if err := getField(from, &header[i], e); err != nil {
+			return err
 		}
 	}
 	switch e.Kind {
@@ -124,16 +124,16 @@ func parseEvent(from fieldSet) (Event, error) {
 			e.Answer = &Answer{}
 		}
 	}
-	body, err := bodyFields(&e)
+	body, err := bodyFields(e)
 	if err != nil {
-		return e, err
+		return err
 	}
 	for i := range body {
-		if err := getField(from, &body[i], &e); err != nil {
-			return e, err
+		if err := getField(from, &body[i], e); err != nil {
+			return err
 		}
 	}
-	return e, nil
+	return nil
 }
 
 // rawFields are the fields of any JSON object.

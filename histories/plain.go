@@ -24,12 +24,8 @@ const mostFields = 16
 // parsePlain is the fast parser for a plain line (ASCII JSON without escapes) that has only known
 // fields. For any other line, valid or not, it returns false, and the caller falls back on
 // parseLine.
-func (p *plainFields) parsePlain(line []byte) (Event, bool) {
-	if !p.cut(line) {
-		return Event{}, false
-	}
-	e, err := parseEvent(p)
-	return e, err == nil && p.left == 0
+func (p *plainFields) parsePlain(line []byte, e *Event) bool {
+	return p.cut(line) && parseEvent(p, e) == nil && p.left == 0
 }
 
 // cut splits a line into its fields, which replace those of the previous line. It returns false if

@@ -49,7 +49,8 @@ func (r *Reader) Next() (Event, error) {
 	if err != nil {
 		return Event{}, err
 	}
-	e, parsed := r.plain.parsePlain(line)
+	var e Event
+	parsed := r.plain.parsePlain(line, &e)
 	if err := r.accept(&e, parsed, line, r.line); err != nil {
 		return Event{}, err
 	}
