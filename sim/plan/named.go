@@ -90,6 +90,8 @@ func Scenarios() []Scenario {
 			Says: "A node gets segments for damaged ones, or for a new replica, from others whose reads miss writes."},
 		{Name: "sync-error-in-transfer", families: Families{Process: true, Disk: true, Membership: true}, play: script.syncErrorInTransfer,
 			Says: "Syncs of a leader and a follower fail while leadership is handed over, and soon after the power of all fails."},
+		{Name: "voter-in-a-loop", families: both, play: script.voterInALoop,
+			Says: "A voter loses power so often that its journal reuses the file with its vote. Then a second candidate asks it."},
 		{Name: "voter-in-the-dark", families: both, play: script.voterInTheDark,
 			Says: "A voter dies with its vote given, the winner falls asleep, and the leader before, cut off so far, asks the voter too."},
 	}
@@ -141,6 +143,18 @@ func (g script) crashLoop(s *prng.Stream, at Milliseconds) {
 	drawCrash(s, &f)
 	f.Length = between(s, 1_500, 6_000)
 	g.schedule(f)
+}
+
+// voterInALoop is like voterInTheDark, but the voter restarts many times. Each start begins a new
+// file of the journal, so the vote survives only if the journal copies it out of the oldest file.
+func (g script) voterInALoop(s *prng.Stream, at Milliseconds) {
+	target := g.partition(s)
+	first := target
+	first.Role = Leader
+	loop, starts := between(s, 1_000, 2_000), int64(g.plan.Config.JournalFiles)+1
+	g.schedule(Fault{Kind: Isolate, At: at, Length: loop + between(s, 900, 1_500), Target: first})
+	g.schedule(Fault{Kind: CrashLoop, At: at + 1, Length: loop, Target: target, Strength: starts, Lose: 100, Moment: Voting, Delay: s.Below(200)})
+	g.schedule(Fault{Kind: Pause, At: at + 1, Length: loop + between(s, 1_500, 3_000), Target: target, Moment: Elected})
 }
 
 func (g script) loneLeader(s *prng.Stream, at Milliseconds) {
