@@ -49,7 +49,18 @@ func (c *Check) wanted(id api.GroupID) string {
 			wishes = append(wishes, "keep "+name)
 		}
 	}
-	return "Meta wants to " + strings.Join(wishes, ", ")
+	return "Meta wants to " + strings.Join(wishes, ", ") + c.droppedVoters(id)
+}
+
+// droppedVoters returns a remark for each voter of a partition that meta no longer lists.
+func (c *Check) droppedVoters(id api.GroupID) (text string) {
+	conf, _, _ := c.run.Oracle.Conf(id)
+	for _, voter := range conf.GetVoters() {
+		if c.run.Oracle.Meta().PartitionOf(id).NodeOf(api.ReplicaID(voter)) == 0 {
+			text += fmt.Sprintf(". Meta has already recorded replica %d as removed, which makes its node delete it, although it is still a voter", voter)
+		}
+	}
+	return text
 }
 
 // progress says which of a group's running replicas is the leader, and how far each has come.

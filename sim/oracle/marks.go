@@ -28,26 +28,27 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if c := u.Checkpoint; c != nil && im != nil && im.checkpoint == *c {
 		folder := folderName(u.Group, im.replica, im.folder)
 		name := fmt.Sprintf("%s%020d.seg", folder, uint64(c.Segment))
-		o.checkSynced(h, name, c.Length)
+		if !isSynced(h.disk, name, c.Length) {
+			o.fail(MarkNotDurable, "%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
+				c.Length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(h.disk.Contents(name)))))
+		}
 		for _, older := range h.disk.Names() {
-			if strings.HasPrefix(older, folder) && older < name {
-				o.checkSynced(h, older, int64(len(h.disk.Contents(older))))
+			if strings.HasPrefix(older, folder) && older < name && !isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
+				o.fail(MarkNotDurable, "%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
+					h.name, u.Group, c.Segment, unsynced(h.disk, older))
 			}
 		}
 	}
 }
 
-// checkSynced checks that the first length bytes of a file are durable.
-func (o *Oracle) checkSynced(h *host, name string, length int64) {
-	if !h.disk.Undamaged(name) {
-		return // a fault has damaged the file, and the node may be repairing it
+// isSynced reports whether the first length bytes of a file are durable. A file that a fault has
+// damaged counts as synced, because the node may be repairing it.
+func isSynced(d *disk.Disk, name string, length int64) bool {
+	if !d.Undamaged(name) {
+		return true
 	}
-	seen, platter := h.disk.Contents(name), h.disk.Platter(name)
-	if int64(len(platter)) < length || int64(len(seen)) < length || !bytes.Equal(seen[:length], platter[:length]) {
-		id, _ := segmentOf(name)
-		o.fail(MarkNotDurable, "%s: the journal says that a segment of group %d is durable up to byte %d, but %s",
-			h.name, id, length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(seen))))
-	}
+	seen, platter := d.Contents(name), d.Platter(name)
+	return int64(len(platter)) >= length && int64(len(seen)) >= length && bytes.Equal(seen[:length], platter[:length])
 }
 
 // unsyncedInFolder describes, for a failure message, the first file in a folder that is not fully

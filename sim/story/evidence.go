@@ -47,10 +47,18 @@ func fetchBehindRead(f *facts) []candidate {
 		text := fmt.Sprintf("%s answers a request of %s for %s %s", e.Host, client, p.Partition, p.Text)
 		if meant := Place(call.Topic, call.Partition); meant != p.Partition {
 			text += "; but the application asked its client for " + meant
+			if isRecreated(meant, p.Partition) {
+				text += ". So the client has carried its offset from a deleted topic over to the new one, without an error"
+			}
 		}
 		return []candidate{{event: i, text: text, worth: most}}
 	}
 	return nil
+}
+
+// isRecreated reports whether two partitions are of different topics that had the same name.
+func isRecreated(a, b string) bool {
+	return topicOf(a) != topicOf(b) && incarnation.ReplaceAllString(a, "") == incarnation.ReplaceAllString(b, "")
 }
 
 // lastSizeRefusal finds the last batch that the accused node refused for its size, if the failure is
