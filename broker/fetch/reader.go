@@ -79,7 +79,8 @@ func (r *Reader) Continue() {
 	}
 }
 
-// Drop drops the fetches that wait for their turn and whose client is gone.
+// Drop removes the given client's fetches from the queue of those waiting for memory. The node
+// calls it when that client is gone.
 func (r *Reader) Drop(client env.Endpoint) {
 	r.queue = slices.DeleteFunc(r.queue, func(f *fetch) bool { return f.client == client })
 }

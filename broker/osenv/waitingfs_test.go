@@ -82,7 +82,7 @@ func TestNoMoreFiles(t *testing.T) {
 	}
 }
 
-// A disk can be closed while it waits because no more files can be opened.
+// Close must not hang while a disk operation is waiting for a free file descriptor.
 func TestCloseWithoutFiles(t *testing.T) {
 	r := newRig(t)
 	r.fail("create f", syscall.ENFILE)

@@ -66,7 +66,7 @@ func allow(user string, o api.Acl_Operation, topic string) access.Rule {
 // decoySecret is the secret from which a node makes decoy credentials for unknown users.
 var decoySecret = strings.Repeat("d", access.KeyBytes)
 
-// asker is a client's network, together with the answers that it receives.
+// asker is a test client: it sends requests to one node and records the responses.
 type asker struct {
 	*ClientNetwork
 	*notes

@@ -102,8 +102,8 @@ func (m *metadata) refreshNodes() {
 	})
 }
 
-// refreshMetadata requests metadata for the client itself. The request does not count against the
-// client's limit on pending operations.
+// refreshMetadata refreshes the cached metadata of the given topics (nil means all). The request is
+// internal, so it does not count against the application's limit on pending operations.
 func (m *metadata) refreshMetadata(topics []*api.TopicRef, done func(Result)) {
 	m.run(m.request(&api.MetadataRequest{Topics: topics}, func(r Result) {
 		if r.Err == nil {
