@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // Explain says why the cluster has not recovered. It returns the text of c.Missing, followed by the
@@ -82,6 +83,30 @@ func progress(replicas []replica) string {
 		all = append(all, text)
 	}
 	return "Entries applied: " + strings.Join(all, ", ")
+}
+
+// leaderKnows says whether a partition's leader has the two facts that it needs for a hand-over:
+// which replica meta prefers, and that this replica has caught up.
+func (c *Check) leaderKnows(p *meta.Partition) string {
+	host, _, ok := c.run.Oracle.Leader(p.Group)
+	if !ok || !c.cluster.Named(host).Host.Up() {
+		return ""
+	}
+	var own, newest api.Index
+	for _, r := range c.replicas()[api.MetaGroup] {
+		if newest = max(newest, r.Applied); r.node.Host.Name == host {
+			own = r.Applied
+		}
+	}
+	if own < newest {
+		return fmt.Sprintf(". %s may not know that: it has applied only %d of meta's %d entries", host, own, newest)
+	}
+	for _, v := range c.cluster.Named(host).Broker().Partitions() {
+		if v.Topic == p.Topic.Name && v.Partition == p.Number && v.Behind > 0 {
+			return fmt.Sprintf(". %s has that in its metadata, but sees a follower %d entries behind", host, v.Behind)
+		}
+	}
+	return fmt.Sprintf(". %s has that in its metadata, and sees that all followers have caught up, so it has to hand over", host)
 }
 
 // Leaders says how many partitions prefer each node as their leader, and how many it leads.

@@ -121,7 +121,7 @@ func (c *Check) Unbalanced() string {
 				continue // a sole replica sends no raft messages, so the oracle sees no leader
 			}
 			if !ok || c.cluster.Named(host).MemberID() != first {
-				return fmt.Sprintf("%s is led by %s, but its preferred leader is %s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first))
+				return fmt.Sprintf("%s is led by %s, but its preferred leader is %s%s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first), c.leaderKnows(p))
 			}
 			if p.Replicas[0].Elected {
 				continue

@@ -46,8 +46,8 @@ func TestDecidingEvents(t *testing.T) {
 		"second-cluster":  {"second1 receives from n3, a node of the first cluster"},
 		"recreated-topic": {"own-4-1.2 the second", "for own-4-1.2/0", "asked its client for own-4-1.1/0", "carried its offset"},
 		"forgotten-term":  {"a run ends by cutting the power", "opens its replica 2 of roaming.1/3 in term 1"},
-		"no-hand-over":    {"never tells another replica to take over", "n2 is last seen as follower"},
-		"deleted-voter":   {"its replica 1 still counts as a voter"},
+		"no-hand-over":    {"never tells another replica to take over", "n2's state leaves it follower"},
+		"deleted-voter":   {"already recorded replica 1 as", "without waiting for a report", "its replica 1 still counts as a voter"},
 		"late-commit":     {"the committed log has", "n2 steps down", ">", "afterwards record c2.3 is committed"},
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -71,6 +72,9 @@ func lastSizeRefusal(f *facts) []candidate {
 		}
 		if _, reason, found := strings.Cut(e.Parts[0].Text, api.Code_BATCH_TOO_LARGE.String()); found {
 			reason, _, _ = strings.Cut(reason, ", ")
+			if strings.HasSuffix(reason, fmt.Sprint(" ", meta.DefaultMessageBytes)) {
+				reason += ". That is the node's default, which is only for topics without a limit of their own"
+			}
 			return []candidate{{event: i, text: e.Host + " last refuses a batch of this topic for its size:" + reason, worth: most}}
 		}
 	}
@@ -115,9 +119,24 @@ func lastReport(f *facts) (found []candidate) {
 		}
 		for _, m := range report.FindAllStringSubmatch(parts(e), -1) {
 			if _, worth := told.once(most, m[0]); worth > 0 && n.partition(m[1]) == f.about.partition {
-				found = []candidate{{event: i, text: fmt.Sprintf("%s writes to meta the last report of %s: %s", e.Host, f.about.partition, m[2]), worth: worth}}
+				text := fmt.Sprintf("%s writes to meta the last report of %s: %s%s", e.Host, f.about.partition, m[2], droppedEarly(f, m[2]))
+				found = []candidate{{event: i, text: text, worth: worth}}
 			}
 		}
 	}
 	return found
+}
+
+var (
+	droppedVoter   = regexp.MustCompile(`recorded replica (\d+) as removed`)
+	reportedVoters = regexp.MustCompile(`\[([\d ]*)\] are voters`)
+)
+
+// droppedEarly returns a remark if meta has dropped a replica that votes even in the last report.
+func droppedEarly(f *facts, report string) string {
+	dropped, voters := droppedVoter.FindStringSubmatch(f.about.detail), reportedVoters.FindStringSubmatch(report)
+	if dropped == nil || voters == nil || !slices.Contains(strings.Fields(voters[1]), dropped[1]) {
+		return ""
+	}
+	return fmt.Sprintf(". So meta removes replica %s without waiting for a report in which it no longer votes", dropped[1])
 }

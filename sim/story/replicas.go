@@ -100,7 +100,7 @@ func (r *replicas) lastStates() (found []candidate) {
 	for i := range r.end {
 		if e := &r.recording.Events[i]; e.State != nil && e.State == r.states[e.Host] {
 			s := e.State
-			text := fmt.Sprintf("%s is last seen as %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, r.about.partition, s.Term, s.Replica, s.Applied, s.Written)
+			text := fmt.Sprintf("the last change of %s's state leaves it %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, r.about.partition, s.Term, s.Replica, s.Applied, s.Written)
 			if r.about.balance && s.Role == leader {
 				text += r.handOvers(e.Host, s)
 			}

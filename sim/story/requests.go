@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -65,10 +66,16 @@ func (r *requests) exchange(e *recording.Event) (string, int) {
 }
 
 // unrelatedRefusal reports whether a response, well before the failure, refuses a request as
-// invalid or misdirected. The client raw sends many such requests on purpose.
+// invalid or misdirected. The client raw sends many such requests on purpose. If the failure is a
+// request that was accepted, no refusal is related.
 func (r *requests) unrelatedRefusal(e *recording.Event) bool {
+	if r.about.name == "bad-input-taken" && e.At < r.endTime()-env.Millisecond {
+		return errorCode.MatchString(detail(e))
+	}
 	return e.At < r.endTime()-burst && routineRefusal.MatchString(detail(e))
 }
+
+var errorCode = regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`)
 
 var routineRefusal = regexp.MustCompile(`\b(UNKNOWN_TOPIC_OR_PARTITION|INVALID_REQUEST|NOT_LEADER)\b`)
 
@@ -125,6 +132,8 @@ func (r *requests) message(e *recording.Event) (string, int) {
 		return r.told.once(most, fmt.Sprintf("%s announces %s as revision %d of the address of node %d", e.Host, field(e, "address"), number(e, "revision"), number(e, "node id")))
 	case e.At < r.recording.Ready && r.recording.Ready < r.endTime():
 		return "", 0 // omitted: the cluster's start-up, which went well
+	case e.Host == rogue && r.about.name == "bad-input-taken":
+		return "", 0 // exchange shows the accepted requests, with their answers
 	case (e.Host == rogue || e.Peer == rogue) && (r.aboutOtherMember(e) || r.unrelatedRefusal(e)):
 		return "", 0
 	case !r.about.names(e.Peer), len(e.Parts) > 0 && r.about.partition != "" && e.Parts[0].Partition != r.about.partition:
