@@ -203,8 +203,9 @@ func (t *tiler) noteEnd(end api.Offset, deadline histories.Index) {
 	}
 }
 
-// fillFrom places unused batches on all unfilled offsets from the given one to the log's end, by
-// backtracking. It returns whether it succeeded.
+// fillFrom tries to account for every hole (an offset whose record no client saw) from the given
+// offset to the log's end. By backtracking, it fills them with batches that were sent but have no
+// known offset. It returns false if nothing fits, or after mostTilings steps.
 func (t *tiler) fillFrom(offset api.Offset) bool {
 	for offset < t.end && t.p.slots[offset].send != noSend {
 		offset++

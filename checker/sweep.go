@@ -117,7 +117,8 @@ func (s *send) deadline() histories.Index {
 	return s.Deadline()
 }
 
-// span is the range of log end offsets that a read may have seen, each doubled (see type rank).
+// span is the range of log end offsets that a read may have seen. Its bounds are ranks: end offset
+// e is stored as 2*e, which leaves the odd numbers for the appends in between.
 type span struct{ low, high rank }
 
 // widen converts a lower and an upper bound on the log end offset to a span. A log never ends

@@ -90,7 +90,9 @@ func TestRollingRestartLosesNoRequest(t *testing.T) {
 		p.Operations = slices.DeleteFunc(p.Operations, runner.GivesUp)
 		r := Run(p, Options{})
 		report(t, r)
-		once := make(map[histories.Value]bool) // the produces that no client retries, by their first values
+		// once is the set of produces that are never retried. Each is identified by the value of
+		// its first record.
+		once := make(map[histories.Value]bool)
 		for i := range p.Operations {
 			if o := &p.Operations[i]; o.Action == workloads.ProducePlain || o.Action == workloads.ProduceNone {
 				once[o.Value(0)] = true

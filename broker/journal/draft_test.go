@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// seal makes the sectors of a batch whose bytes are all in plain.
+// seal encodes a journal batch in its on-disk form, as whole sectors. The argument plain holds the
+// entire batch: space for the header, then the records with all their data.
 func seal(plain []byte, h Header) []byte { return (&draft{plain: plain}).seal(nil, h) }
 
 // append appends the whole record of an update to b.

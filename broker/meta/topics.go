@@ -182,8 +182,8 @@ type replicaCount struct {
 	node api.NodeID
 	// silent: the leader has not heard from the node for a while.
 	silent bool
-	// replicas is the number of replicas that the node should have. leaders is how many of them are
-	// preferred leaders.
+	// replicas counts the replicas assigned to the node, including those being added but not those
+	// being removed. leaders is how many of them are preferred leaders.
 	replicas, leaders int
 }
 
