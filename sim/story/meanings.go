@@ -41,7 +41,7 @@ var Seen = map[string]Meaning{
 	"two-owners":               {"two members of a group read one partition at the same time", "when the coordinator grants a partition, and how long a member trusts its lease"},
 	"not-owner":                {"a member got records of a partition that it did not own", "the member's assignment after a change"},
 	"zombie-commit":            {"a member committed after another had begun to read the partition", "the epoch in the commit"},
-	"commit-ahead":             {"a member committed more than the group had processed", "what the client counts as processed when it polls, gives a partition up or closes"},
+	"commit-ahead":             {"a member committed more than the group had processed", "the client library, which may commit by itself only what a later poll or Done has confirmed, also when it gives a partition up or closes"},
 	"commit-regress":           {"a committed offset went back", "late copies of commits, and a coordinator that is behind"},
 	"commit-phantom":           {"a committed offset is one that nobody committed", "the saved state of the shard"},
 	"start-behind-commit":      {"a member began below the committed offset", "which offset the member was given when it began"},

@@ -287,7 +287,7 @@ func (m *Member) fail(records []core.ConsumedRecord) {
 		}
 	}
 	m.failing = true
-	m.closes("its worker has failed halfway through the records of a poll")
+	m.closes("its worker has failed halfway through a poll; the application neither confirms nor commits that poll")
 	m.consumer.Close(m.onClosed())
 }
 
