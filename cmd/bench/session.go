@@ -119,7 +119,7 @@ func (s *session) runTurn(ctx context.Context, r row, c column) {
 
 func (s *session) measure(ctx context.Context, r row, c column) ([]table.Figure, error) {
 	if c.system == floor {
-		return load.Floor(filepath.Join(s.clusters.folder, "floor"), s.flags.each)
+		return load.Floor(s.clusters.folder, s.flags.each)
 	}
 	if r.name == idleRow {
 		if err := s.clusters.startAlone(ctx, c); err != nil {

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"os"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/osenv"
@@ -10,9 +11,14 @@ import (
 )
 
 // Floor measures the baseline without a broker: the rate and CPU cost of sending records over
-// loopback and syncing them to three files. It leaves these files in the folder at path.
-func Floor(path string, d time.Duration) ([]table.Figure, error) {
+// loopback and syncing them to three files. The files are in a temporary folder under parent.
+func Floor(parent string, d time.Duration) ([]table.Figure, error) {
 	const batchRecords = 256
+	path, err := os.MkdirTemp(parent, "floor")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(path)
 	folder, err := osenv.OpenFolder(path)
 	if err != nil {
 		return nil, err
