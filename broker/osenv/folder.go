@@ -69,7 +69,7 @@ func (f *Folder) Open(name string, create bool) (File, int64, error) {
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())
 	}
-	return osFile{file}, info.Size(), nil
+	return &osFile{File: file}, info.Size(), nil
 }
 
 // MakeFolder makes a folder; see FS.
@@ -147,11 +147,6 @@ func rootName(name string) string {
 	}
 	return strings.TrimSuffix(name, "/")
 }
-
-type osFile struct{ *os.File }
-
-// Sync makes the file's data and size durable, but not its time stamps.
-func (f osFile) Sync() error { return syncData(f.File) }
 
 // makePath makes a folder and the missing folders above it, and syncs them.
 func makePath(path string) error {

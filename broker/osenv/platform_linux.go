@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // syncData calls fdatasync. On Linux that syncs the data and the size, but not the time stamps. To
@@ -17,6 +19,13 @@ func syncData(f *os.File) error {
 			return os.NewSyscallError("fdatasync", err)
 		}
 	}
+}
+
+// startWriteBack asks the kernel to begin to write a range of a file to the device, and does not
+// wait for it. It ignores errors, because the next sync reports a write that has failed. That holds
+// only without the flags that wait: a call with them would take the error away from the sync.
+func startWriteBack(f *os.File, from, to int64) {
+	_ = unix.SyncFileRange(int(f.Fd()), from, to-from, unix.SYNC_FILE_RANGE_WRITE)
 }
 
 // roomOf returns the free space and inodes available to this process on the file system of f.

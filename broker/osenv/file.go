@@ -1,0 +1,44 @@
+package osenv
+
+import "os"
+
+// writeBackBytes is how much of a file gathers in the page cache before it is sent to the device.
+const writeBackBytes = 1 << 20
+
+// osFile is a file of a Folder. It sends what is written to the device in steps, ahead of the sync.
+// Otherwise the sync of a segment would send many megabytes at once, and the journal's next sync
+// would wait behind them.
+type osFile struct {
+	*os.File
+	unsent unsentRange
+}
+
+// WriteAt implements io.WriterAt.
+func (f *osFile) WriteAt(data []byte, position int64) (int, error) {
+	n, err := f.File.WriteAt(data, position)
+	if from, to := f.unsent.add(position, int64(n)); from < to {
+		startWriteBack(f.File, from, to)
+	}
+	return n, err
+}
+
+// Sync makes the file's data and size durable, but not its time stamps.
+func (f *osFile) Sync() error {
+	f.unsent = unsentRange{}
+	return syncData(f.File)
+}
+
+// unsentRange is the last run of consecutive writes that was not sent to the device.
+type unsentRange struct{ from, to int64 }
+
+// add notes a write, and returns the range to send now, which may be empty. The range ends at a
+// multiple of writeBackBytes, so that the next write does not change a page that is on its way.
+func (r *unsentRange) add(position, length int64) (from, to int64) {
+	if position != r.to {
+		r.from = position
+	}
+	r.to = position + length
+	from, to = r.from, max(r.from, r.to-r.to%writeBackBytes)
+	r.from = to
+	return from, to
+}
