@@ -36,13 +36,13 @@ type Disk struct {
 	// measuring: a query of the free space is under way.
 	measuring atomic.Bool
 
-	mu       sync.Mutex
-	closed   bool
-	queues   map[string]*fileQueue // by name: files that are open or have a call or error pending
-	pools    map[string]*pool      // by top folder; "" is for the files outside of them
-	barriers []*call               // calls for which all later calls below the same folder wait
-	made     map[string]bool       // folders that exist and are synced
-	unmade   map[string]error      // by folder: the error of its last creation, if that failed
+	mu     sync.Mutex
+	closed bool
+	queues map[string]*fileQueue // by name: files that are open or have a call or error pending
+	pools  map[string]*pool      // by top folder; "" is for the files outside of them
+	below  folderIndex           // the same queues, by the folders above them
+	made   map[string]bool       // folders that exist and are synced
+	unmade map[string]error      // by folder: the error of its last creation, if that failed
 	// Small appends are delayed so that they can be merged. The map lingering holds the number of
 	// delayed bytes for each file. lingerEnds is set while a timer is running that will release
 	// them within lingerTime.
@@ -62,6 +62,7 @@ func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 		askFree:    askFree,
 		poolFiles:  poolFilesOf(fileLimit()),
 		queues:     make(map[string]*fileQueue),
+		below:      make(folderIndex),
 		pools:      make(map[string]*pool),
 		made:       map[string]bool{"": true},
 		lingering:  make(map[*fileQueue]int),
@@ -97,6 +98,7 @@ func (d *Disk) Close() {
 		}
 	}
 	clear(d.queues)
+	clear(d.below)
 }
 
 // Syncs counts the syncs of files and folders so far. Any goroutine may call it.

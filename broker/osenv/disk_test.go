@@ -215,8 +215,9 @@ func TestAppendsAreMerged(t *testing.T) {
 }
 
 func TestOpenFilesAreBounded(t *testing.T) {
-	const files = poolFiles + 50
+	const files = 100
 	r := newRig(t)
+	r.disk.poolFiles = files / 2
 	name := func(i int) string { return "x/" + string(rune('a'+i%26)) + "/" + strings.Repeat("n", 1+i/26) }
 	r.callDisk(func(d *Disk) {
 		for i := range files {
@@ -227,7 +228,7 @@ func TestOpenFilesAreBounded(t *testing.T) {
 	for i := range files {
 		r.wantFile(name(i), "\x00"+string([]byte{byte(i)}))
 	}
-	if n := r.fs.mostOpen(); n > poolFiles+poolWorkers {
+	if n := r.fs.mostOpen(); n > r.disk.poolFiles+poolWorkers {
 		t.Fatalf("%d files were open", n)
 	}
 	if n := r.fs.count("sync " + name(0)); n == 0 {
@@ -239,7 +240,7 @@ func TestOpenFilesAreBounded(t *testing.T) {
 // folders (journal/ and groups/) leave a quarter of the file descriptors for connections.
 func TestFewFilesAreSpared(t *testing.T) {
 	for _, limit := range []int{64, 150, 1024, 1 << 20} {
-		if left := limit - 2*(poolFilesOf(limit)+poolWorkers); left < limit/4 {
+		if left := spareOf(limit, []int{limit, limit}); left < limit/4 {
 			t.Errorf("of %d files the disk leaves %d", limit, left)
 		}
 	}
@@ -258,11 +259,12 @@ func TestFewFilesAreSpared(t *testing.T) {
 // open one. If that sync fails, the next sync of the closed file reports the error.
 func TestErrorAtEvictionIsRemembered(t *testing.T) {
 	r := newRig(t)
+	r.disk.poolFiles = 20
 	r.callDisk(func(d *Disk) { d.Create("x/first", 1) })
 	r.wantFile("x/first", "\x00")
 	r.fail("sync x/first", syscall.EIO)
-	for i := range poolFiles {
-		name := "x/" + strings.Repeat("n", 1+i%100) + string(rune('a'+i/100))
+	for i := range r.disk.poolFiles {
+		name := "x/" + strings.Repeat("n", 1+i)
 		r.callDisk(func(d *Disk) { d.Create(name, 0) })
 		r.wantFile(name, "")
 	}
@@ -271,6 +273,38 @@ func TestErrorAtEvictionIsRemembered(t *testing.T) {
 	}
 	r.fail("sync x/first", nil)
 	r.wantSync("x/first", env.ErrIO)
+}
+
+// A call waits for a listing of any folder above it, and the listing for any earlier call below.
+// Calls in other folders wait for neither.
+func TestListingOrdersAllLevelsBelow(t *testing.T) {
+	r := newRig(t)
+	r.callDisk(func(d *Disk) { d.Create("x/a/b/f", 0) })
+	r.wantSync("x/a/b/f", nil)
+	release := r.hold("write x/a/b/f")
+	r.callDisk(func(d *Disk) {
+		d.WriteAt("x/a/b/f", 0, []byte("held"))
+		d.List(1<<40, "x/a/")
+		d.Create("x/a/c/later", 0)
+		d.Create("x/aa/beside", 0)
+	})
+	r.wantSync("x/aa/beside", nil)
+	if r.fs.count("create x/a/c/later") != 0 {
+		t.Fatal("a creation overtook the listing")
+	}
+	release()
+	r.wantSync("x/a/c/later", nil)
+	if r.fs.count("create x/a/c/later") != 1 {
+		t.Fatal("the test does not see creations")
+	}
+	r.callDisk(func(d *Disk) { d.Remove("x/aa/beside") })
+	r.wantSync("x/aa/beside", env.ErrNotExist)
+	r.wantSync("x/", nil)
+	r.driver.Stop()
+	r.disk.workers.Wait()
+	if left := r.disk.below["x/aa/"]; left != nil {
+		t.Fatalf("the index keeps %d removed files", len(left))
+	}
 }
 
 func TestCloseDropsWhatHasNotBegun(t *testing.T) {

@@ -55,6 +55,8 @@ type fileQueue struct {
 	pool  *pool
 	calls []*call // oldest first; a call stays here until it has finished
 	owned bool    // a worker runs its calls, or the queue is in pool.ready
+	// barrier is the last of the calls that is a barrier, or nil.
+	barrier *call
 
 	// Only the worker that owns the queue uses the following fields.
 	file   File            // open, or nil
@@ -80,9 +82,9 @@ func (d *Disk) enqueue(c *call) {
 		return
 	}
 	l := d.queueOf(c.name)
-	d.waitForOthers(c, l)
+	d.waitForOthers(c)
 	if c.isBarrier() {
-		d.barriers = append(d.barriers, c)
+		l.barrier = c
 	}
 	l.calls = append(l.calls, c)
 	if !d.linger(l, c) {
@@ -95,6 +97,7 @@ func (d *Disk) queueOf(name string) *fileQueue {
 	if l == nil {
 		l = &fileQueue{name: name, pool: d.pool(name)}
 		d.queues[name] = l
+		d.below.add(l)
 	}
 	return l
 }
@@ -115,19 +118,13 @@ func (d *Disk) pool(name string) *pool {
 // waitForOthers makes c wait for conflicting earlier calls in other queues. Every call waits for a
 // pending listing or removal of an ancestor folder. A call on a folder also waits for calls on the
 // folder's contents (see lastBefore).
-func (d *Disk) waitForOthers(c *call, l *fileQueue) {
-	for _, b := range d.barriers {
-		if b.name != c.name && strings.HasPrefix(c.name, b.name) {
-			c.startAfter(b)
+func (d *Disk) waitForOthers(c *call) {
+	for folder := range foldersAbove(c.name) {
+		if above := d.queues[folder]; above != nil && above.barrier != nil {
+			c.startAfter(above.barrier)
 		}
 	}
-	if !env.IsFolder(c.name) {
-		return
-	}
-	for name, below := range d.queues {
-		if below == l || !strings.HasPrefix(name, c.name) {
-			continue
-		}
+	for below := range d.below[c.name] {
 		if b := below.lastBefore(c); b != nil {
 			c.startAfter(b)
 			d.schedule(below) // start any appends that are held back for merging
@@ -204,8 +201,8 @@ func (d *Disk) finish(l *fileQueue, n int) {
 	l.owned = false
 	for i, c := range done {
 		done[i] = nil
-		if c.isBarrier() {
-			d.barriers = slices.DeleteFunc(d.barriers, func(b *call) bool { return b == c })
+		if c == l.barrier {
+			l.barrier = nil
 		}
 		for _, next := range c.next {
 			next.waits--
@@ -220,6 +217,7 @@ func (d *Disk) finish(l *fileQueue, n int) {
 func (d *Disk) forget(l *fileQueue) {
 	if !l.owned && len(l.calls) == 0 && l.file == nil && l.failed == nil && l.broken == nil {
 		delete(d.queues, l.name)
+		d.below.remove(l)
 	}
 }
 

@@ -2,18 +2,25 @@ package osenv
 
 // poolFiles is the most files that stay open in each top-level folder; poolFilesOf lowers it if
 // file descriptors are scarce. In addition, each worker may briefly have one more file open.
-const poolFiles = 256
+//
+// The limit is above the usual number of partitions on a node. With more active segments than open
+// files, nearly every append would close a file, and that costs a sync.
+const poolFiles = 16384
 
 // poolFilesOf returns how many files stay open in each top-level folder, given the process's file
-// descriptor limit. A node has two such folders, so their files take at most about half of the
-// limit. The rest is for connections.
+// descriptor limit. The rest is for connections.
 func poolFilesOf(limit int) int { return min(poolFiles, limit/4) }
 
 // SpareFiles is how many files and connections this process can open in addition to the files of a
-// Disk. folders is the number of the disk's top folders.
-func SpareFiles(folders int) int {
-	limit := fileLimit()
-	return limit - folders*(poolFilesOf(limit)+poolWorkers)
+// Disk. sizes says how many files each top-level folder has at most.
+func SpareFiles(sizes ...int) int { return spareOf(fileLimit(), sizes) }
+
+func spareOf(limit int, sizes []int) int {
+	spare := limit
+	for _, files := range sizes {
+		spare -= min(files, poolFilesOf(limit)) + poolWorkers
+	}
+	return spare
 }
 
 // open opens the file l.name, unless it is already open.

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"sync"
 	"syscall"
@@ -117,7 +118,7 @@ func Start(cfg Config) (*Server, error) {
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
-	s.limitConnections()
+	s.limitConnections(cfg.Node.JournalFiles)
 	if err := s.guard(cfg.Auth); err != nil {
 		s.network.Close()
 		s.disk.Close()
@@ -163,9 +164,6 @@ func (s *Server) openDisk(cfg *Config) {
 }
 
 const (
-	// dataFolders is the number of top-level data folders: journal/ and groups/. Each has its own
-	// pool of file descriptors.
-	dataFolders = 2
 	// otherFiles is the number of file descriptors reserved for everything but data files and
 	// incoming connections from clients and peers, for example for outgoing connections.
 	otherFiles = 64
@@ -177,8 +175,9 @@ const (
 // limitConnections caps incoming connections, so that they cannot use up the file descriptors that
 // data files need. Connections get the remaining descriptors minus otherFiles, but always at least
 // half of them.
-func (s *Server) limitConnections() {
-	spare := osenv.SpareFiles(dataFolders)
+func (s *Server) limitConnections(journalFiles int) {
+	const segmentFiles = math.MaxInt
+	spare := osenv.SpareFiles(journalFiles, segmentFiles)
 	connections := max(1, spare/2, spare-otherFiles)
 	s.network.LimitTo(connections, func() {
 		s.log.Warn("further connections have to wait until others end", "connections", connections,
