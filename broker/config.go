@@ -44,6 +44,9 @@ type Config struct {
 	// instead of sending it at once. The delay is at most two ticks. This halves the raft messages
 	// for produces that arrive one at a time.
 	HoldCommits bool
+	// QuiesceFrom is the number of replicas from which a node lets idle raft groups send fewer
+	// heartbeats. 0 turns this off.
+	QuiesceFrom int
 	// Tick is raft's unit of time. Followers call an election after 10 to 20 ticks without a
 	// leader.
 	Tick env.Time
@@ -95,6 +98,7 @@ func DefaultConfig() Config {
 		CopyBytes:         1 << 20,
 		CopyRate:          100 << 20,
 		HoldCommits:       true,
+		QuiesceFrom:       64,
 		Tick:              50 * env.Millisecond,
 		BalanceTicks:      100,
 		SpreadTicks:       20,

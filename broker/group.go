@@ -21,6 +21,7 @@ type group struct {
 	id   api.GroupID
 	// replica is nil while it is being opened or created.
 	replica *replica.Replica
+	pace    pace
 	// routes says on which node each other replica is, according to its last message. It is needed
 	// for replicas that the metadata does not list: very new ones, and removed ones.
 	routes []route

@@ -16,14 +16,15 @@ import (
 // replica.Copier.
 type groupHost struct {
 	*self
-	calls     *calls
-	directory *directory
-	local     *localGroups
-	meta      *metaGroup
-	outbox    *outbox
-	stall     *diskStall
-	reader    *fetch.Reader
-	copies    copyLimiter
+	calls      *calls
+	directory  *directory
+	local      *localGroups
+	meta       *metaGroup
+	outbox     *outbox
+	stall      *diskStall
+	quiescence *quiescence
+	reader     *fetch.Reader
+	copies     copyLimiter
 	// dirty are the replicas with raft work to do at the next flush, each once, in the order in
 	// which they asked for it.
 	dirty []*replica.Replica
@@ -41,6 +42,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	if g == nil || g.replica != r {
 		return
 	}
+	g.wake()
 	leads := r.Role().State == raft.StateLeader
 	// Proposals may wait even though g.leads is false: the replica may have won and lost leadership
 	// between two calls of Changed. These proposals must fail, too.
@@ -105,6 +107,9 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 		return
 	}
 	out := h.outbox.batchFor(to)
+	if g := h.local.groups[group]; g != nil {
+		h.quiescence.sending(g, m, out)
+	}
 	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
 	if out.bytes >= maxPeerBatch {
 		h.outbox.send(out)
@@ -117,6 +122,7 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 	if !h.serving || !h.directory.isNode(peer) {
 		return
 	}
+	h.quiescence.linkLost(peer)
 	for _, g := range h.local.order {
 		switch {
 		case g.replica == nil:

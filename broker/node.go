@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
 )
@@ -33,6 +34,7 @@ type Node struct {
 	keeper     *replicaKeeper
 	observer   *observer
 	outbox     *outbox
+	quiescence *quiescence
 	reader     *fetch.Reader
 	reconciler *reconciler
 	shutdown   *shutdown
@@ -70,6 +72,9 @@ func assemble(me *self, world World) *Node {
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, others: make(map[api.NodeID]bool)}
 	n.outbox = &outbox{self: me, network: world.Network, directory: directory, meta: meta, space: n.space}
+	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
+	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
+	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
 	n.strangers = &strangers{self: me, calls: calls, directory: directory, local: local, meta: meta}
 	n.announcer = &announcer{self: me, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox, strangers: n.strangers}
 	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, shutdown: n.shutdown, space: n.space}
@@ -193,11 +198,12 @@ func (n *Node) tick() {
 	}
 	n.stall.watch()
 	n.space.watch()
+	n.quiescence.watch()
 	for _, g := range n.local.order {
 		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || g.replica == nil || n.stall.frozen[g.id] {
 			continue
 		}
-		g.replica.Tick(tickEvery)
+		n.quiescence.tick(g)
 		n.reconciler.reconcile(g)
 	}
 	n.meta.removals = 0

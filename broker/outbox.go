@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 )
 
@@ -17,6 +18,7 @@ type outbox struct {
 	directory *directory
 	meta      *metaGroup
 	space     *diskSpace
+	sessions  *liveness.Sessions
 	// batches holds one batch per destination node, sorted by node id.
 	batches []*outgoingBatch
 	// packer encodes the raft messages of all batches, and owns their buffer.
@@ -50,12 +52,14 @@ func (o *outbox) sendAll() {
 
 func (o *outbox) send(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok {
+		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
 		o.network.Send(address, &api.Message{Body: &api.Message_Peer{Peer: &out.batch}})
 	}
 	b := &out.batch
 	clear(b.Raft)
 	clear(b.Leaders)
 	b.Raft, b.Leaders, b.Heartbeats, b.HeartbeatAnswers = b.Raft[:0], b.Leaders[:0], b.Heartbeats[:0], b.HeartbeatAnswers[:0]
+	b.Quiescent = b.Quiescent[:0]
 	out.begun, out.bytes = false, 0
 }
 

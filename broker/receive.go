@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/peerbatch"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -30,6 +31,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 	if !n.serving {
 		return
 	}
+	n.quiescence.sessions.Heard(sender, liveness.Number(in.GetSession()))
 	for _, hint := range in.GetLeaders() {
 		n.directory.noteHint(hint)
 	}
@@ -39,10 +41,12 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 			continue
 		}
 		g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
+		n.quiescence.received(g, m)
 		if !n.space.rejects(id, m) {
 			g.replica.Step(m)
 		}
 	}
+	n.quiescence.follow(sender, in.GetQuiescent())
 }
 
 // route names the node from which a replica's last message came.

@@ -7013,7 +7013,14 @@ type PeerBatch struct {
 	Heartbeats       []uint64 `protobuf:"varint,7,rep,packed,name=heartbeats,proto3" json:"heartbeats,omitempty"`
 	HeartbeatAnswers []uint64 `protobuf:"varint,8,rep,packed,name=heartbeat_answers,json=heartbeatAnswers,proto3" json:"heartbeat_answers,omitempty"`
 	// The highest cluster level that the sender's release knows.
-	Level         uint64 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`
+	Level uint64 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`
+	// The sender's number for its session with the receiver. While a session lasts,
+	// each batch between the two nodes stands for the heartbeats of their quiescent
+	// groups. Another number ends the session. 0: the sender keeps no sessions.
+	Session uint64 `protobuf:"fixed64,10,opt,name=session,proto3" json:"session,omitempty"`
+	// The groups that the sender leads and lets quiesce. Each has a heartbeat in this
+	// batch, and its next one comes late.
+	Quiescent     []uint64 `protobuf:"varint,11,rep,packed,name=quiescent,proto3" json:"quiescent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7109,6 +7116,20 @@ func (x *PeerBatch) GetLevel() uint64 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *PeerBatch) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *PeerBatch) GetQuiescent() []uint64 {
+	if x != nil {
+		return x.Quiescent
+	}
+	return nil
 }
 
 type RaftMessage struct {
@@ -7722,7 +7743,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xb5\x02\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xed\x02\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -7735,7 +7756,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"heartbeats\x18\a \x03(\x04R\n" +
 	"heartbeats\x12+\n" +
 	"\x11heartbeat_answers\x18\b \x03(\x04R\x10heartbeatAnswers\x12\x14\n" +
-	"\x05level\x18\t \x01(\x04R\x05level\"=\n" +
+	"\x05level\x18\t \x01(\x04R\x05level\x12\x18\n" +
+	"\asession\x18\n" +
+	" \x01(\x06R\asession\x12\x1c\n" +
+	"\tquiescent\x18\v \x03(\x04R\tquiescent\"=\n" +
 	"\vRaftMessage\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\"J\n" +

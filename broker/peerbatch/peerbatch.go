@@ -40,19 +40,27 @@ func (p *Packer) Reset() {
 // counting headers. For heartbeats and their answers, the result is an upper limit. The batch
 // shares no memory with m, and is valid until Reset.
 func (p *Packer) Add(batch *api.PeerBatch, group api.GroupID, m *raftpb.Message) (bytes int) {
-	if len(m.GetContext()) == 0 {
-		switch m.GetType() {
-		case raftpb.MsgHeartbeat:
-			batch.Heartbeats = append(batch.Heartbeats, uint64(group), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetCommit())
-			return api.HeartbeatNumbers * maxNumberBytes
-		case raftpb.MsgHeartbeatResp:
-			batch.HeartbeatAnswers = append(batch.HeartbeatAnswers, uint64(group), m.GetFrom(), m.GetTo(), m.GetTerm())
-			return api.HeartbeatAnswerNumbers * maxNumberBytes
-		}
+	switch {
+	case IsHeartbeat(m):
+		batch.Heartbeats = append(batch.Heartbeats, uint64(group), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetCommit())
+		return api.HeartbeatNumbers * maxNumberBytes
+	case IsHeartbeatAnswer(m):
+		batch.HeartbeatAnswers = append(batch.HeartbeatAnswers, uint64(group), m.GetFrom(), m.GetTo(), m.GetTerm())
+		return api.HeartbeatAnswerNumbers * maxNumberBytes
 	}
 	data := p.encode(m)
 	batch.Raft = append(batch.Raft, &api.RaftMessage{Group: uint64(group), Message: data})
 	return len(data)
+}
+
+// IsHeartbeat reports whether m is a heartbeat that confirms no read.
+func IsHeartbeat(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) == 0
+}
+
+// IsHeartbeatAnswer reports whether m answers a heartbeat that confirms no read.
+func IsHeartbeatAnswer(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgHeartbeatResp && len(m.GetContext()) == 0
 }
 
 func (p *Packer) encode(m *raftpb.Message) []byte {

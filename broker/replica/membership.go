@@ -113,6 +113,17 @@ func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 	return ok
 }
 
+// Settled reports whether this replica leads and waits for nothing: it has applied its whole log,
+// every other replica is active and has that log, and no transfer of leadership is under way.
+func (r *followers) Settled() bool {
+	last := r.image.Last()
+	settled := r.Serves() && r.Applied() == last && r.raft.BasicStatus().LeadTransferee == raft.None
+	r.raft.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+		settled = settled && p.State == tracker.StateReplicate && p.RecentActive && api.Index(p.Match) == last
+	})
+	return settled
+}
+
 // commitSampleTicks is the time between two samples of the commit index. CaughtUp compares a
 // follower with the older of the last two samples. So a caught-up follower lags by at most one
 // election timeout, and delays the group no longer than an election would.

@@ -57,6 +57,13 @@ func (r *Replica) Tick(ticks int) {
 	}
 }
 
+// TickSlowly is Tick for a quiescent group. It moves raft's clock on by just one heartbeat interval,
+// however many ticks have passed. So a leader sends one heartbeat.
+func (r *Replica) TickSlowly(ticks int) {
+	r.cacheAge += ticks - heartbeatTicks
+	r.Tick(heartbeatTicks)
+}
+
 // dropCaches drops the caches of a log that was not used since the last call.
 func (r *Replica) dropCaches() {
 	if r.store != nil {

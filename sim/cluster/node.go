@@ -92,6 +92,10 @@ func (n *Node) Config() broker.Config {
 	config.CheckpointBytes, config.CopyBytes = c.CheckpointBytes, c.CopyBytes
 	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
 	config.HoldCommits = c.HoldCommits && n.level > 0 // the oldest release has no such setting
+	config.QuiesceFrom = 0
+	if c.Quiesce && n.level > 0 {
+		config.QuiesceFrom = 1
+	}
 	if c.CopyRate > 0 {
 		config.CopyRate = c.CopyRate
 	}

@@ -56,6 +56,8 @@ func Scenarios() []Scenario {
 			Says: "There is no room on the disk of a leader, and enough on the others'."},
 		{Name: "heir-behind", families: Families{Process: true, Network: true, Membership: true}, play: script.heirBehind,
 			Says: "A replica moves, and the partition's next leader has heard nothing of it from meta."},
+		{Name: "idle-partitions", families: both, play: script.troubleWhileIdle,
+			Says: "Many partitions have little to do and send few heartbeats, while their nodes are killed, paused or cut off."},
 		{Name: "interrupted-copy", families: Families{Process: true, Network: true, Membership: true}, play: script.interruptedCopy,
 			Says: "A new replica is disturbed while it copies its log: by a power failure, a kill, a cut, or another leader."},
 		{Name: "isolated-leader", families: network, play: script.loneLeader,

@@ -83,6 +83,8 @@ type Config struct {
 	LateMicros int64 `json:"late_us"`
 	// HoldCommits is the setting of that name in broker.Config.
 	HoldCommits bool `json:"hold_commits,omitempty"`
+	// Quiesce lets idle raft groups quiesce, however few replicas a node has.
+	Quiesce bool `json:"quiesce,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
 	// Older: the initial nodes run the oldest release, which supports only api.Level 0.

@@ -15,12 +15,15 @@ var shares = []string{
 	workloads.Membership, workloads.Membership, workloads.Mixed,
 }
 
-// GenerateWorkload makes a plan like Generate, but with the given kind of workload: "log", or one
-// of workloads.Kinds.
+// GenerateWorkload makes a plan like Generate, but with the given kind of workload: "log",
+// "idle", or one of workloads.Kinds.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
+	if kind == "idle" {
+		return g.idle(), nil
+	}
 	if kind != "log" && !slices.Contains(workloads.Kinds, kind) {
-		return nil, fmt.Errorf("there is no workload %q; there are log, %s", kind, strings.Join(workloads.Kinds, ", "))
+		return nil, fmt.Errorf("there is no workload %q; there are log, idle, %s", kind, strings.Join(workloads.Kinds, ", "))
 	}
 	if kind != "log" {
 		g.setWorkload(kind)

@@ -1,0 +1,174 @@
+package broker
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/liveness"
+	"github.com/reprise-mq/reprise/broker/peerbatch"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// quiescence slows down the clocks of idle raft groups, on the leader and its followers alike. Such
+// a group sends few heartbeats, and relies on the sessions between its nodes to notice a failure.
+// Any other message of the group, a change of role, or the end of a session wakes it.
+//
+// The clocks are slowed and not stopped. So a group that misses its wake-up still elects a leader,
+// only later. raft's safety does not depend on clocks, and reads use no lease.
+type quiescence struct {
+	*self
+	directory *directory
+	local     *localGroups
+	outbox    *outbox
+	stall     *diskStall
+	sessions  *liveness.Sessions
+}
+
+// pace says how fast a raft group's clock runs on this node. The zero value is a group that has just
+// woken up.
+type pace struct {
+	phase phase
+	// calm counts the ticks since the phase began.
+	calm int
+}
+
+type phase uint8
+
+const (
+	awake phase = iota
+	// announcing: the leader still ticks at full speed, and its heartbeats tell the followers to
+	// quiesce.
+	announcing
+	quiescent
+)
+
+// Times, in ticks. Each is a multiple of tickEvery.
+const (
+	// calmTicks is how long a group must have nothing but heartbeats before it may quiesce.
+	calmTicks = 20
+	// retryTicks is the time between two attempts to quiesce. It drifts against the ten ticks after
+	// which raft forgets which followers are active.
+	retryTicks = 6
+	// announceTicks has room for two heartbeats, so that one may be lost.
+	announceTicks = 8
+	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat renews the
+	// group's claim on the sessions, so three fit into the time for which a claim holds.
+	slowTicks = liveness.RelyTicks * 3 / 10
+)
+
+func (g *group) wake() { g.pace = pace{} }
+
+// watch is called once a tick. A node with few replicas keeps no sessions, because their heartbeats
+// cost next to nothing. Neither does a node with frozen groups, because their followers must miss it.
+func (q *quiescence) watch() {
+	from := q.cfg.QuiesceFrom
+	q.sessions.Switch(from > 0 && len(q.local.order) >= from && len(q.stall.frozen) == 0)
+	q.sessions.Tick(func(node api.NodeID) { q.outbox.batchFor(node) })
+}
+
+// tick moves a group's clock on, at the group's pace. It is called every tickEvery ticks.
+func (q *quiescence) tick(g *group) {
+	p := &g.pace
+	p.calm += tickEvery
+	switch {
+	case p.phase == quiescent:
+		if (q.clock.ticks+uint64(g.id))%slowTicks == 0 {
+			g.replica.TickSlowly(slowTicks)
+		}
+		return
+	case p.phase == announcing && p.calm >= announceTicks:
+		q.trace(trace.Event{Level: trace.Mark, Name: "group quiesced", Group: g.id})
+		*p = pace{phase: quiescent}
+		g.replica.TickSlowly(tickEvery)
+		return
+	case p.phase == awake && p.calm >= calmTicks:
+		p.calm -= retryTicks
+		if q.mayQuiesce(g) {
+			*p = pace{phase: announcing}
+		}
+	}
+	g.replica.Tick(tickEvery)
+}
+
+// mayQuiesce reports whether this node leads a group that has nothing to do, and has sessions with
+// the nodes of all its replicas. The meta group never quiesces, because its heartbeats tell which
+// nodes are up.
+func (q *quiescence) mayQuiesce(g *group) bool {
+	if !q.sessions.On() || !g.leads || g.id == api.MetaGroup || !g.replica.Settled() {
+		return false
+	}
+	return !slices.ContainsFunc(g.replica.Members(), func(r api.ReplicaID) bool {
+		node, ok := q.directory.nodeOf(g.id, r)
+		return !ok || !q.sessions.Rely(node)
+	})
+}
+
+// sending notes a message of a group that goes into a batch. If the group is not awake, the batch
+// says so beside the heartbeat.
+func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
+	switch {
+	case !peerbatch.IsHeartbeat(m) && !peerbatch.IsHeartbeatAnswer(m):
+		g.wake()
+	case peerbatch.IsHeartbeat(m) && g.pace.phase != awake && q.sessions.Rely(out.to):
+		out.batch.Quiescent = append(out.batch.Quiescent, uint64(g.id))
+	}
+}
+
+// received notes a message for a group. Even a heartbeat wakes a follower, unless follow lets the
+// group quiesce again.
+func (q *quiescence) received(g *group, m *raftpb.Message) {
+	if !peerbatch.IsHeartbeatAnswer(m) {
+		g.wake()
+	}
+}
+
+// follow lets the groups quiesce that a batch names, if its sender leads them.
+func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
+	if len(groups) == 0 || !q.sessions.Rely(sender) {
+		return
+	}
+	for _, id := range groups {
+		g := q.local.groups[api.GroupID(id)]
+		if g != nil && g.replica != nil && g.replica.Role().State == raft.StateFollower && q.isOn(sender, g, g.replica.Role().Leader) {
+			g.pace = pace{phase: quiescent}
+		}
+	}
+}
+
+// sessionEnded wakes the groups that rely on the session with a node. A follower of another node
+// must not wake: its leader would not know, and the follower would miss the heartbeats.
+func (q *quiescence) sessionEnded(node api.NodeID) {
+	for _, g := range q.local.order {
+		if g.pace.phase == awake {
+			continue
+		}
+		watched := []api.ReplicaID{g.replica.Role().Leader}
+		if g.leads {
+			watched = g.replica.Members()
+		}
+		if slices.ContainsFunc(watched, func(r api.ReplicaID) bool { return q.isOn(node, g, r) }) {
+			g.wake()
+		}
+	}
+}
+
+// linkLost ends the session with the node at an address.
+func (q *quiescence) linkLost(peer env.Endpoint) {
+	if !q.sessions.On() {
+		return
+	}
+	for _, node := range q.directory.seenNodes() {
+		if at, _ := q.directory.addressOf(node); at == peer {
+			q.sessions.Lost(node)
+		}
+	}
+}
+
+func (q *quiescence) isOn(node api.NodeID, g *group, r api.ReplicaID) bool {
+	at, ok := q.directory.nodeOf(g.id, r)
+	return ok && at == node
+}

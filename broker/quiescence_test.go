@@ -1,0 +1,192 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/netsim"
+)
+
+// idlePartitions is enough for nodes with the default config to let groups quiesce.
+var idlePartitions = broker.DefaultConfig().QuiesceFrom + 8
+
+// newIdleCluster returns three nodes whose partitions have had time to quiesce.
+func newIdleCluster(t *testing.T, seed uint64) *cluster {
+	c := newCluster(t, seed, three...)
+	c.prepareTopic(three...)
+	c.ok(func() *api.Request { return createTopic("idle", int32(idlePartitions)) }, three...)
+	c.Run(15*env.Second + env.Time(seed)*170*env.Millisecond) // seeds meet the slow ticks at different times
+	c.expectQuiescent()
+	return c
+}
+
+// heartbeatsIn counts the heartbeats of partitions, for each partition and second.
+func (c *cluster) heartbeatsIn(seconds int) float64 {
+	heartbeats := 0
+	c.sent = func(_, _ env.Endpoint, m *api.Message) {
+		for beat := range slices.Chunk(m.GetPeer().GetHeartbeats(), api.HeartbeatNumbers) {
+			if api.GroupID(beat[0]) != api.MetaGroup {
+				heartbeats++
+			}
+		}
+	}
+	c.Run(env.Time(seconds) * env.Second)
+	c.sent = nil
+	return float64(heartbeats) / float64(seconds*idlePartitions)
+}
+
+func (c *cluster) expectQuiescent() {
+	c.t.Helper()
+	if rate := c.heartbeatsIn(3); rate == 0 || rate > 1 {
+		c.t.Fatalf("%.2f heartbeats a second for each partition, want about 0.7; an awake one has 13", rate)
+	}
+}
+
+// terms returns the terms of the partitions that the given nodes lead.
+func (c *cluster) terms(nodes ...env.Endpoint) map[api.GroupID]api.Term {
+	terms := make(map[api.GroupID]api.Term)
+	for _, node := range nodes {
+		for _, g := range c.Nodes[node].Inspect() {
+			if g.Leads && g.Group != api.MetaGroup {
+				terms[g.Group] = g.Term
+			}
+		}
+	}
+	return terms
+}
+
+func (c *cluster) expectTerms(want map[api.GroupID]api.Term) {
+	c.t.Helper()
+	got := c.terms(three...)
+	for id, term := range want {
+		if got[id] != term {
+			c.t.Fatalf("group %d had an election: its leader has term %d, and had %d", id, got[id], term)
+		}
+	}
+}
+
+func isolation(node env.Endpoint, others ...env.Endpoint) netsim.Fault {
+	var names []string
+	for _, other := range others {
+		names = append(names, string(other))
+	}
+	return netsim.Fault{Sides: netsim.Isolate(string(node), names), Cut: true}
+}
+
+func TestIdlePartitionsQuiesceAndKeepTheirLeaders(t *testing.T) {
+	c := newIdleCluster(t, 1)
+	before := c.terms(three...)
+	c.Run(60 * env.Second)
+	c.ok(func() *api.Request { return produce("idle", 5, records(t, batch.NoProducer, "wake up")) }, three...)
+	c.Run(3 * env.Second)
+	c.expectQuiescent()
+	c.expectTerms(before)
+	c.expectFine()
+}
+
+// The slow clocks alone would need more than ten seconds for an election. The partitions of the
+// other two nodes must keep their leaders.
+func TestQuiescentPartitionsFailOver(t *testing.T) {
+	victim, others := three[2], three[:2]
+	for name, fail := range map[string]func(*cluster){
+		"kill":    func(c *cluster) { c.Hosts[victim].Kill() },
+		"pause":   func(c *cluster) { c.Hosts[victim].Pause() },
+		"isolate": func(c *cluster) { c.World.StartFault(1, isolation(victim, others...)) },
+		"disk hangs": func(c *cluster) {
+			c.Hosts[victim].Disk.Stall(c.World.Agenda.Now() + 60*env.Second)
+			c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, others...) // makes every node write
+		},
+		"one way": func(c *cluster) {
+			f := isolation(victim, others...)
+			f.OneWay = true
+			c.World.StartFault(1, f)
+		},
+		"other way": func(c *cluster) {
+			f := isolation(victim, others...)
+			f.OneWay = true
+			slices.Reverse(f.Sides)
+			c.World.StartFault(1, f)
+		},
+	} {
+		for seed := range uint64(3) {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				c := newIdleCluster(t, seed)
+				all, kept := len(c.terms(three...)), c.terms(others...)
+				fail(c)
+				c.Run(5 * env.Second)
+				if led := len(c.terms(others...)); led != all || len(kept) == all {
+					t.Fatalf("the other nodes lead %d of %d partitions, and led %d before", led, all, len(kept))
+				}
+				c.expectTerms(kept)
+			})
+		}
+	}
+}
+
+// A node that is back before its sessions time out leads nothing any more. Only its new session
+// number says so, if the links have not broken visibly.
+func TestQuiescentPartitionsNoticeAQuickRestart(t *testing.T) {
+	c := newIdleCluster(t, 2)
+	all := len(c.terms(three...))
+	c.World.StartFault(1, isolation(three[2], three[:2]...))
+	c.Hosts[three[2]].Kill()
+	c.Start(three[2], func(*broker.Config) {})
+	c.Run(100 * env.Millisecond)
+	c.World.HealFault(1)
+	c.Run(3 * env.Second)
+	if led := len(c.terms(three...)); led != all {
+		t.Fatalf("%d of %d partitions have a leader", led, all)
+	}
+}
+
+// The followers wake up during the pause. The leader must learn of that, or they would miss its
+// heartbeats and elect another.
+func TestShortPauseCostsNoElection(t *testing.T) {
+	for seed := range uint64(3) {
+		c := newIdleCluster(t, seed)
+		before, probes := c.terms(three...), 0
+		c.sent = func(_, _ env.Endpoint, m *api.Message) {
+			for _, packed := range m.GetPeer().GetRaft() {
+				if api.GroupID(packed.GetGroup()) != api.MetaGroup {
+					probes++
+				}
+			}
+		}
+		c.Hosts[three[2]].Pause()
+		c.Run(330 * env.Millisecond)
+		c.Hosts[three[2]].Resume()
+		c.Run(4 * env.Second)
+		if probes > 0 {
+			t.Errorf("seed %d: partitions sent %d messages other than heartbeats", seed, probes)
+		}
+		c.expectTerms(before)
+		c.expectQuiescent()
+	}
+}
+
+// A node of an older release knows no sessions, like one that has them turned off.
+func TestGroupsStayAwakeForANodeWithoutSessions(t *testing.T) {
+	c := newIdleCluster(t, 3)
+	c.Hosts[three[2]].Kill()
+	c.Start(three[2], func(cfg *broker.Config) { cfg.QuiesceFrom = 0 })
+	c.Run(20 * env.Second)
+	before := c.terms(three...)
+	if rate := c.heartbeatsIn(10); rate < 12 {
+		t.Errorf("%.2f heartbeats a second for each partition, want 13", rate)
+	}
+	c.expectTerms(before)
+}
+
+func TestQuiescentLeadersAreHandedOver(t *testing.T) {
+	c := newIdleCluster(t, 4)
+	c.Hosts[three[2]].Do(func(env.Process) { c.Nodes[three[2]].Shutdown() })
+	c.Run(200 * env.Millisecond)
+	if left := len(c.terms(three[2])); left > 0 {
+		t.Fatalf("the node still leads %d partitions", left)
+	}
+}

@@ -1,0 +1,28 @@
+package plan
+
+import "github.com/reprise-mq/reprise/broker/prng"
+
+// idlePartitions is the number of partitions over which an idle workload spreads its operations.
+// Each partition then has pauses in which its raft group quiesces.
+const idlePartitions = 40
+
+// idle makes a standard plan with many partitions, whose raft groups may quiesce.
+func (g *generator) idle() *Plan {
+	g.plan.Workload.Partitions = idlePartitions
+	p := g.standard()
+	p.Config.Quiesce = true
+	return p
+}
+
+// troubleWhileIdle takes a leader's node away while many of its groups are quiescent. The short
+// absences end a session on one side only.
+func (g script) troubleWhileIdle(s *prng.Stream, at Milliseconds) {
+	g.plan.Workload.Partitions, g.plan.Config.Quiesce = idlePartitions, true
+	kinds := []Kind{Kill, Pause, Isolate}
+	for i, longest := range []int64{500, 5_000} {
+		g.schedule(Fault{
+			Kind: kinds[s.Below(int64(len(kinds)))], Target: g.anyLeader(s),
+			At: at + Milliseconds(i)*5_000, Length: between(s, longest/5, longest),
+		})
+	}
+}
