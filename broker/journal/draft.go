@@ -13,6 +13,10 @@ import (
 // batch is being built.
 const largeBytes = 1 << 10
 
+// sealStep is how much seal copies before it adds the same bytes to the checksum. They are still in
+// the processor's cache then, so the entries are read from memory only once.
+const sealStep = 48 << 10
+
 // draft is a journal batch under construction. It only references the data of large entries, so
 // that this data is copied just once, when the method seal encodes the batch for the disk.
 type draft struct {
@@ -70,28 +74,35 @@ func (d *draft) pieces(from int) iter.Seq[[]byte] {
 func (d *draft) seal(buffer []byte, h Header) []byte {
 	d.writeHeader(h)
 	size := int(sectors(d.size()))
-	out := append(slices.Grow(buffer[:0], size), tagHead)
-	for piece := range d.pieces(0) {
-		for len(piece) > 0 {
-			if len(out)%sector == 0 {
-				out = append(out, tagRest)
-			}
-			n := min(len(piece), sector-len(out)%sector)
-			out, piece = append(out, piece[:n]...), piece[n:]
+	out := append(append(slices.Grow(buffer[:0], size), tagHead), d.plain[:checkedFrom]...)
+	var sum uint32
+	for piece := range d.pieces(checkedFrom) {
+		for step := range slices.Chunk(piece, sealStep) {
+			out = appendToSectors(out, step)
+			sum = crc32.Update(sum, castagnoli, step)
 		}
 	}
+	binary.LittleEndian.PutUint32(out[1+len(magic):], sum)
 	return append(out, zeros[:size-len(out)]...)
 }
 
+// appendToSectors appends data to a batch in its on-disk form, with a tag in each new sector.
+func appendToSectors(out, data []byte) []byte {
+	for len(data) > 0 {
+		if len(out)%sector == 0 {
+			out = append(out, tagRest)
+		}
+		n := min(len(data), sector-len(out)%sector)
+		out, data = append(out, data[:n]...), data[n:]
+	}
+	return out
+}
+
+// writeHeader fills in the batch header, except for the checksum.
 func (d *draft) writeHeader(h Header) {
 	b := append(d.plain[:0], magic...)
 	b = append(b, 0, 0, 0, 0)
 	for _, v := range [...]uint64{uint64(d.size() - headerBytes), h.Number, h.Salt, h.Start, h.Synced, h.Oldest, h.Size} {
 		b = codec.AppendFixed(b, v)
 	}
-	var sum uint32
-	for piece := range d.pieces(checkedFrom) {
-		sum = crc32.Update(sum, castagnoli, piece)
-	}
-	binary.LittleEndian.PutUint32(d.plain[len(magic):], sum)
 }

@@ -30,7 +30,8 @@ func TestDraftIsSealedLikeItsCopy(t *testing.T) {
 	var d draft
 	rapid.Check(t, func(t *rapid.T) {
 		u, h := Update{Group: 1, Destroyed: rapid.SampledFrom([]api.ReplicaID{0, 1}).Draw(t, "last field")}, Header{Number: 1}
-		for i, size := range rapid.SliceOfN(rapid.IntRange(0, 3*largeBytes), 1, 6).Draw(t, "sizes") {
+		sizes := rapid.OneOf(rapid.IntRange(0, 3*largeBytes), rapid.IntRange(sealStep-1, 2*sealStep+1))
+		for i, size := range rapid.SliceOfN(sizes, 1, 6).Draw(t, "sizes") {
 			u.Entries = append(u.Entries, entry(api.Index(i+1), 1, strings.Repeat(string(rune('a'+i)), size)))
 		}
 		d.reset()

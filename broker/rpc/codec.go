@@ -44,9 +44,7 @@ type borrowedFrames struct {
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *Requests, *api.Request:
-		whole := data.MaterializeToBuffer(buffers)
-		defer whole.Free()
-		return unmarshalLimited(whole.ReadOnlyData(), m.(proto.Message))
+		return unmarshalLimited(join(data), m.(proto.Message))
 	case *borrowedFrames:
 		m.buffer = data.MaterializeToBuffer(buffers)
 		return inplace.Unmarshal(m.buffer.ReadOnlyData(), &m.frames)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"fmt"
 
+	"github.com/reprise-mq/reprise/broker/inplace"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -14,13 +15,13 @@ import (
 const maxParts = 1 << 18
 
 // unmarshalLimited decodes a message, unless it contains more than maxParts nested messages,
-// strings and byte slices.
+// strings and byte slices. Large byte slices of m point into b.
 func unmarshalLimited(b []byte, m proto.Message) error {
 	left := maxParts
 	if subtractParts(b, m.ProtoReflect().Descriptor(), &left); left < 0 {
 		return fmt.Errorf("the message is made of more than %d parts", maxParts)
 	}
-	return proto.Unmarshal(b, m)
+	return inplace.Unmarshal(b, m)
 }
 
 // subtractParts counts the parts (nested messages, strings and byte slices) of an encoded message
