@@ -69,6 +69,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 				return err
 			}
 			cli.OutliveReaders()
+			paceCollector(cmd.Context(), f.memoryBytes/2)
 			if err = serve(cmd.Context(), cfg, f.monitor); errors.Is(err, broker.ErrRemoved) {
 				return cli.Exit(exitRemoved, err)
 			}
@@ -84,7 +85,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
-	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about four times as much")
+	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
