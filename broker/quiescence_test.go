@@ -70,6 +70,17 @@ func (c *cluster) expectTerms(want map[api.GroupID]api.Term) {
 	}
 }
 
+// allowOnlyHeartbeats fails the test if one of the groups sends anything else, such as a pre-vote.
+func (c *cluster) allowOnlyHeartbeats(groups map[api.GroupID]api.Term) {
+	c.sent = func(from, _ env.Endpoint, m *api.Message) {
+		for _, packed := range m.GetPeer().GetRaft() {
+			if id := api.GroupID(packed.GetGroup()); groups[id] != 0 && !c.t.Failed() {
+				c.t.Errorf("%s sends more than heartbeats in group %d", from, id)
+			}
+		}
+	}
+}
+
 func isolation(node env.Endpoint, others ...env.Endpoint) netsim.Fault {
 	var names []string
 	for _, other := range others {
@@ -128,8 +139,7 @@ func TestQuiescentPartitionsFailOver(t *testing.T) {
 	}
 }
 
-// A node that is back before its sessions time out leads nothing any more. Only its new session
-// number says so, if the links have not broken visibly.
+// A node is back before its sessions time out, but it leads nothing any more.
 func TestQuiescentPartitionsNoticeAQuickRestart(t *testing.T) {
 	c := newIdleCluster(t, 2)
 	all := len(c.terms(three...))
@@ -149,23 +159,35 @@ func TestQuiescentPartitionsNoticeAQuickRestart(t *testing.T) {
 func TestShortPauseCostsNoElection(t *testing.T) {
 	for seed := range uint64(3) {
 		c := newIdleCluster(t, seed)
-		before, probes := c.terms(three...), 0
-		c.sent = func(_, _ env.Endpoint, m *api.Message) {
-			for _, packed := range m.GetPeer().GetRaft() {
-				if api.GroupID(packed.GetGroup()) != api.MetaGroup {
-					probes++
-				}
-			}
-		}
+		before := c.terms(three...)
+		c.allowOnlyHeartbeats(before)
 		c.Hosts[three[2]].Pause()
 		c.Run(330 * env.Millisecond)
 		c.Hosts[three[2]].Resume()
 		c.Run(4 * env.Second)
-		if probes > 0 {
-			t.Errorf("seed %d: partitions sent %d messages other than heartbeats", seed, probes)
-		}
 		c.expectTerms(before)
 		c.expectQuiescent()
+	}
+}
+
+func TestCutBetweenFollowersLeavesTheirGroupsAlone(t *testing.T) {
+	c := newIdleCluster(t, 5)
+	c.allowOnlyHeartbeats(c.terms(three[0]))
+	c.World.StartFault(1, isolation(three[1], three[2]))
+	c.Run(10 * env.Second)
+}
+
+// One group's rare heartbeats do not keep a session alive. The nodes' own beats must.
+func TestSingleQuiescentGroup(t *testing.T) {
+	c := newCluster(t, 6, three...)
+	c.prepareTopic(three...)
+	for _, node := range three {
+		c.Hosts[node].Kill()
+		c.Start(node, func(cfg *broker.Config) { cfg.QuiesceFrom = 1 })
+	}
+	c.Run(20 * env.Second)
+	if rate := c.heartbeatsIn(30) * float64(idlePartitions) / float64(len(c.terms(three...))); rate > 1 {
+		t.Fatalf("%.2f heartbeats a second, want about 0.7", rate)
 	}
 }
 
