@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -78,6 +79,9 @@ func (s *sheet) print(ctx context.Context, names *regexp.Regexp) error {
 		return fmt.Errorf("go list -m: %w; run it inside the checkout", err)
 	}
 	s.root = strings.TrimSpace(string(where))
+	if !slices.ContainsFunc(bugs, func(b planted.Bug) bool { return names.MatchString(b.Name) }) {
+		return fmt.Errorf("--only %q: no planted bug has such a name; sim/planted/bugs lists them", names)
+	}
 	fmt.Fprintf(s.out, "%-34s %5s  %-5s %5s %6s %8s  %s\n", "bug", "class", "judge", "seed", "seeds", "CPU s", "verdict")
 	found, looked := 0, 0
 	for i := range bugs {
