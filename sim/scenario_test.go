@@ -42,3 +42,16 @@ func TestScenariosOfRarePaths(t *testing.T) {
 		}
 	}
 }
+
+// In this seed a segment that nobody reads is cut short, in one of 40 partitions. The scrub must
+// reach it within the time for recovery.
+func TestIdleWorkload(t *testing.T) {
+	p, err := plan.GenerateWorkload("idle", 133)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := Run(p, Options{})
+	if r.Verdict != checker.Pass || r.Counts.Faults[string(plan.LostSegment)] == 0 || r.Counts.Marks["group quiesced"] < p.Workload.Partitions {
+		t.Errorf("%s, %+v; faults %v, marks %v", r.Verdict, r.Violation, r.Counts.Faults, r.Counts.Marks)
+	}
+}

@@ -103,7 +103,7 @@ func (n *Node) Config() broker.Config {
 	if c.Mixed {
 		n.vary(&config)
 	}
-	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, plan.ScrubBytes
+	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, n.run.Plan.ScrubBytes()
 	config.Codecs = testbed.Codecs
 	config.Version, config.Level = version, n.level
 	config.GroupShards, config.GroupSegmentBytes = plan.GroupShards, plan.GroupSegmentBytes

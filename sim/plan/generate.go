@@ -26,8 +26,11 @@ const kibi = 1024
 const ReserveBytes = 1024 * kibi
 
 // ScrubBytes is how much a node reads in a tick to look for damage; see broker.Config. The logs are
-// small, so a small value is enough.
-const ScrubBytes = 8 * kibi
+// small, so a small value is enough. They take turns, so the value grows with their number: the
+// scrub must go round within the time for recovery.
+func (p *Plan) ScrubBytes() int {
+	return 8 * kibi * max(1, p.Workload.Partitions/workloads.Standard.Partitions)
+}
 
 // generator makes the plan of one seed. Each kind of fault has its own random numbers, so a new
 // kind does not change the others.
