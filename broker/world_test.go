@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/testcluster"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -19,6 +20,8 @@ type cluster struct {
 	home   *world.Host // the client's machine
 	// sent is called with each message that leaves a process; nil for none.
 	sent func(from, to env.Endpoint, m *api.Message)
+	// called is called with each operation on a disk; nil for none.
+	called func(disk.Operation)
 }
 
 // newCluster starts nodes "n1:1" and so on. The first node founds a cluster, and the others join
@@ -89,7 +92,8 @@ func (b *bare) Synced(env.Ticket, error)                 {}
 func (b *bare) Loaded(env.Ticket, []byte, error)         {}
 func (b *bare) Listed(env.Ticket, []env.FileInfo, error) {}
 
-// watcher passes every message that is sent in the simulation to cluster.sent.
+// watcher passes the messages of the simulation to cluster.sent, and its disk operations to
+// cluster.called.
 type watcher struct {
 	world.Unwatched
 	*cluster
@@ -98,6 +102,12 @@ type watcher struct {
 func (w watcher) Sent(from, to env.Endpoint, m *api.Message, _ uint64) {
 	if w.sent != nil {
 		w.sent(from, to, m)
+	}
+}
+
+func (w watcher) Called(_ env.Endpoint, op disk.Operation) {
+	if w.called != nil {
+		w.called(op)
 	}
 }
 

@@ -40,6 +40,7 @@ var allRows = []row{
 	{"stream-4", "the same on 4 partitions", load.Stream(4, 1<<10), brokers},
 	{"stream-16", "on 16 partitions", load.Stream(16, 1<<10), brokers},
 	{"stream-256", "on 256 partitions", load.Stream(256, 1<<10), brokers},
+	{"stream-4000", "on 4,000 partitions, Reprise only", load.Stream(4000, 1<<10), []system{reprise}},
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
