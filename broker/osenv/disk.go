@@ -31,8 +31,9 @@ type Disk struct {
 	making  sync.Mutex // held while folders are created
 	askFree func() (int64, error)
 	free    atomic.Int64 // the last result of askFree
-	// poolFiles limits how many files of one top folder stay open.
-	poolFiles int
+	// A top folder closes a file if it has more than poolFiles open, and the process more than
+	// processFiles.
+	poolFiles, processFiles int
 	// measuring: a query of the free space is under way.
 	measuring atomic.Bool
 
@@ -57,17 +58,18 @@ var _ env.Disk = (*Disk)(nil)
 // returns the free bytes of fs, as Folder.Free does.
 func NewDisk(fs FS, askFree func() (int64, error), d *Driver) *Disk {
 	disk := &Disk{
-		fs:         &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
-		driver:     d,
-		askFree:    askFree,
-		poolFiles:  poolFilesOf(fileLimit()),
-		queues:     make(map[string]*fileQueue),
-		below:      make(folderIndex),
-		pools:      make(map[string]*pool),
-		made:       map[string]bool{"": true},
-		lingering:  make(map[*fileQueue]int),
-		lingerTime: lingerTime,
-		unmade:     make(map[string]error),
+		fs:           &waitingFS{FS: fs, done: make(chan struct{}), short: func(error) {}, denied: func(error) {}},
+		driver:       d,
+		askFree:      askFree,
+		poolFiles:    filesOf(poolFiles, fileLimit()),
+		processFiles: filesOf(processFiles, fileLimit()),
+		queues:       make(map[string]*fileQueue),
+		below:        make(folderIndex),
+		pools:        make(map[string]*pool),
+		made:         map[string]bool{"": true},
+		lingering:    make(map[*fileQueue]int),
+		lingerTime:   lingerTime,
+		unmade:       make(map[string]error),
 	}
 	disk.measure()
 	return disk
@@ -95,6 +97,7 @@ func (d *Disk) Close() {
 	for _, l := range d.queues {
 		if l.file != nil {
 			l.file.Close()
+			openFiles.Add(-1)
 		}
 	}
 	clear(d.queues)

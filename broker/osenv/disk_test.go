@@ -217,7 +217,7 @@ func TestAppendsAreMerged(t *testing.T) {
 func TestOpenFilesAreBounded(t *testing.T) {
 	const files = 100
 	r := newRig(t)
-	r.disk.poolFiles = files / 2
+	r.disk.poolFiles, r.disk.processFiles = files/2, 0
 	name := func(i int) string { return "x/" + string(rune('a'+i%26)) + "/" + strings.Repeat("n", 1+i/26) }
 	r.callDisk(func(d *Disk) {
 		for i := range files {
@@ -236,6 +236,24 @@ func TestOpenFilesAreBounded(t *testing.T) {
 	}
 }
 
+// The first disk takes what the process allows beyond poolFiles, so the second gets nothing more.
+func TestDisksShareTheFilesOfTheProcess(t *testing.T) {
+	const files, own = 40, 3
+	allowed := int(openFiles.Load()) + files
+	for _, want := range []int{files, own} {
+		r := newRig(t)
+		r.disk.poolFiles, r.disk.processFiles = own, allowed
+		for i := range files {
+			name := "x/" + strings.Repeat("n", 1+i)
+			r.callDisk(func(d *Disk) { d.Create(name, 0) })
+			r.wantFile(name, "")
+		}
+		if n := r.fs.mostOpen(); n < want || n > want+poolWorkers {
+			t.Errorf("%d files were open, want %d", n, want)
+		}
+	}
+}
+
 // Even under a low limit on open files, the files that a Disk keeps open in its two top-level
 // folders (journal/ and groups/) leave a quarter of the file descriptors for connections.
 func TestFewFilesAreSpared(t *testing.T) {
@@ -245,7 +263,7 @@ func TestFewFilesAreSpared(t *testing.T) {
 		}
 	}
 	r := newRig(t)
-	r.disk.poolFiles = 3
+	r.disk.poolFiles, r.disk.processFiles = 3, 0
 	for _, name := range strings.Split("abcdefghijklmnopqrst", "") {
 		r.callDisk(func(d *Disk) { d.Create("x/"+name, 0) })
 		r.wantFile("x/"+name, "")
@@ -259,7 +277,7 @@ func TestFewFilesAreSpared(t *testing.T) {
 // open one. If that sync fails, the next sync of the closed file reports the error.
 func TestErrorAtEvictionIsRemembered(t *testing.T) {
 	r := newRig(t)
-	r.disk.poolFiles = 20
+	r.disk.poolFiles, r.disk.processFiles = 20, 0
 	r.callDisk(func(d *Disk) { d.Create("x/first", 1) })
 	r.wantFile("x/first", "\x00")
 	r.fail("sync x/first", syscall.EIO)

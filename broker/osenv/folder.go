@@ -95,18 +95,30 @@ func (f *Folder) List(folder string) ([]env.FileInfo, error) {
 		return nil, err
 	}
 	defer d.Close()
-	found, err := d.Readdir(-1) // skips a name that is removed meanwhile
+	names, err := d.Readdirnames(-1)
 	if err != nil {
 		return nil, err
 	}
-	entries := make([]env.FileInfo, 0, len(found))
-	for _, info := range found {
-		switch name := folder + info.Name(); {
-		case env.CheckFile(name) != nil:
+	return f.describe(folder, names)
+}
+
+// describe finds out which names in a folder are files and which are folders. It skips a name that
+// was removed meanwhile.
+func (f *Folder) describe(folder string, names []string) ([]env.FileInfo, error) {
+	entries := make([]env.FileInfo, 0, len(names))
+	for _, name := range names {
+		if env.CheckFile(folder+name) != nil {
+			continue
+		}
+		info, err := f.root.Lstat(folder + name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
 		case info.IsDir():
-			entries = append(entries, env.FileInfo{Name: name + "/"})
+			entries = append(entries, env.FileInfo{Name: folder + name + "/"})
 		case info.Mode().IsRegular():
-			entries = append(entries, env.FileInfo{Name: name, Size: info.Size()})
+			entries = append(entries, env.FileInfo{Name: folder + name, Size: info.Size()})
 		}
 	}
 	return entries, nil

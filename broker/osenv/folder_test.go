@@ -2,13 +2,11 @@ package osenv
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -71,33 +69,16 @@ func TestListLeavesOutForeignFiles(t *testing.T) {
 	}
 }
 
-// Files are removed while their folder is listed. The listing must skip them, and not fail
+// A file ("gone") is removed while its folder is listed. The listing must skip it, and not fail
 // with ErrNotExist: a node would conclude that it has no journal folder, and begin a new journal.
 func TestListWhileFilesGo(t *testing.T) {
 	path := t.TempDir()
 	f := mustOpen(t, path)
 	os.Mkdir(filepath.Join(path, "journal"), 0o700)
 	os.WriteFile(filepath.Join(path, "journal", "00"), []byte("123"), 0o600)
-	const going = 500
-	name := func(i int) string { return filepath.Join(path, "journal", fmt.Sprint("gone", i)) }
-	for i := range going {
-		os.WriteFile(name(i), nil, 0o600)
-	}
-	var remover sync.WaitGroup
-	defer remover.Wait()
-	remover.Go(func() {
-		for i := range going {
-			if err := os.Remove(name(i)); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-	for left := going; left > 0 && !t.Failed(); {
-		entries, err := f.List("journal/")
-		if err != nil || !slices.Contains(entries, env.FileInfo{Name: "journal/00", Size: 3}) {
-			t.Fatalf("listed %d files, %v", len(entries), err)
-		}
-		left = len(entries) - 1
+	entries, err := f.describe("journal/", []string{".Foreign.swp", "gone", "00"})
+	if want := []env.FileInfo{{Name: "journal/00", Size: 3}}; err != nil || !slices.Equal(entries, want) {
+		t.Fatalf("listed %v, %v", entries, err)
 	}
 	if entries, err := f.List("nowhere/"); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("of no folder: %v, %v", entries, err)

@@ -1,15 +1,25 @@
 package osenv
 
-// poolFiles is the most files that stay open in each top-level folder; poolFilesOf lowers it if
-// file descriptors are scarce. In addition, each worker may briefly have one more file open.
-//
-// The limit is above the usual number of partitions on a node. With more active segments than open
-// files, nearly every append would close a file, and that costs a sync.
-const poolFiles = 16384
+import "sync/atomic"
 
-// poolFilesOf returns how many files stay open in each top-level folder, given the process's file
-// descriptor limit. The rest is for connections.
-func poolFilesOf(limit int) int { return min(poolFiles, limit/4) }
+// Limits on the files that stay open. filesOf lowers them if file descriptors are scarce. In
+// addition, each worker may briefly have one more file open.
+const (
+	// poolFiles may stay open in each top-level folder.
+	poolFiles = 256
+	// A folder may keep more, while all disks of the process together have at most processFiles
+	// open. That is above the usual number of partitions on a node. With more active segments than
+	// open files, nearly every append would close a file, and that costs a sync.
+	processFiles = 16384
+)
+
+// openFiles counts the open files of all disks, because the nodes of a test share the descriptors
+// of one process.
+var openFiles atomic.Int64
+
+// filesOf returns how many of the wanted files may stay open: at most a quarter of the process's
+// limit on file descriptors.
+func filesOf(wanted, limit int) int { return min(wanted, limit/4) }
 
 // SpareFiles is how many files and connections this process can open in addition to the files of a
 // Disk. sizes says how many files each top-level folder has at most.
@@ -18,7 +28,7 @@ func SpareFiles(sizes ...int) int { return spareOf(fileLimit(), sizes) }
 func spareOf(limit int, sizes []int) int {
 	spare := limit
 	for _, files := range sizes {
-		spare -= min(files, poolFilesOf(limit)) + poolWorkers
+		spare -= filesOf(min(files, processFiles), limit) + poolWorkers
 	}
 	return spare
 }
@@ -49,6 +59,7 @@ func (d *Disk) noteOpen(l *fileQueue, file File, size int64) {
 	defer d.mu.Unlock()
 	l.file, l.size = file, size
 	l.place = l.pool.open.PushBack(l)
+	openFiles.Add(1)
 }
 
 // closeSurplus closes a file if too many are open. Of the files that no worker is using, it closes
@@ -77,7 +88,7 @@ func (d *Disk) closeSurplus(own *fileQueue) {
 
 func (d *Disk) surplus(own *fileQueue) *fileQueue {
 	open := &own.pool.open
-	if own.file == nil || open.Len() <= d.poolFiles {
+	if own.file == nil || open.Len() <= d.poolFiles || openFiles.Load() <= int64(d.processFiles) {
 		return nil
 	}
 	for e := open.Front(); e != nil; e = e.Next() {
@@ -107,6 +118,7 @@ func (d *Disk) closeFile(l *fileQueue) {
 	}
 	l.file.Close()
 	l.file = nil
+	openFiles.Add(-1)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l.pool.open.Remove(l.place)
