@@ -32,7 +32,7 @@ type quiescence struct {
 // woken up.
 type pace struct {
 	phase phase
-	// calm counts the ticks since the phase began.
+	// calm counts the ticks since the phase began, less retryTicks for each attempt to quiesce.
 	calm int
 }
 
@@ -50,20 +50,22 @@ const (
 const (
 	// calmTicks is how long a group must have nothing but heartbeats before it may quiesce.
 	calmTicks = 20
-	// retryTicks is the time between two attempts to quiesce. It drifts against the ten ticks after
-	// which raft forgets which followers are active.
+	// retryTicks is the time between two attempts to quiesce. raft clears RecentActive every ten
+	// ticks, and Settled is then briefly false. With another period, not every attempt meets that
+	// moment.
 	retryTicks = 6
 	// announceTicks has room for two heartbeats, so that one may be lost.
 	announceTicks = 8
-	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat renews the
-	// group's claim on the sessions, so three fit into the time for which a claim holds.
+	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat calls Rely
+	// again. Three intervals fit into RelyTicks, so two heartbeats may be lost.
 	slowTicks = liveness.RelyTicks * 3 / 10
 )
 
 func (g *group) wake() { g.pace = pace{} }
 
 // watch is called once a tick. A node with few replicas keeps no sessions, because their heartbeats
-// cost next to nothing. Neither does a node with frozen groups, because their followers must miss it.
+// cost next to nothing. A node with frozen groups ends its sessions, so that their followers wake up
+// and elect new leaders.
 func (q *quiescence) watch() {
 	from := q.cfg.QuiesceFrom
 	q.sessions.Switch(from > 0 && len(q.local.order) >= from && len(q.stall.frozen) == 0)
@@ -118,8 +120,8 @@ func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
 	}
 }
 
-// received notes a message for a group. Even a heartbeat wakes a follower, unless follow lets the
-// group quiesce again.
+// received notes a message for a group. Every message but a heartbeat's answer wakes the group. If
+// the batch names the group as quiescent, follow then slows it down again.
 func (q *quiescence) received(g *group, m *raftpb.Message) {
 	if !peerbatch.IsHeartbeatAnswer(m) {
 		g.wake()
@@ -139,8 +141,8 @@ func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	}
 }
 
-// sessionEnded wakes the groups that rely on the session with a node. A follower of another node
-// must not wake: its leader would not know, and the follower would miss the heartbeats.
+// sessionEnded wakes the leaders that have a follower on a node, and the followers whose leader is
+// there. Other followers stay quiescent: their leaders still send slowly, so they would time out.
 func (q *quiescence) sessionEnded(node api.NodeID) {
 	for _, g := range q.local.order {
 		if g.pace.phase == awake {

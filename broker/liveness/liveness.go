@@ -17,7 +17,8 @@ import (
 
 // Times, in ticks of the node.
 const (
-	// beatTicks is the time between two beats to a node on whose session a group relies.
+	// A beat is a batch, possibly empty, that shows that this node is up. beatTicks is the time
+	// between two beats to a node on whose session a group relies.
 	beatTicks = 2
 	// SilentTicks without a batch from a node end the session with it.
 	SilentTicks = 6

@@ -31,8 +31,8 @@ type termStart struct {
 }
 
 // encodeState encodes st as the state frame, the first frame of a segment. The other parameters
-// describe the previous segment: the number of its entries, the index and term of its state frame,
-// and the raft terms that began in it.
+// describe the previous segment: count is the number of its entries, before is the index and term
+// of its state frame, and starts lists the raft terms that began in it.
 func encodeState(st *State, count int32, before termStart, starts []termStart) Frame {
 	b := codec.AppendUvarint(nil, uint64(len(starts)))
 	for _, s := range starts {

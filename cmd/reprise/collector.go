@@ -14,8 +14,8 @@ const (
 	mostGCPercent  = 100
 )
 
-// paceCollector keeps the garbage of records between two collections below spareBytes, until ctx
-// ends. It does nothing if the operator has tuned the collector.
+// paceCollector makes a collection come after about spareBytes of records have become garbage; see
+// gcPercent. It works until ctx ends, and does nothing if the operator has tuned the collector.
 //
 // By default Go lets the heap double, because a collection usually costs as much as the heap is
 // large. Under load most of a node's heap is records. They have no pointers, so they cost the
@@ -31,9 +31,10 @@ func paceCollector(ctx context.Context, spareBytes int) {
 	})
 }
 
-// gcPercent returns by how much the heap may grow until the next collection. The part without
-// pointers may double, by spare bytes at most. The part that a collection must scan may grow by
-// half, so collections take a bounded share of the CPU however many partitions there are.
+// gcPercent returns by how much the heap may grow until the next collection, within the bounds
+// above. Memory without pointers may grow by its own size, but by spare/4 at least and by spare at
+// most. Memory that a collection must scan may grow by half, so collections take a bounded share of
+// the CPU however many partitions there are.
 func gcPercent(live, scanned, spare uint64) int {
 	records := live - min(live, scanned)
 	growth := min(max(records, spare/4), spare) + scanned/2

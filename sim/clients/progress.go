@@ -51,7 +51,7 @@ func (c *Clients) Unanswered() string {
 	return text
 }
 
-// GiveUp ends the operations that are not done.
+// GiveUp crashes every client that has not finished, and marks it as done.
 func (c *Clients) GiveUp() {
 	for _, one := range c.All {
 		if !one.done {

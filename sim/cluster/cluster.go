@@ -86,7 +86,8 @@ func (c *Cluster) Named(host env.Endpoint) *Node {
 	return nil
 }
 
-// NameOf returns the name of the machine whose node has an id, or "node 7" if there is none.
+// NameOf returns the name of the machine whose node has the given id. For an unknown id it returns
+// "node ID".
 func (c *Cluster) NameOf(id api.NodeID) string {
 	for _, n := range c.Nodes {
 		if n.id == id {

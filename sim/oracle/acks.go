@@ -91,9 +91,10 @@ func (t *ackTracker) ended() {
 	t.early = nil
 }
 
-// Unwritten calls f with each batch of a group that was acknowledged although no replica has
-// written it to a segment. There are such batches if the leader's disk failed and then the topic
-// was deleted. f gets each batch only once, even if a retry of the batch was acknowledged too.
+// Unwritten calls f with each acknowledged batch of a group that never reached a segment. That is
+// legal, because an acknowledgement needs only the journals. It happens if the leader's disk failed
+// and then the topic was deleted. f gets each batch only once, even if a retry of the batch was
+// acknowledged too.
 func (o *Oracle) Unwritten(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	last := api.Offset(-1)
 	for _, a := range o.acks.unwritten {
