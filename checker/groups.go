@@ -195,7 +195,8 @@ func (p *progress) judge() {
 
 // checkOwners checks that a member which gives a partition up does so before the next owner starts,
 // and that a former owner cannot commit after that start. Ownership that ends as lost may overlap
-// with the next owner's, because a member reads on until it learns that its session has expired.
+// with the next owner's, because a member that was frozen, or whose clock is slow, notices the end
+// of its lease late.
 func (p *progress) checkOwners() {
 	for i := range p.spells {
 		a := &p.spells[i]

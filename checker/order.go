@@ -87,7 +87,7 @@ func (p *partition) sweepEnds(bounds []bound) Judgement {
 func (p *partition) addViolation(v violation) {
 	x, y := v.x, v.y
 	// The anomaly's offset is the highest log end that x may have read, or the offset at which x
-	// appended. x.upper is twice that offset, plus 1 for an append (see the rank type).
+	// appended. x.upper is a rank (see sweep.go), and half of a rank is an offset.
 	a := Anomaly{Offset: api.Offset(x.upper / 2), Witness: witness(x.Operation, y.Operation)}
 	a.Value = p.valueAt(a.Offset)
 	switch x.class {

@@ -29,8 +29,8 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 	return DamagedFile{File: File{index, s.segments[i].length}, Last: s.segments[i+1].index}, true
 }
 
-// Repaired records the length that a segment's file has after its repair. It does nothing for a
-// file that was repaired as the active segment (Last is 0), which may have grown meanwhile.
+// Repaired updates a segment's length after a repair, which ends the file at its last entry. It
+// skips a file that was the active segment (Last is 0), because that file may have grown meanwhile.
 func (s *Store) Repaired(file DamagedFile) {
 	if i, held := s.find(file.Segment); held && file.Last > 0 {
 		g := s.segments[i]

@@ -13,7 +13,8 @@
 //   - replay: a replica's state in memory equals the state of the reference;
 //   - moves: a move never reduces a partition's number of voters;
 //   - bounds: no batch is larger than its topic allows;
-//   - retention: deleted records had expired, and the log's age matches the true time;
+//   - retention: deleted records had expired, and a partition's retention clock does not run ahead
+//     of the true time;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -131,8 +132,8 @@ type hosts struct {
 
 // Stats counts the oracle's checks and the leader changes. A run with few of them proves little.
 type Stats struct {
-	// How many things were checked. Promises are raft messages that need durable state, such as
-	// votes.
+	// Numbers of checks: Promises of raft messages that need durable state, such as votes; Acks of
+	// acknowledgements to clients; Frames of frames in segments; States of replicas' states.
 	Promises int `json:"promises"`
 	Acks     int `json:"acks"`
 	Frames   int `json:"frames"`

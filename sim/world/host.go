@@ -61,7 +61,7 @@ type Place struct {
 // before cannot be reached until it moves too.
 func (h *Host) MoveTo(address env.Endpoint) {
 	if h.Up() {
-		panic("world: a host moves while it is down")
+		panic("world: a host may move only while it is down")
 	}
 	if w := h.world; w.at[h.Address] == h {
 		delete(w.at, h.Address)
