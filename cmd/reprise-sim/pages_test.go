@@ -16,7 +16,6 @@ import (
 
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/story"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // tableRow matches a row of a Markdown table whose first cell is a name in backquotes. It captures
@@ -73,8 +72,8 @@ func TestFaultsPage(t *testing.T) {
 
 // TestWorkloadsPage: docs/simulator.md lists every workload.
 func TestWorkloadsPage(t *testing.T) {
-	kinds := map[string]string{"log": ""}
-	for _, kind := range workloads.Kinds {
+	kinds := make(map[string]string)
+	for _, kind := range plan.Workloads() {
 		kinds[kind] = ""
 	}
 	sameRows(t, "simulator.md", "## Choose what happens", kinds)

@@ -15,15 +15,17 @@ var shares = []string{
 	workloads.Membership, workloads.Membership, workloads.Mixed,
 }
 
-// GenerateWorkload makes a plan like Generate, but with the given kind of workload: "log",
-// "idle", or one of workloads.Kinds.
+// Workloads returns the names that GenerateWorkload takes.
+func Workloads() []string { return append([]string{"log", "idle"}, workloads.Kinds...) }
+
+// GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
 	if kind == "idle" {
 		return g.idle(), nil
 	}
-	if kind != "log" && !slices.Contains(workloads.Kinds, kind) {
-		return nil, fmt.Errorf("there is no workload %q; there are log, idle, %s", kind, strings.Join(workloads.Kinds, ", "))
+	if !slices.Contains(Workloads(), kind) {
+		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))
 	}
 	if kind != "log" {
 		g.setWorkload(kind)
