@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/disk"
 )
 
-// traffic counts what all nodes of a cluster send to each other and do to their disks.
+// traffic counts the messages between a cluster's nodes, and the syncs and writes of their disks.
 type traffic struct{ messages, sentBytes, syncs, writtenBytes float64 }
 
 // trafficOf returns the traffic during some work, for each of the given units.

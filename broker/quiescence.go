@@ -50,11 +50,11 @@ const (
 const (
 	// calmTicks is how long a group must have nothing but heartbeats before it may quiesce.
 	calmTicks = 20
-	// retryTicks is the time between two attempts to quiesce. raft clears RecentActive every ten
-	// ticks, and Settled is then briefly false. With another period, not every attempt meets that
-	// moment.
+	// retryTicks is the time between two attempts to quiesce. It must not be ten: raft clears
+	// RecentActive every ten ticks, and an attempt at that moment fails.
 	retryTicks = 6
-	// announceTicks has room for two heartbeats, so that one may be lost.
+	// announceTicks is how long a leader announces that its group quiesces. That is time for two
+	// heartbeats, so one may be lost.
 	announceTicks = 8
 	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat calls Rely
 	// again. Three intervals fit into RelyTicks, so two heartbeats may be lost.

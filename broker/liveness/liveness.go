@@ -43,7 +43,8 @@ type Sessions struct {
 // peer is what a node knows of its session with another node.
 type peer struct {
 	node api.NodeID
-	// mine is this node's number. theirs is the other node's, or 0 while there is no session.
+	// mine and theirs are the session numbers that this node and the other node have chosen. theirs
+	// is 0 while there is no session.
 	mine, theirs Number
 	// silent counts the ticks since the last batch from the other node.
 	silent int
@@ -94,8 +95,8 @@ func (s *Sessions) Heard(node api.NodeID, number Number) {
 	}
 }
 
-// Rely reports whether there is a session with a node. If so, the caller may rely on it for
-// RelyTicks: this node sends beats, and reports the session's end.
+// Rely reports whether there is a session with a node. If so, this node keeps the session alive
+// with beats for RelyTicks, and reports if the session ends during that time.
 func (s *Sessions) Rely(node api.NodeID) bool {
 	at, found := s.find(node)
 	if !found || s.peers[at].theirs == 0 {

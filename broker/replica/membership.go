@@ -113,8 +113,8 @@ func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 	return ok
 }
 
-// Settled reports whether this replica leads and waits for nothing: it has applied its whole log,
-// every other replica is active and has that log, and no transfer of leadership is under way.
+// Settled reports whether this replica is a leader with nothing to do. The leader has applied its
+// whole log, all followers are active and up to date, and no transfer of leadership is under way.
 func (r *followers) Settled() bool {
 	last := r.image.Last()
 	settled := r.Serves() && r.Applied() == last && r.raft.BasicStatus().LeadTransferee == raft.None

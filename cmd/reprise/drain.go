@@ -51,7 +51,11 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 		return cli.Usagef("--parallel %d: at least 1 replica moves at a time", f.parallel)
 	}
 	d := client.Drain{Parallel: f.parallel, Progress: func(left int) {
-		fmt.Fprintf(cmd.OutOrStdout(), "node %d has %d replicas left\n", f.node, left)
+		replicas := "replicas"
+		if left == 1 {
+			replicas = "replica"
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "node %d has %d %s left\n", f.node, left, replicas)
 	}}
 	for _, text := range f.to {
 		id, err := strconv.ParseUint(text, 10, 64)
