@@ -29,6 +29,9 @@ type Config struct {
 	// CheckpointBytes is how many bytes of a raft group's entries may gather in the journal. Then the
 	// node syncs the group's segments, and the journal no longer needs these entries.
 	CheckpointBytes int
+	// DirectBytes is the size from which a record batch is written directly to its segment, and not to
+	// the journal first. 0 turns this off.
+	DirectBytes int
 	// MemoryBytes is the memory for records that all raft groups and fetches of the node share; 0
 	// means 64 MiB. With less memory, the node syncs its segments more often, and reads more from
 	// the disk.
@@ -94,6 +97,7 @@ func DefaultConfig() Config {
 		JournalFileBytes:  64 << 20,
 		JournalFiles:      8,
 		CheckpointBytes:   16 << 20,
+		DirectBytes:       128 << 10,
 		MemoryBytes:       defaultMemoryBytes,
 		CopyBytes:         1 << 20,
 		CopyRate:          100 << 20,

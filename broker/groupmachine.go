@@ -62,6 +62,19 @@ func (m groupMachine) SegmentBytes() uint64 {
 	return m.group.partition.state.Settings().SegmentBytes
 }
 
+// directLevel is the cluster level from which entries may be written directly. Below it, a node may
+// still go back to a release that cannot read them.
+const directLevel api.Level = 2
+
+// onlyAppends implements replica.Config.OnlyAppends.
+func (g *group) onlyAppends(data []byte) bool {
+	if g.shard != nil || g.level() < directLevel {
+		return false
+	}
+	_, isProduce := partition.Batch(data)
+	return isProduce
+}
+
 // LogStart implements replica.Machine.
 func (m groupMachine) LogStart() api.Offset {
 	start, _ := m.group.bounds()

@@ -174,6 +174,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		// Only partitions may delay telling followers the commit index. Followers of the meta group
 		// need it at once, because they answer clients from their own state.
 		cfg.HoldCommits = k.cfg.HoldCommits
+		cfg.DirectBytes, cfg.OnlyAppends = k.cfg.DirectBytes, g.onlyAppends
 	}
 	return cfg
 }

@@ -42,9 +42,9 @@ func TestLevelFollowsTheOldestNode(t *testing.T) {
 		c.fill(1, three...)
 		c.Run(5 * env.Second)
 	}
-	c.waitFor("level 1", func() bool { return c.metadata(three...).GetLevel() == 1 })
+	c.waitFor("the highest level", func() bool { return c.metadata(three...).GetLevel() == uint64(api.HighestLevel) })
 	r := c.ok(describe, "n2:1").GetDescribeNode()
-	if r.GetLevel() != 1 || r.GetHighestLevel() != uint64(api.HighestLevel) {
+	if r.GetLevel() != uint64(api.HighestLevel) || r.GetHighestLevel() != uint64(api.HighestLevel) {
 		t.Errorf("the node is at level %d of %d", r.GetLevel(), r.GetHighestLevel())
 	}
 	c.fill(1, three...)

@@ -34,6 +34,8 @@ type Header struct {
 	// Size is the minimum size of the journal file once this batch is synced. Recovery uses it to
 	// detect a truncated file.
 	Size uint64
+	// WithExtents is true if the batch is of version 3, whose updates may have extents.
+	WithExtents bool
 }
 
 const (
@@ -46,7 +48,8 @@ const (
 	tagRest     = 'j' // first byte of a batch's other sectors; an unwritten sector has 0 there
 	tagSyncMark = 'W' // of a sync mark, which records that a batch in another file was synced
 
-	magic = "rpj2"
+	// A batch begins with magic, or with magicWithExtents if it is of version 3.
+	magic, magicWithExtents = "rpj2", "rpj3"
 
 	// headerBytes is the size of a batch's header. The CRC covers the batch from checkedFrom on.
 	headerBytes = 4 + 4 + 7*8
@@ -72,19 +75,31 @@ func readHeader(data []byte) (h Header, size int64) {
 	records := r.Fixed()
 	h = Header{
 		Number: r.Fixed(), Salt: r.Fixed(), Start: r.Fixed(), Synced: r.Fixed(), Oldest: r.Fixed(), Size: r.Fixed(),
+		WithExtents: hasMagic(data, magicWithExtents),
 	}
 	if records > uint64(len(data)) || sectors(headerBytes+int(records)) > int64(len(data)) {
 		return h, 0
 	}
 	want := binary.LittleEndian.Uint32(data[1+4:])
-	if h.Number == 0 || checksum(data, headerBytes+int(records)) != want {
+	if h.Number == 0 || checksum(h.firstSum(), data, headerBytes+int(records)) != want {
 		return h, 0
 	}
 	return h, sectors(headerBytes + int(records))
 }
 
 func beginsBatch(data []byte) bool {
-	return len(data) >= sector && data[0] == tagHead && string(data[1:1+len(magic)]) == magic
+	return len(data) >= sector && data[0] == tagHead && (hasMagic(data, magic) || hasMagic(data, magicWithExtents))
+}
+
+func hasMagic(data []byte, want string) bool { return string(data[1:1+len(want)]) == want }
+
+// firstSum is the value with which a batch's checksum begins. It depends on the version, because
+// the checksum does not cover the magic, and the two magics differ in only one bit.
+func (h *Header) firstSum() uint32 {
+	if h.WithExtents {
+		return 3
+	}
+	return 0
 }
 
 // claimedSize returns the size on the disk of the batch at the start of data, as its unchecked
@@ -100,9 +115,10 @@ func claimedSize(data []byte) int64 {
 	return sectors(headerBytes + int(records))
 }
 
-// syncMark makes the sector which records that a batch was synced.
+// syncMark makes the sector which records that a batch was synced. It is always of version 2, so
+// that an earlier release does not take a journal that goes on in version 3 for a whole one.
 func syncMark(h Header) []byte {
-	h.Synced = h.Number
+	h.Synced, h.WithExtents = h.Number, false
 	empty := draft{plain: emptyBatch(nil)}
 	out := empty.seal(nil, h)
 	out[0] = tagSyncMark
@@ -125,13 +141,13 @@ func decodeSyncMark(data []byte) (Header, bool) {
 // format.
 func otherVersion(data []byte) bool {
 	const name = len(magic) - 1
-	return len(data) >= sector && data[0] == tagHead && string(data[1:1+name]) == magic[:name] && data[1+name] != magic[name]
+	return len(data) >= sector && data[0] == tagHead && hasMagic(data, magic[:name]) && !beginsBatch(data)
 }
 
 // checksum is the CRC of a batch of n bytes that is spread over sectors. If a sector has the wrong
 // tag, the result is wrong on purpose, so that the batch is refused.
-func checksum(data []byte, n int) uint32 {
-	sum := crc32.Update(0, castagnoli, data[1+checkedFrom:1+min(n, chunk)])
+func checksum(sum uint32, data []byte, n int) uint32 {
+	sum = crc32.Update(sum, castagnoli, data[1+checkedFrom:1+min(n, chunk)])
 	for n -= chunk; n > 0; n -= chunk {
 		data = data[sector:]
 		if data[0] != tagRest {

@@ -6,7 +6,8 @@
 // up to.
 //
 // The journal never interprets entries, applies none, and touches no segment file. Checkpoints tell
-// it which entries are in the segments and need not be kept here.
+// it which entries are in the segments and need not be kept here. For a large entry it may get an
+// Extent, which says where in a segment the data already is.
 //
 // # Files
 //
@@ -24,8 +25,8 @@
 //	         0 'j'  1 next 511 bytes
 //	         ...
 //
-//	batch    0  "rpj2"
-//	         4  CRC-32C of the header from 8 on and the records
+//	batch    0  "rpj2", or "rpj3" in version 3
+//	         4  CRC-32C of the header from 8 on and the records; in version 3 it begins with 3
 //	         8  length of the records
 //	        16  number    sequence number, from 1; all numbers are 8 bytes, little-endian
 //	        24  salt      identifies the run (the time from one Open to the next): the count
@@ -47,6 +48,8 @@
 //	hard state   0x02  term, vote, commit
 //	entries      0x04  count, index of the first, and for each:
 //	                   term, type (a byte), data (a length and bytes)
+//	extents      0x80  only in version 3: count, and for each: index, segment, position,
+//	                   length, CRC-32C. The data of these entries is empty
 //	checkpoint   0x08  index, segment, length
 //	destroyed    0x10  replica
 //	forget       0x20
@@ -98,4 +101,11 @@
 // Only such a batch may open the last free file. Because it frees the oldest file, the journal
 // never runs out of files. While there are other free files, the journal waits for those images to
 // become small. NeedCheckpoint lists the groups whose checkpoints would help.
+//
+// # Conversion
+//
+// A journal stays at version 2 until a group first asks to use extents. A release that knows only
+// version 2 says "another version" if it finds no batch of its own. If it finds some, it takes the
+// newer batches for a torn end or for damage. So before the first extent, the journal replaces every
+// file that has a batch of version 2; see convert.go.
 package journal

@@ -75,7 +75,7 @@ func (d *draft) seal(buffer []byte, h Header) []byte {
 	d.writeHeader(h)
 	size := int(sectors(d.size()))
 	out := append(append(slices.Grow(buffer[:0], size), tagHead), d.plain[:checkedFrom]...)
-	var sum uint32
+	sum := h.firstSum()
 	for piece := range d.pieces(checkedFrom) {
 		for step := range slices.Chunk(piece, sealStep) {
 			out = appendToSectors(out, step)
@@ -101,6 +101,9 @@ func appendToSectors(out, data []byte) []byte {
 // writeHeader fills in the batch header, except for the checksum.
 func (d *draft) writeHeader(h Header) {
 	b := append(d.plain[:0], magic...)
+	if h.WithExtents {
+		copy(b, magicWithExtents)
+	}
 	b = append(b, 0, 0, 0, 0)
 	for _, v := range [...]uint64{uint64(d.size() - headerBytes), h.Number, h.Salt, h.Start, h.Synced, h.Oldest, h.Size} {
 		b = codec.AppendFixed(b, v)

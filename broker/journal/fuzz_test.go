@@ -15,6 +15,7 @@ func samples() []Update {
 		{Group: 0, Hard: &HardState{}},
 		{Group: 7, reset: true, Install: &Install{Replica: 3, Folder: 2, Index: 900, Term: 4}, Hard: &HardState{5, 3, 900}},
 		{Group: 7, Entries: []*raftpb.Entry{entry(901, 5, ""), entry(902, 5, "two"), entry(903, 6, "three")}},
+		direct(904, nil),
 		{Group: 7, Checkpoint: &Checkpoint{Index: 902, Segment: 800, Length: 4096}},
 		{Group: 1 << 60, Destroyed: math.MaxUint64},
 		{Group: 7, Forget: true},

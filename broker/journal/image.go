@@ -27,6 +27,7 @@ type Image struct {
 	// entries are consecutive and begin at First. raft may still hold slices of the same array, so
 	// elements in use are never overwritten.
 	entries []*raftpb.Entry
+	extents []Extent
 	bytes   int
 	// firstFile is the oldest journal file that is needed to recover this group's state. It is nil
 	// until the group's first update is written.
@@ -117,6 +118,9 @@ func (i *Image) check(u *Update) error {
 	if c := u.Checkpoint; c != nil && (c.Index+1 < first || c.Index > maxIndex) {
 		return errMisfit
 	}
+	if !extentsFit(u.Extents, u.Entries) {
+		return errMisfit
+	}
 	return nil
 }
 
@@ -154,6 +158,7 @@ func (i *Image) apply(u *Update) {
 	}
 	if len(u.Entries) > 0 {
 		i.replace(u.Entries)
+		i.extents = append(i.extents[:extentsBelow(i.extents, api.Index(u.Entries[0].GetIndex()))], u.Extents...)
 	}
 	if u.Checkpoint != nil {
 		i.checkpoint(*u.Checkpoint)
@@ -169,7 +174,7 @@ func (i *Image) install(in Install) {
 	}
 	i.Replica, i.Folder, i.Base = in.Replica, in.Folder, Base{Index: in.Index, Term: in.Term}
 	i.Checkpoint, i.Hard.Commit = Checkpoint{}, 0
-	i.entries, i.bytes = nil, 0
+	i.entries, i.extents, i.bytes = nil, nil, 0
 }
 
 // replace appends entries, after dropping any existing ones at or above the index of entries[0].
@@ -189,6 +194,7 @@ func (i *Image) checkpoint(c Checkpoint) {
 	drop := min(i.First()-first, api.Index(len(i.entries)))
 	i.bytes -= totalBytes(i.entries[:drop])
 	i.entries = slices.Clone(i.entries[drop:])
+	i.extents = slices.Delete(i.extents, 0, extentsBelow(i.extents, i.First()))
 }
 
 func (i *Image) destroy(id api.ReplicaID) {
@@ -197,7 +203,7 @@ func (i *Image) destroy(id api.ReplicaID) {
 		return
 	}
 	i.Replica, i.Folder, i.Base, i.Checkpoint, i.Hard = 0, 0, Base{}, Checkpoint{}, HardState{}
-	i.entries, i.bytes = nil, 0
+	i.entries, i.extents, i.bytes = nil, nil, 0
 }
 
 // asUpdates returns the journal updates that rebuild the group's current state from scratch.
@@ -213,7 +219,7 @@ func (i *Image) asUpdates() []Update {
 	}
 	updates = append(updates, state)
 	if len(i.entries) > 0 {
-		updates = append(updates, Update{Group: i.Group, Entries: i.entries})
+		updates = append(updates, Update{Group: i.Group, Entries: i.entries, Extents: i.extents})
 	}
 	return updates
 }

@@ -53,6 +53,8 @@ type Journal struct {
 	mustSync  bool
 	waiting   []func()
 	newImages []*Image
+	// holders have the data of the next batch's extents.
+	holders []Holder
 	// idleFlushes counts the calls of Flush that put off a write, because no caller waits for it.
 	idleFlushes int
 	// syncUnrecorded is set if the last batch had updates. Another batch must then follow, even an
@@ -68,6 +70,12 @@ type Journal struct {
 	salt, start  uint64
 	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
 	slots
+
+	// withExtents is set once the journal writes batches of version 3. They get extents only when
+	// the conversion is done. rewriteDue: the conversion needs the next batch to open a file, with all
+	// images. removing: it waits for the removal of a file.
+	withExtents, rewriteDue, removing bool
+	conversion                        conversion
 }
 
 const (
@@ -120,6 +128,9 @@ func (j *Journal) add(u *Update) (promise bool) {
 	}
 	promise = i.mustSync(u)
 	j.gathering.add(u)
+	if u.Holder != nil && !slices.Contains(j.holders, u.Holder) {
+		j.holders = append(j.holders, u.Holder)
+	}
 	j.uncounted += totalBytes(u.Entries)
 	before := i.bytes
 	i.apply(u)
@@ -143,7 +154,7 @@ func (j *Journal) Flush() {
 	if j.inFlight || !j.due() {
 		return
 	}
-	if j.needsRoll(sectors(j.gathering.size())) {
+	if j.rewriteDue || j.needsRoll(sectors(j.gathering.size())) {
 		j.roll()
 	}
 	j.write()
@@ -175,7 +186,10 @@ func (j *Journal) write() {
 		// The extra sector is for the marker that writeSyncMark appends to this file once the
 		// journal has moved on to the next one.
 		Size: uint64(max(f.slot.size, j.position+sectors(j.gathering.size())+sector)),
+
+		WithExtents: j.withExtents,
 	}
+	f.slot.hasVersion2 = f.slot.hasVersion2 || !j.withExtents
 	j.sealed = j.gathering.seal(j.sealed, j.header)
 	j.syncUnrecorded = j.gathering.size() > headerBytes
 	j.gathering.reset()
@@ -184,7 +198,7 @@ func (j *Journal) write() {
 	f.last = j.next
 	j.next++
 	j.inFlight = true
-	j.writeAndSync(j.sealed, j.batchSynced)
+	j.syncHolders(func() { j.writeAndSync(j.sealed, j.batchSynced) })
 }
 
 // batchSynced gets the result of a batch's sync. After an error the batch stays in flight for ever.
@@ -204,6 +218,7 @@ func (j *Journal) batchSynced(err error) {
 	// first.
 	waiters := j.inFlightWaiters
 	j.inFlightWaiters, j.inFlight = nil, false
+	j.convert()
 	for _, done := range waiters {
 		done()
 	}

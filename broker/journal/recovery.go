@@ -155,7 +155,8 @@ func (r *recovery) checkBatches() {
 	j := r.journal
 	var salt uint64
 	for _, l := range r.found {
-		r.slots[l.slot].used = true
+		s := r.slots[l.slot]
+		s.used, s.hasVersion2 = true, s.hasVersion2 || !l.WithExtents
 		salt = max(salt, l.Salt)
 	}
 	var ok bool
@@ -170,7 +171,7 @@ func (r *recovery) checkBatches() {
 	}
 	if n := len(r.chain); n > 0 {
 		j.synced = r.chain[n-1].Number
-		j.syncUnrecorded = true
+		j.syncUnrecorded, j.withExtents = true, r.chain[n-1].WithExtents
 	}
 	j.next = j.synced + 1
 	j.start = j.next

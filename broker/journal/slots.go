@@ -15,6 +15,8 @@ type slot struct {
 	name string
 	size int64
 	used bool // it held batches before
+	// hasVersion2: a batch of version 2 was written to it, and may still be there.
+	hasVersion2 bool
 }
 
 // file is the contents of a slot (a reusable file on the disk), from the first batch written there
@@ -72,6 +74,12 @@ func (j *Journal) roll() {
 	s := j.free[0]
 	j.free = slices.Delete(j.free, 0, 1)
 	j.rewriteOldImages(len(j.free) == 0)
+	if j.rewriteDue {
+		for _, f := range j.live {
+			j.rewriteImages(f)
+		}
+		j.rewriteDue, j.withExtents = false, true
+	}
 	if s.size != j.opts.FileBytes {
 		j.disk.Truncate(s.name, j.opts.FileBytes)
 		s.size = j.opts.FileBytes
@@ -190,10 +198,12 @@ func (j *Journal) addSlot() {
 			return
 		}
 		j.limit = j.count
-		j.opts.Trace(trace.Event{
-			Level: trace.Warn, Name: "journal: no room for another file", Detail: err.Error(),
-		})
+		j.traceNoRoom(err)
 	})
+}
+
+func (j *Journal) traceNoRoom(err error) {
+	j.opts.Trace(trace.Event{Level: trace.Warn, Name: "journal: no room for another file", Detail: err.Error()})
 }
 
 // createSlot creates and syncs a zero-filled journal file, adds it to j.free on success, and then

@@ -44,7 +44,11 @@ type Update struct {
 	Hard    *HardState
 	// Entries have consecutive indexes. They replace all entries that the journal holds from the
 	// first of these indexes on.
-	Entries    []*raftpb.Entry
+	Entries []*raftpb.Entry
+	// Extents are for those of the Entries whose data Holder has written directly, in order; see
+	// RequestExtents. Holder is not stored.
+	Extents    []Extent
+	Holder     Holder
 	Checkpoint *Checkpoint
 	// Destroyed, if not 0, is the id of a replica that was permanently removed. The journal records
 	// the id and discards the rest of the group's state, unless the group already has a newer
@@ -64,6 +68,7 @@ const (
 	hasDestroyed
 	hasForget
 	hasReset
+	hasExtents
 )
 
 // minEntry is the smallest size of an encoded entry: a byte each for its term, type and length.
@@ -83,6 +88,7 @@ func (u *Update) fields() byte {
 	set(hasDestroyed, u.Destroyed != 0)
 	set(hasForget, u.Forget)
 	set(hasReset, u.reset)
+	set(hasExtents, len(u.Extents) > 0)
 	return fields
 }
 
@@ -102,7 +108,10 @@ func (d *draft) add(u *Update) {
 		b = codec.AppendUvarint(b, uint64(hard.Commit))
 	}
 	if len(u.Entries) > 0 {
-		b = d.appendEntries(b, u.Entries)
+		b = d.appendEntries(b, u.Entries, u.Extents)
+	}
+	if len(u.Extents) > 0 {
+		b = appendExtents(b, u.Extents)
 	}
 	if c := u.Checkpoint; c != nil {
 		b = codec.AppendUvarint(b, uint64(c.Index))
@@ -115,13 +124,18 @@ func (d *draft) add(u *Update) {
 	d.plain = b
 }
 
-func (d *draft) appendEntries(b []byte, entries []*raftpb.Entry) []byte {
+// appendEntries encodes entries, without the data of those that have an extent.
+func (d *draft) appendEntries(b []byte, entries []*raftpb.Entry, extents []Extent) []byte {
 	b = codec.AppendUvarint(b, uint64(len(entries)))
 	b = codec.AppendUvarint(b, entries[0].GetIndex())
 	for _, e := range entries {
 		b = codec.AppendUvarint(b, e.GetTerm())
 		b = append(b, byte(e.GetType()))
-		b = d.appendData(b, e.GetData())
+		data := e.GetData()
+		if len(extents) > 0 && extents[0].Index == api.Index(e.GetIndex()) {
+			data, extents = nil, extents[1:]
+		}
+		b = d.appendData(b, data)
 	}
 	return b
 }
@@ -144,6 +158,9 @@ func decodeUpdate(r *codec.Reader) (u Update, ok bool) {
 	}
 	if fields&hasEntries != 0 {
 		u.Entries = decodeEntries(r)
+	}
+	if fields&hasExtents != 0 {
+		u.Extents = decodeExtents(r)
 	}
 	if fields&hasCheckpoint != 0 {
 		u.Checkpoint = &Checkpoint{

@@ -53,6 +53,9 @@ type cluster struct {
 	// holdCommits is the replicas' Config.HoldCommits. messages counts the raft messages sent.
 	holdCommits bool
 	messages    int
+	// direct: records are written directly to segments. segmentBytes is the size at which these roll.
+	direct       bool
+	segmentBytes uint64
 	// acknowledged are the records whose clients have got an answer, by offset.
 	acknowledged map[api.Offset]string
 	// leaders maps each term to its only leader.
@@ -107,7 +110,7 @@ type position struct {
 func newCluster(t testing.TB) *cluster {
 	return &cluster{
 		t: t, agenda: eventqueue.New(), traps: make(map[string]string),
-		loss: disk.Crash{Lose: 100}, journalBytes: 64 << 10,
+		loss: disk.Crash{Lose: 100}, journalBytes: 64 << 10, segmentBytes: 1,
 		acknowledged: make(map[api.Offset]string), leaders: make(map[api.Term]api.ReplicaID),
 	}
 }
@@ -140,11 +143,16 @@ func (n *node) start(begin func(replica.Config)) {
 			return
 		}
 		l.journal = j
-		begin(replica.Config{
+		cfg := replica.Config{
 			Group: group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n, Copier: n,
 			Files: l.files, Journal: j, Trace: n.note, Nonce: uint64(n.agenda.Now()),
 			CheckpointBytes: 1 << 20, CopyBytes: 100, HoldCommits: n.holdCommits,
-		})
+		}
+		if n.direct {
+			cfg.DirectBytes = 1
+			cfg.OnlyAppends = func(data []byte) bool { return !bytes.HasPrefix(data, []byte(keepFrom)) }
+		}
+		begin(cfg)
 	})
 }
 

@@ -28,6 +28,8 @@ var commands = map[string]func(c *cluster, words []string){
 		c.workUntilIdle()
 		c.elect(c.nodes[0])
 	},
+	// direct: the nodes that start from now on write records directly, to large segments.
+	"direct": func(c *cluster, _ []string) { c.direct, c.segmentBytes = true, 1<<20 },
 	// join NODE: adds a node whose replica has no log yet.
 	"join": func(c *cluster, _ []string) {
 		n := c.add()

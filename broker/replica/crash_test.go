@@ -19,30 +19,34 @@ var crashScript = []string{
 // TestCrashAtEveryStep runs crashScript once for each line of its output. At that line, a node
 // loses power and starts again, and the script continues. No acknowledged record may be lost.
 func TestCrashAtEveryStep(t *testing.T) {
+	t.Run("through the journal", func(t *testing.T) { crashAtEveryStep(t, false) })
+	t.Run("direct", func(t *testing.T) { crashAtEveryStep(t, true) })
+}
+
+func crashAtEveryStep(t *testing.T, direct bool) {
 	var steps []string
-	for _, l := range playCrash(t, "", disk.Crash{}) {
+	for _, l := range playCrash(t, direct, "", disk.Crash{}) {
 		if !slices.Contains(steps, l.String()) {
 			steps = append(steps, l.String())
 		}
 	}
 	for _, step := range steps {
 		t.Run(step, func(t *testing.T) {
-			playCrash(t, step, disk.Crash{Lose: 100})
-			playCrash(t, step, disk.Crash{Mix: 100, Tear: 50})
+			playCrash(t, direct, step, disk.Crash{Lose: 100})
+			playCrash(t, direct, step, disk.Crash{Mix: 100, Tear: 50})
 		})
 	}
 }
 
-func playCrash(t *testing.T, step string, loss disk.Crash) story {
+func playCrash(t *testing.T, direct bool, step string, loss disk.Crash) story {
 	c := newCluster(t)
+	c.direct = direct
 	c.loss, c.journalBytes = loss, 2048 // so small that the journal recycles its files
 	commands["cluster"](c, []string{"n1", "n2", "n3"})
 	c.traps[step], _, _ = strings.Cut(step, " ")
 	c.story = nil
 	for _, command := range crashScript {
-		words := strings.Fields(command)
-		commands[words[0]](c, words[1:])
-		c.workUntilIdle()
+		c.run(command)
 		c.revive()
 		if c.leader() == nil {
 			t.Fatalf("after %q no node leads", command)

@@ -139,9 +139,9 @@ func (m *machine) Restore(state []byte) error {
 	return err
 }
 
-// SegmentBytes implements replica.Machine. It returns 1 so that segments roll as often as possible.
-// Package segment still enforces a minimum: four times the size of a segment's state frame.
-func (m *machine) SegmentBytes() uint64 { return 1 }
+// SegmentBytes implements replica.Machine. With 1, segments roll as often as possible. Package
+// segment still enforces a minimum: four times the size of a segment's state frame.
+func (m *machine) SegmentBytes() uint64 { return m.node.segmentBytes }
 
 // LogStart implements replica.Machine.
 func (m *machine) LogStart() api.Offset { return m.start }
@@ -182,6 +182,9 @@ type watcher struct{ node *node }
 func (w watcher) Called(op disk.Operation) {
 	if op.Kind == disk.Remove && isSegment(op.Name) && w.node.hasOpenReplica() {
 		w.node.step("removes", segmentName(op.Name))
+	}
+	if op.Kind == disk.Truncate && isSegment(op.Name) && w.node.hasOpenReplica() {
+		w.node.step("cuts", segmentName(op.Name))
 	}
 	if w.node.stalled {
 		for _, u := range updates(op) {

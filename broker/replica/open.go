@@ -70,7 +70,7 @@ func Join(cfg Config, done func(*Replica)) {
 // replica has a copy. If done gets an error, the node must stop.
 func Recover(cfg Config, onRepair func(), done func(*Replica, error)) {
 	o := &logOpener{cfg: cfg, attemptsLeft: openAttempts, onRepair: onRepair, done: done}
-	o.open()
+	recoverExtents(cfg, cfg.Journal.Image(cfg.Group), o.beginRepair, o.open)
 }
 
 // openAttempts limits the attempts to open a log that fails to open although a scan finds no
@@ -97,26 +97,52 @@ func (o *logOpener) open() {
 		r := newReplica(o.cfg, nil, image.Folder)
 		segment.Open(logIn(o.cfg, image.Folder), position(image.Checkpoint), replayer{r}, func(store *segment.Store, _ segment.Torn, err error) {
 			switch {
-			case o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group):
-				// The replica was removed while its log was being repaired.
+			case o.cancelled():
 			case errors.Is(err, segment.ErrDamaged):
 				o.repair(image, fmt.Errorf("group %d: open %s: %w", o.cfg.Group, name, err))
 			case err != nil:
 				o.done(nil, fmt.Errorf("group %d: restore %s: %w", o.cfg.Group, name, err))
 			default:
 				r.store = store
-				r.replayed()
-				o.run(r, image)
+				o.syncCut(store, func() {
+					r.replayed()
+					o.run(r, image)
+				})
 			}
 		})
 	})
 }
 
-func (o *logOpener) repair(image *journal.Image, err error) {
+// cancelled reports whether the replica was removed while its log was being repaired.
+func (o *logOpener) cancelled() bool { return o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group) }
+
+// syncCut makes the end of a log durable if data may have been written beyond it. The reason is
+// that of segment.Store.CutAhead. The cut may be from an earlier process that did not live to sync it.
+func (o *logOpener) syncCut(store *segment.Store, then func()) {
+	if o.cfg.OnlyAppends == nil || !o.cfg.Journal.MayHaveExtents() {
+		then()
+		return
+	}
+	store.SyncAhead(func(err error) {
+		switch {
+		case o.cancelled():
+		case err != nil:
+			o.done(nil, fmt.Errorf("group %d: %w", o.cfg.Group, err))
+		default:
+			then()
+		}
+	})
+}
+
+func (o *logOpener) beginRepair() {
 	if o.onRepair != nil {
 		o.onRepair()
 		o.onRepair = nil
 	}
+}
+
+func (o *logOpener) repair(image *journal.Image, err error) {
+	o.beginRepair()
 	repairLog(o.cfg, image, o.open, func() {
 		if o.attemptsLeft--; o.attemptsLeft > 0 {
 			o.open()
@@ -166,7 +192,7 @@ func newReplica(cfg Config, store *segment.Store, folder uint64) *Replica {
 		cfg: cfg, machine: cfg.Machine, image: cfg.Journal.Image(cfg.Group), store: store, conf: &raftpb.ConfState{},
 		needPump: r.NeedPump,
 	}
-	r.followers.state, r.reads.state = &r.state, &r.state
+	r.followers.state, r.reads.state, r.direct.state = &r.state, &r.state, &r.state
 	return r
 }
 

@@ -85,7 +85,10 @@ func (r *Replica) persist(m *raftpb.Message) {
 			r.sendResponses(responses)
 			removeFolder(r.cfg, replaced)
 		})
+	case r.direct.replacedBy(update.Entries):
+		persistAndCut(r, update, responses)
 	case len(responses) > 0:
+		r.direct.write(&update)
 		r.cfg.Journal.Append(update, func() { r.sendResponses(responses) })
 	default:
 		r.cfg.Journal.Append(update, nil)
@@ -94,6 +97,10 @@ func (r *Replica) persist(m *raftpb.Message) {
 
 func (r *Replica) sendResponses(responses []*raftpb.Message) {
 	if r.closed {
+		return
+	}
+	if r.direct.cuts > 0 {
+		r.direct.held = append(r.direct.held, responses...)
 		return
 	}
 	for _, m := range responses {

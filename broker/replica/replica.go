@@ -2,7 +2,8 @@
 // with asynchronous storage writes), the node's journal, the segments, and a state machine. It
 // decides in which order they act:
 //
-//   - What raft wants to persist goes to the journal. raft gets its answer after the sync.
+//   - What raft wants to persist goes to the journal. raft gets its answer after the sync. The data
+//     of large entries goes directly to the segments; see directWrites.
 //   - Committed entries are applied to the machine and appended to the segments.
 //   - Entries that a follower lacks come from memory, from segments, or as a snapshot.
 //
@@ -93,6 +94,13 @@ type Config struct {
 	// HoldCommits saves messages: the leader announces a new commit index with its next append or
 	// at its next tick, instead of at once.
 	HoldCommits bool
+	// DirectBytes is the size from which an entry's data is written directly to the segment, and not
+	// to the journal first. 0 turns this off.
+	DirectBytes int
+	// OnlyAppends reports whether a command may be written directly, or come before one that is. It
+	// must not change the machine's SegmentBytes. The function is nil if the group never had and never
+	// will have direct writes.
+	OnlyAppends func(command []byte) bool
 }
 
 // Limits and timeouts of one raft group. Timeouts are in ticks of the node (see broker.Config).
@@ -133,6 +141,7 @@ type Replica struct {
 	deferredTicks deferredTicks
 	entryCache    entryCache
 	heldCommits   heldCommits
+	direct        directWrites
 
 	// Each log of the replica is stored in a numbered folder. folder is the number of the one in
 	// use, and lastFolder the highest number ever used.

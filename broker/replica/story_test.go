@@ -126,6 +126,10 @@ func (n *node) tellUpdate(does string, u journal.Update) {
 		n.step(does, termAndVote(*h))
 	}
 	for _, e := range u.Entries {
+		if slices.ContainsFunc(u.Extents, func(x journal.Extent) bool { return uint64(x.Index) == e.GetIndex() }) {
+			n.step(does, fmt.Sprintf("the extent of entry %d", e.GetIndex()))
+			continue
+		}
 		n.step(does, name(e))
 	}
 	if u.Checkpoint != nil && u.Install == nil {
@@ -228,6 +232,8 @@ var notes = map[string]string{
 	"leftover folder removed":  "removes a log that does not count",
 	"damaged segment found":    "finds the damage in",
 	"damaged segment restored": "has repaired",
+	"direct write replaced":    "has to replace what it wrote directly",
+	"direct writes recovered":  "reads its direct writes into the journal",
 	"became leader":            "", // no line, because node.Changed prints one
 }
 

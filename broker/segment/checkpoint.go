@@ -22,15 +22,25 @@ const MaxCopyBytes = 1 << 20
 // journal.
 func (s *Store) Checkpoint(done func(Position, error)) {
 	a := s.active()
-	c := &checkpoint{s: s, done: done, nameChanges: s.nameChanges, position: Position{s.last, a.index, a.length}}
-	// The checkpoint ends when waiting is 0. This extra 1 keeps it open until all syncs are
-	// requested. The last line of the function subtracts it again.
-	c.waiting = 1
+	c := s.newCheckpoint(Position{s.last, a.index, a.length}, done)
 	for _, g := range s.segments {
 		if g.synced < g.length {
 			c.sync(g)
 		}
 	}
+	c.syncNames()
+}
+
+// newCheckpoint begins a checkpoint. The caller requests the syncs of files, and then calls
+// syncNames.
+func (s *Store) newCheckpoint(at Position, done func(Position, error)) *checkpoint {
+	// The checkpoint ends when waiting is 0. This extra 1 keeps it open until syncNames.
+	return &checkpoint{s: s, done: done, nameChanges: s.nameChanges, position: at, waiting: 1}
+}
+
+// syncNames syncs the folder if files were created or removed. No sync may be requested after it.
+func (c *checkpoint) syncNames() {
+	s := c.s
 	if s.syncedNameChanges < s.nameChanges {
 		c.waiting++
 		s.f.Sync(s.folder, func(err error) { c.synced(s.folder, err) })

@@ -2,7 +2,7 @@
 // byte for byte, on every replica of the group.
 //
 // The package reads and writes the segment files of one folder, recovers them after a crash, and
-// copies them to other replicas. It gets only committed entries, so it never has to remove an entry
+// copies them to other replicas. The log gets only committed entries, so no entry has to be removed
 // again. The caller decides when to make a checkpoint, begin a segment, or drop old ones.
 //
 // # Files
@@ -58,6 +58,14 @@
 //	byte     1 if the joint configuration is left automatically
 //	bytes    the state machine's state
 //
+// # Writing ahead
+//
+// The data of an entry that is not committed yet may be written beyond the log's end, at the place
+// that it will have; see Store.WriteAhead. The gap before it is zeros, so a reader stops there.
+//
+//	state(2417)  2418  2419  |  ....  ..data of 2421  ..data of 2422
+//	                         end of the log
+//
 // # Recovery
 //
 // The journal knows up to which Position the log was synced.
@@ -65,7 +73,7 @@
 //   - Before this position, a wrong or unreadable byte is damage. Open returns ErrDamaged, and
 //     changes nothing.
 //   - After this position, Open removes everything from the first gap or bad frame on. The journal
-//     still has those entries.
+//     must have the data of those entries, also of those that were written ahead.
 //
 // Open writes the valid frames after the position again. The reason: a sync may have failed in an
 // earlier run. The operating system then still shows the unsynced bytes, but may never write them

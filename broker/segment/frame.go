@@ -93,6 +93,8 @@ func (fr *Frame) nextOffset() api.Offset {
 // bytes returns the frame's length in a file.
 func (fr *Frame) bytes() int { return headerBytes + len(fr.Data) }
 
+func (fr *Frame) dataSum() uint32 { return crc32.Checksum(fr.Data, castagnoli) }
+
 // check panics if a frame is invalid. If such a frame were written, it would later look like
 // damage.
 func (fr *Frame) check() {
@@ -119,15 +121,15 @@ func (fr *Frame) valid() bool {
 
 // appendFrame appends the encoded frame to b.
 func appendFrame(group api.GroupID, b []byte, fr *Frame) []byte {
-	return append(appendHeader(group, b, fr), fr.Data...)
+	return append(appendHeader(group, b, fr, fr.dataSum()), fr.Data...)
 }
 
 // appendHeader appends the bytes that stand before the frame's data.
-func appendHeader(group api.GroupID, b []byte, fr *Frame) []byte {
+func appendHeader(group api.GroupID, b []byte, fr *Frame, dataSum uint32) []byte {
 	fr.check()
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(fr.Data, castagnoli))
+	b = binary.LittleEndian.AppendUint32(b, dataSum)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(fr.Data)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(fr.Count))
 	b = binary.LittleEndian.AppendUint64(b, uint64(fr.Index))

@@ -67,6 +67,9 @@ type Store struct {
 	last api.Index
 	next api.Offset
 	tail *tail
+	// ahead lists the data that was written beyond the end of the active segment, in order. The
+	// file ends with the last of them.
+	ahead []Extent
 	// indexed lists the inactive segments that may have a sparse offset index in memory, in the
 	// order of their last use. There are at most maxIndexed.
 	indexed []*segment
@@ -109,10 +112,13 @@ func (s *Store) Append(fr Frame) {
 		panic(fmt.Sprintf("segment: frame of kind %d, index %d, term %d, base %d does not follow index %d, term %d, next offset %d",
 			fr.Kind, fr.Index, fr.Term, fr.Base, s.last, s.lastTerm(), s.next))
 	}
-	if name := s.active().name; len(fr.Data) < largeDataBytes {
+	switch name := s.active().name; {
+	case len(s.ahead) > 0:
+		s.appendBeforeEnd(&fr)
+	case len(fr.Data) < largeDataBytes:
 		s.f.Append(name, s.tail.encode(s.group, &fr))
-	} else {
-		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr))
+	default:
+		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.dataSum()))
 		s.f.Append(name, fr.Data)
 	}
 	s.noteAppended(fr)
@@ -120,9 +126,12 @@ func (s *Store) Append(fr Frame) {
 
 // Full reports whether the active segment is full, so that Roll must begin a new one. Every replica
 // must do that at the same entry. So call Full after every Append, and after Open.
-func (s *Store) Full(segmentBytes uint64) bool {
+func (s *Store) Full(segmentBytes uint64) bool { return s.FullAfter(0, segmentBytes) }
+
+// FullAfter reports whether the active segment is full once so many more bytes are appended.
+func (s *Store) FullAfter(bytes int64, segmentBytes uint64) bool {
 	a := s.active()
-	return uint64(a.length-a.state) >= max(segmentBytes, stateFactor*uint64(a.state))
+	return uint64(a.length+bytes-a.state) >= max(segmentBytes, stateFactor*uint64(a.state))
 }
 
 // Roll starts the next segment. st is the state after the last entry.
@@ -130,6 +139,9 @@ func (s *Store) Roll(st State) {
 	if st.Index != s.last || st.Term != s.lastTerm() || st.Next != s.next {
 		panic(fmt.Sprintf("segment: state of index %d, term %d, next %d where the log has index %d, term %d, next %d",
 			st.Index, st.Term, st.Next, s.last, s.lastTerm(), s.next))
+	}
+	if len(s.ahead) > 0 {
+		panic(fmt.Sprintf("segment: rolled at index %d, before %+v", s.last, s.ahead[0]))
 	}
 	before := s.active().index
 	if s.last == before {

@@ -90,6 +90,7 @@ func (n *Node) Config() broker.Config {
 	config.SegmentBytes = c.SegmentBytes
 	config.JournalFileBytes, config.JournalFiles = c.JournalFileBytes, c.JournalFiles
 	config.CheckpointBytes, config.CopyBytes = c.CheckpointBytes, c.CopyBytes
+	config.DirectBytes = c.DirectBytes
 	config.MemoryBytes = cmp.Or(c.MemoryBytes, ampleMemory)
 	config.HoldCommits = c.HoldCommits && n.level > 0 // the oldest release has no such setting
 	config.QuiesceFrom = 0

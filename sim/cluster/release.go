@@ -21,7 +21,7 @@ func (c *Cluster) firstLevel() api.Level {
 // another node still runs an old release. That other node keeps the cluster from raising its level
 // above what the old release supports.
 func (n *Node) MayInstall(level api.Level) bool {
-	return n.level != level && (level > n.level || n.MemberID() != 0 && n.cluster.heldDown(n))
+	return n.level != level && (level > n.level || n.MemberID() != 0 && n.cluster.heldDown(level, n))
 }
 
 // Install restarts the node with another release. level is the highest cluster level that this
@@ -32,11 +32,11 @@ func (n *Node) Install(level api.Level) {
 	n.Boot()
 }
 
-// heldDown reports whether any node other than the given one runs an older release. Such a node
-// keeps the cluster level from rising.
-func (c *Cluster) heldDown(besides *Node) bool {
+// heldDown reports whether any node other than the given one runs a release that keeps the cluster
+// from rising above a level.
+func (c *Cluster) heldDown(level api.Level, besides *Node) bool {
 	for _, n := range c.Nodes {
-		if n != besides && !n.Expelled() && n.level < api.HighestLevel {
+		if n != besides && !n.Expelled() && n.level <= level {
 			return true
 		}
 	}

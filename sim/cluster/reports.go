@@ -17,6 +17,9 @@ import (
 const (
 	// NotRestored: a node reported that it had restored a file that is still damaged.
 	NotRestored oracle.Name = "not-restored"
+	// OwnDamage: a node found damage on a disk that no fault has touched. So it has written or read
+	// wrongly, and the repair would hide that.
+	OwnDamage oracle.Name = "own-damage"
 	// CopyWentBack: a node that copies a replica's log reports fewer copied bytes than before.
 	CopyWentBack oracle.Name = "copy-went-back"
 	// CopiedTooFast: a node copies segments from other nodes faster than its limit allows.
@@ -69,6 +72,9 @@ func (r *reports) traced(e trace.Event) {
 		delete(r.copied, e.Group)
 	case testbed.DamageFound:
 		r.damaged[e.File] = r.host.Disk.DamageCount()
+		if r.host.Disk.Untouched() {
+			r.run.Fail(OwnDamage, "%s finds %s damaged, but no fault has touched its disk", r.host.Name, e.File)
+		}
 	case "damaged segment restored":
 		r.checkRestored(e)
 	}

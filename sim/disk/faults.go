@@ -19,7 +19,8 @@ type faults struct {
 	// failed: a write or sync has failed since the process started.
 	failed bool
 	// hadFault: a fault of any kind has happened. hadDamage: data on stable storage was damaged.
-	hadFault, hadDamage bool
+	// hadStale: a read may have been stale, which changes no file.
+	hadFault, hadDamage, hadStale bool
 	// damages counts how often the disk was damaged.
 	damages int
 	// lengths has the old length of each file that a fault has deleted or truncated.
@@ -115,7 +116,7 @@ func (x *faults) Misdirect() {
 
 // ReadStale makes the next read of a segment miss an earlier write: a part of one sector is zero.
 // Later reads are right again.
-func (x *faults) ReadStale() { x.stale++ }
+func (x *faults) ReadStale() { x.stale, x.hadStale = x.stale+1, true }
 
 // Unlink deletes a file, immediately and durably.
 func (t *tree) Unlink(name string) {
@@ -227,6 +228,10 @@ func (x *faults) Failed() bool { return x.failed }
 
 // HadFault reports whether the disk ever had a fault or refused a write because it was full.
 func (d *Disk) HadFault() bool { return d.hadFault || d.refused }
+
+// Untouched reports whether the disk has always done what it was asked to, apart from power
+// failures.
+func (d *Disk) Untouched() bool { return !d.HadFault() && !d.hadStale }
 
 // HadDamage reports whether data on stable storage was ever damaged.
 func (x *faults) HadDamage() bool { return x.hadDamage }

@@ -51,6 +51,7 @@ func (t *view) take(data []byte) []journal.Update {
 			break
 		}
 		data = rest
+		t.host.writesAhead = t.host.writesAhead || b.WithExtents
 		if b.Number != t.number+1 {
 			t.stale = true
 		}
@@ -156,6 +157,8 @@ type image struct {
 	// terms are the terms of the entries, and first is the index of the first entry.
 	first api.Index
 	terms []api.Term
+	// extents are those of the entries above the checkpoint that were written directly.
+	extents []journal.Extent
 }
 
 func (im *image) apply(u *journal.Update) {
@@ -177,8 +180,13 @@ func (im *image) apply(u *journal.Update) {
 	for _, e := range u.Entries {
 		im.set(e)
 	}
+	if len(u.Entries) > 0 {
+		replaced := func(x journal.Extent) bool { return x.Index >= api.Index(u.Entries[0].GetIndex()) }
+		im.extents = append(slices.DeleteFunc(im.extents, replaced), u.Extents...)
+	}
 	if u.Checkpoint != nil {
 		im.checkpoint = *u.Checkpoint
+		im.extents = slices.DeleteFunc(im.extents, func(x journal.Extent) bool { return x.Index <= u.Checkpoint.Index })
 	}
 	if u.Destroyed != 0 && u.Destroyed == im.replica {
 		*im = image{}

@@ -170,7 +170,7 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 	}
 }
 
-// rewrite checks a write into the middle of a file. Only a repair writes there, so the data must be
+// rewrite checks a write into the middle of a log. Only a repair writes there, so the data must be
 // whole frames that match the log.
 func (l *logs) rewrite(h *host, op disk.Operation) {
 	if op.Position+int64(len(op.Data)) >= int64(len(h.disk.Contents(op.Name))) {

@@ -8,6 +8,7 @@
 //   - promises: when a node sends a vote or acknowledges entries to another, the promise is already
 //     on its disk;
 //   - acknowledgements to clients: the batch is on the disks of a majority;
+//   - direct writes: the journal refers only to data that is durable, and that data stays;
 //   - election safety and leader completeness;
 //   - log matching: all replicas write the same entry at the same index, also after restarts;
 //   - replay: a replica's state in memory equals the state of the reference;
@@ -163,6 +164,8 @@ type host struct {
 	restarted bool
 	// installed is when the node last installed a snapshot of each group, since its last start.
 	installed map[api.GroupID]env.Time
+	// writesAhead: the node's journal takes extents, so its segments may go on after their logs.
+	writesAhead bool
 }
 
 // extent says how much of a segment file the oracle has read, and whether there was an entry in it.
@@ -243,20 +246,29 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 	}
 	if strings.HasPrefix(op.Name, journalFolder) {
 		if op.Kind == disk.Write {
-			h.written.take(op.Data)
+			for _, u := range h.written.take(op.Data) {
+				o.checkExtents(h, &u)
+			}
 		}
 		return
 	}
 	if _, ok := segmentOf(op.Name); !ok {
 		return
 	}
+	o.checkExtentsKept(h, op)
+	ahead := h.writesAhead && op.Position >= h.parsed[op.Name].bytes
 	if op.Kind == disk.Remove || op.Position < h.parsed[op.Name].bytes {
 		delete(h.parsed, op.Name) // rewritten or truncated parts are read again
 	}
-	if op.Kind == disk.Write {
-		o.rewrite(h, op)
-		o.readSegment(h, op.Name, true)
+	if op.Kind != disk.Write {
+		return
 	}
+	if ahead {
+		o.checkNothingFollows(h, op)
+	} else {
+		o.rewrite(h, op)
+	}
+	o.readSegment(h, op.Name, true)
 }
 
 // Durable implements world.Watcher.

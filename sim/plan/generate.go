@@ -37,6 +37,8 @@ func (p *Plan) ScrubBytes() int {
 type generator struct {
 	plan *Plan
 	seed *prng.Stream
+	// needsProcessFaults turns that family on, whatever the seed draws.
+	needsProcessFaults bool
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.
@@ -138,11 +140,11 @@ func (g *generator) finish(operations []workloads.Op) {
 func (g *generator) drawFamilies() {
 	s := g.seed.Split("families")
 	f := &g.plan.Families
-	f.Membership = g.plan.Workload.Moves()
+	f.Membership, f.Process = g.plan.Workload.Moves(), g.needsProcessFaults
 	if s.Chance(1, 8) {
 		return
 	}
-	f.Process, f.Network = s.Chance(2, 3), s.Chance(2, 3)
+	f.Process, f.Network = s.Chance(2, 3) || f.Process, s.Chance(2, 3)
 	f.Disk, f.Membership = s.Chance(1, 2), s.Chance(1, 2) || f.Membership
 	f.Clock = g.seed.Split("clock family").Chance(1, 2)
 	f.Load = g.seed.Split("load family").Chance(1, 2)

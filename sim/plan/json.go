@@ -138,6 +138,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("segment_bytes %d, checkpoint_bytes %d: each is from 1 to %d", c.SegmentBytes, c.CheckpointBytes, maxBytes)
 	case c.CopyBytes < 1 || c.CopyBytes > maxBytes:
 		return fmt.Errorf("copy_bytes %d: it is from 1 to %d", c.CopyBytes, maxBytes)
+	case c.DirectBytes < 0 || c.DirectBytes > maxBytes:
+		return fmt.Errorf("direct_bytes %d: it is from 0 to %d", c.DirectBytes, maxBytes)
 	case c.MemoryBytes < 0 || c.MemoryBytes > maxBytes:
 		return fmt.Errorf("memory_bytes %d: it is from 0 to %d", c.MemoryBytes, maxBytes)
 	case c.CopyRate < 0 || c.CopyRate > maxBytes:

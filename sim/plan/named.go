@@ -48,6 +48,8 @@ func Scenarios() []Scenario {
 			Says: "A segment of a node is cut short exactly between two entries, as the repair of a file system may leave it."},
 		{Name: "deaf-sleeper", families: both, play: script.deafSleeper,
 			Says: "A leader sleeps in the middle of a read and wakes up cut off from the leader that there is by then."},
+		{Name: "direct-writes", families: both, play: script.directWrites,
+			Says: "Nodes write entries directly to their segments. A leader is cut off, and loses power when its entries are replaced."},
 		{Name: "dirty-pages", families: process, play: script.dirtyPages,
 			Says: "A node or two are killed, and soon after they are back their power fails: what they found on their disks may never have been synced."},
 		{Name: "double-failover", families: process, play: script.doubleFailover,

@@ -72,6 +72,8 @@ type Config struct {
 	JournalFiles     int    `json:"journal_files" needed:"true"`
 	CheckpointBytes  int    `json:"checkpoint_bytes" needed:"true"`
 	CopyBytes        int    `json:"copy_bytes" needed:"true"`
+	// DirectBytes is the size from which entries are written directly to segments; 0 turns this off.
+	DirectBytes int `json:"direct_bytes,omitempty"`
 	// MemoryBytes is a node's memory for records; 0 stands for more than a run can fill.
 	MemoryBytes int `json:"memory_bytes,omitempty"`
 	// CopyRate limits a node's copying of segments between replicas, in bytes per second. 0 means

@@ -16,13 +16,16 @@ var shares = []string{
 }
 
 // Workloads returns the names that GenerateWorkload takes.
-func Workloads() []string { return append([]string{"log", "idle"}, workloads.Kinds...) }
+func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
 
 // GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
-	if kind == "idle" {
+	switch kind {
+	case "idle":
 		return g.idle(), nil
+	case "direct":
+		return direct(seed), nil
 	}
 	if !slices.Contains(Workloads(), kind) {
 		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))

@@ -3,6 +3,7 @@ package recording
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"path"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -31,6 +33,9 @@ type Recorder struct {
 	// homeless holds the indexes of the recorded events whose host is not known yet; see
 	// Recorder.Operation.
 	homeless []int
+	// direct has the produce commands that were written to segments by themselves, by their CRC-32C.
+	// The journal names such a command only by its extent.
+	direct map[uint32][]byte
 }
 
 // TopicNames returns the name that a topic has in the clients' history, or "" if it is unknown.
@@ -42,6 +47,7 @@ func New(now func() env.Time, codecs batch.Codecs, topics TopicNames) *Recorder 
 	return &Recorder{
 		now: now, reader: newReader(codecs, topics), stacks: make(map[callers]int),
 		senders: make(map[uint64]string), states: make(map[string]map[api.GroupID]State),
+		direct: make(map[uint32][]byte),
 	}
 }
 
@@ -99,6 +105,9 @@ func (r *Recorder) Called(host env.Endpoint, op disk.Operation) {
 	text := fmt.Sprintf("%s %s", op.Kind, op.Name)
 	if op.Kind == disk.Write {
 		text = fmt.Sprintf("%s, %d bytes at %d", text, len(op.Data), op.Position)
+		if _, isProduce := partition.Batch(op.Data); isProduce {
+			r.direct[crc32.Checksum(op.Data, crc32.MakeTable(crc32.Castagnoli))] = op.Data
+		}
 	}
 	r.add(Event{Kind: Wrote, Host: Name(host), Text: text, Parts: r.journalParts(op)})
 }
@@ -133,6 +142,9 @@ func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
 		}
 		for i := range b.Updates {
 			u := &b.Updates[i]
+			for _, x := range u.Extents {
+				u.Entries[uint64(x.Index)-u.Entries[0].GetIndex()].Data = r.direct[x.Sum]
+			}
 			if len(u.Entries) > 0 {
 				parts = append(parts, r.reader.entries(u.Group, u.Entries))
 			}

@@ -42,6 +42,8 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Config.CopyBytes = max(p.Config.CopyBytes, int(p.Config.SegmentBytes)) },
 	func(p *plan.Plan) { p.Config.CopyRate = 0 },
 	func(p *plan.Plan) { p.Config.MemoryBytes = 0 },
+	func(p *plan.Plan) { p.Config.DirectBytes = 0 },
+	func(p *plan.Plan) { p.Config.Quiesce = false },
 	func(p *plan.Plan) { p.Blackout = false },
 	func(p *plan.Plan) {
 		p.Config.Network = netsim.Profile{Latency: p.Config.Network.Latency, Jitter: p.Config.Network.Jitter}

@@ -1,0 +1,68 @@
+package journal
+
+import (
+	"fmt"
+	"slices"
+)
+
+// conversion is how far the journal's files are on their way from version 2 of the batches to
+// version 3, which may have extents. The package comment says why no batch of version 2 may stay.
+type conversion uint8
+
+const (
+	unconverted conversion = iota
+	converting
+	converted
+	// A file could not be made or removed. The journal tries again when it is opened next.
+	conversionFailed
+)
+
+// convert takes the next step of the conversion, if there is one:
+//
+//  1. Replace each free file that has batches of version 2.
+//  2. Write all images again, in version 3, into the next file. That frees all other files.
+//  3. Replace these, too.
+//
+// The journal is whole after each step, so a crash only interrupts the conversion.
+func (j *Journal) convert() {
+	if j.conversion != converting || j.creating || j.removing {
+		return
+	}
+	old := slices.IndexFunc(j.free, func(s *slot) bool { return s.hasVersion2 })
+	switch {
+	case old >= 0 && len(j.free) > 1 && j.count > minFiles:
+		j.removeSlot(old)
+	case old >= 0 && j.opts.HasSpace(j.opts.FileBytes):
+		j.createSlot(j.stepEnded)
+	case old >= 0:
+		// The conversion goes on after a later batch, when there is space.
+	case slices.ContainsFunc(j.live, func(f *file) bool { return f.slot.hasVersion2 }):
+		j.rewriteDue = !j.inFlight // a batch in flight may free them
+	default:
+		j.conversion = converted
+		j.traceMark("journal: converted")
+	}
+}
+
+// removeSlot removes the file j.free[k] from the disk.
+func (j *Journal) removeSlot(k int) {
+	j.disk.Remove(j.free[k].name)
+	j.free = slices.Delete(j.free, k, k+1)
+	j.count--
+	j.removing = true
+	j.disk.Sync(j.opts.Folder, func(err error) {
+		j.removing = false
+		if err != nil {
+			err = fmt.Errorf("sync %s: %w", j.opts.Folder, err)
+		}
+		j.stepEnded(err)
+	})
+}
+
+func (j *Journal) stepEnded(err error) {
+	if err != nil {
+		j.conversion = conversionFailed
+		j.traceNoRoom(err)
+	}
+	j.convert()
+}

@@ -1,0 +1,122 @@
+package journal
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/codec"
+)
+
+// Extent says where the data of entry Index is, if it was written directly to a segment. The
+// journal then writes the extent instead of the data.
+type Extent struct {
+	Index api.Index
+	// Segment names a file in the group's folder. The data is Length bytes from Position on.
+	Segment          api.Index
+	Position, Length int64
+	// Sum is the CRC-32C of the data.
+	Sum uint32
+}
+
+// Holder has the files to which a group's extents refer.
+type Holder interface {
+	// SyncAhead makes the data of all extents so far durable, and the names of their files.
+	SyncAhead(done func(error))
+}
+
+// maxHolders limits the groups with extents in one batch. Each of them costs a sync, and many syncs
+// take longer than writing the data twice.
+const maxHolders = 4
+
+// RequestExtents reports whether the next batch takes extents of a holder. The first request begins
+// to convert the journal's files, and all requests are refused until that is done. Earlier releases
+// cannot open the journal afterwards.
+func (j *Journal) RequestExtents(h Holder) bool {
+	if j.conversion == unconverted {
+		j.conversion = converting
+		j.convert()
+	}
+	return j.conversion == converted && (len(j.holders) < maxHolders || slices.Contains(j.holders, h))
+}
+
+// MayHaveExtents reports whether data may ever have been written directly to this node's segments.
+func (j *Journal) MayHaveExtents() bool { return j.withExtents }
+
+// syncHolders makes the data of the next batch's extents durable, and then calls write.
+//
+// The batch waits for these syncs, although it could be synced beside them. So an extent in the
+// journal proves that its data was durable, and missing data always means damage. Otherwise
+// recovery could not tell damage from a write that a crash cut short, and would have to drop entries
+// that the node may have acknowledged.
+func (j *Journal) syncHolders(write func()) {
+	left := len(j.holders) + 1
+	synced := func(err error) {
+		if err != nil {
+			j.opts.Fail(fmt.Errorf("journal: entries written directly: %w", err))
+			return
+		}
+		if left--; left == 0 {
+			write()
+		}
+	}
+	holders := j.holders
+	j.holders = nil
+	for _, h := range holders {
+		h.SyncAhead(synced)
+	}
+	synced(nil)
+}
+
+// Extents lists the entries held that were written directly, in order. After a restart these
+// entries have no data.
+func (i *Image) Extents() []Extent { return i.extents }
+
+// extentsBelow counts the extents of the entries before an index.
+func extentsBelow(extents []Extent, index api.Index) int {
+	return sort.Search(len(extents), func(k int) bool { return extents[k].Index >= index })
+}
+
+// maxExtentBytes is more than any entry has.
+const maxExtentBytes = 1 << 30
+
+// extentsFit reports whether the extents are in order, and each is of one of the entries.
+func extentsFit(extents []Extent, entries []*raftpb.Entry) bool {
+	if len(entries) == 0 {
+		return len(extents) == 0
+	}
+	next, last := api.Index(entries[0].GetIndex()), api.Index(entries[len(entries)-1].GetIndex())
+	for _, x := range extents {
+		if x.Index < next || x.Index > last || x.Position < 0 || x.Length <= 0 || x.Length > maxExtentBytes {
+			return false
+		}
+		next = x.Index + 1
+	}
+	return true
+}
+
+// minExtent is the smallest size of an encoded extent: a byte for each field.
+const minExtent = 5
+
+func appendExtents(b []byte, extents []Extent) []byte {
+	b = codec.AppendUvarint(b, uint64(len(extents)))
+	for _, x := range extents {
+		for _, v := range [...]uint64{uint64(x.Index), uint64(x.Segment), uint64(x.Position), uint64(x.Length), uint64(x.Sum)} {
+			b = codec.AppendUvarint(b, v)
+		}
+	}
+	return b
+}
+
+func decodeExtents(r *codec.Reader) (extents []Extent) {
+	for range r.Count(minExtent) {
+		extents = append(extents, Extent{
+			Index: api.Index(r.Uvarint()), Segment: api.Index(r.Uvarint()),
+			Position: int64(r.Uvarint()), Length: int64(r.Uvarint()), Sum: uint32(r.Uvarint()),
+		})
+	}
+	return extents
+}

@@ -1,0 +1,206 @@
+package journal
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// holder is a Holder whose syncs end when the test says so, or at once if prompt is set.
+type holder struct {
+	prompt bool
+	syncs  []func(error)
+}
+
+func (h *holder) SyncAhead(done func(error)) {
+	if h.prompt {
+		done(nil)
+		return
+	}
+	h.syncs = append(h.syncs, done)
+}
+
+// newConverted returns a journal that takes extents. Group 7 has a log that goes on at index 2.
+func newConverted(t *testing.T) *fixture {
+	fx := newFixture(t, 4096, 4)
+	fx.mustOpen()
+	fx.sync(Update{Group: 7, Install: &Install{Replica: 1, Folder: 1, Index: 1, Term: 1}})
+	fx.convert()
+	return fx
+}
+
+// convert writes batches until the journal takes extents.
+func (fx *fixture) convert() {
+	fx.t.Helper()
+	for range 10 {
+		if fx.j.RequestExtents(&holder{}) {
+			return
+		}
+		fx.sync(Update{Group: 9, Install: &Install{Replica: 1}})
+	}
+	fx.t.Fatalf("the conversion does not end: state %d, %d live and %d free files", fx.j.conversion, len(fx.j.live), len(fx.j.free))
+}
+
+// direct returns an update with one entry of group 7 that was written directly.
+func direct(index api.Index, h Holder) Update {
+	const data = "written directly"
+	return Update{
+		Group: 7, Entries: []*raftpb.Entry{entry(index, 1, data)}, Holder: h,
+		Extents: []Extent{{Index: index, Segment: 1, Position: int64(index) * 100, Length: int64(len(data)), Sum: 1 << 31}},
+	}
+}
+
+func TestBatchWaitsForItsHolders(t *testing.T) {
+	for _, failure := range []error{nil, env.ErrIO} {
+		fx, h, synced := newConverted(t), &holder{}, 0
+		writes := fx.disk.writes
+		fx.j.Append(direct(2, h), func() { synced++ })
+		fx.j.Append(direct(3, h), func() { synced++ })
+		fx.flushAll()
+		if len(h.syncs) != 1 || fx.disk.writes != writes {
+			t.Fatalf("%d syncs of the holder, and %d writes before they end", len(h.syncs), fx.disk.writes-writes)
+		}
+		h.syncs[0](failure)
+		fx.flushAll()
+		if (synced == 2) != (failure == nil) || !errors.Is(errors.Join(fx.fails...), failure) {
+			t.Errorf("after a sync with the error %v, %d updates are synced, and the journal fails with %v", failure, synced, fx.fails)
+		}
+	}
+}
+
+func TestFewHoldersInABatch(t *testing.T) {
+	fx := newConverted(t)
+	var h *holder
+	for k := range api.Index(maxHolders) {
+		if h = (&holder{prompt: true}); !fx.j.RequestExtents(h) {
+			t.Fatalf("holder %d is refused", k+1)
+		}
+		fx.j.Append(direct(2+k, h), func() {})
+	}
+	if fx.j.RequestExtents(&holder{}) || !fx.j.RequestExtents(h) {
+		t.Error("a full batch must refuse a new holder, and only a new one")
+	}
+	fx.flushAll()
+	if !fx.j.RequestExtents(&holder{}) {
+		t.Error("the next batch refuses a holder")
+	}
+}
+
+// Extents outlast restarts and the reuse of files, until their entries are replaced or covered by a
+// checkpoint. The data itself is never in the journal.
+func TestLifeOfExtents(t *testing.T) {
+	fx, h := newConverted(t), &holder{prompt: true}
+	for index := range api.Index(4) {
+		fx.sync(direct(2+index, h))
+	}
+	fx.sync(Update{Group: 7, Checkpoint: &Checkpoint{Index: 2}})
+	fx.sync(Update{Group: 7, Entries: []*raftpb.Entry{entry(5, 2, "inline")}})
+	want := slices.Concat(direct(3, h).Extents, direct(4, h).Extents)
+	for range 2 * fx.opts.Files { // each start opens a file
+		fx.disk.lose()
+		fx.mustOpen()
+		fx.sync(Update{Group: 9, Install: &Install{Replica: 1}})
+		i := fx.j.Image(7)
+		if e := i.Entries(3, 6, 1000); !slices.Equal(i.Extents(), want) || e[0].Data != nil || string(e[2].Data) != "inline" {
+			t.Fatalf("extents %v, entries %v", i.Extents(), e)
+		}
+	}
+	for name, f := range fx.disk.names {
+		if strings.Contains(string(f.seen), "written directly") {
+			t.Errorf("%s has the data", name)
+		}
+	}
+}
+
+// countVersions counts the whole batches of each version in all files. An earlier release says
+// "another version" only if it finds none of version 2.
+func countVersions(d *memDisk) (two, three int) {
+	for _, f := range d.names {
+		for at := 0; at < len(f.seen); at += sector {
+			switch h, size := readHeader(f.seen[at:]); {
+			case size > 0 && h.WithExtents:
+				three++
+			case size > 0:
+				two++
+			}
+		}
+	}
+	return two, three
+}
+
+// The process is killed, or the power fails, after each disk call of a conversion. The journal
+// opens with all that was synced, and the conversion can be finished.
+func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
+	ends := map[string]func(*memDisk, uint64){
+		"kill":       func(d *memDisk, _ uint64) { d.kill() },
+		"all lost":   func(d *memDisk, _ uint64) { d.lose() },
+		"some kept":  func(d *memDisk, seed uint64) { d.crash(prng.New(seed)) },
+		"other kept": func(d *memDisk, seed uint64) { d.crash(prng.New(^seed)) },
+	}
+	for how, end := range ends {
+		for steps, finished := 0, false; !finished; steps++ {
+			fx := newFixture(t, 4096, 4)
+			fx.mustOpen()
+			fx.sync(Update{Group: 7, Install: &Install{Replica: 1, Folder: 1, Index: 1, Term: 1}})
+			synced := api.Index(1)
+			add := func() {
+				index := fx.j.Image(7).Last() + 1
+				fx.j.Append(Update{Group: 7, Entries: []*raftpb.Entry{entry(index, 1, "x")}}, func() { synced = index })
+				fx.j.Flush()
+			}
+			for range 40 { // so that every file was used
+				add()
+				fx.disk.run()
+			}
+			for range steps {
+				finished = fx.j.RequestExtents(&holder{})
+				add()
+				fx.disk.deliver()
+			}
+			end(fx.disk, uint64(steps))
+			fx.opts.MustExist = true
+			if err := fx.open(); err != nil || fx.j.Image(7).Last() < synced {
+				t.Fatalf("%s after %d steps: %v, or entries up to %d are lost", how, steps, err, synced)
+			}
+			fx.convert()
+			fx.disk.lose()
+			if two, three := countVersions(fx.disk); two > 0 || three == 0 {
+				t.Fatalf("%s after %d steps: %d batches of version 2 and %d of version 3 in the end", how, steps, two, three)
+			}
+		}
+	}
+}
+
+func TestConversionWaitsForSpace(t *testing.T) {
+	fx := newFixture(t, 4096, minFiles)
+	fx.mustOpen()
+	fx.room = 0
+	for range 5 {
+		if fx.j.RequestExtents(&holder{}) {
+			t.Fatal("converted without a new file")
+		}
+		fx.sync(Update{Group: 9, Install: &Install{Replica: 1}})
+	}
+	fx.room = 1 << 20
+	fx.convert()
+	if len(fx.disk.names) != minFiles {
+		t.Errorf("%d files are left", len(fx.disk.names))
+	}
+}
+
+func TestVersionIsChecked(t *testing.T) {
+	for _, withExtents := range []bool{false, true} {
+		data := encode(Header{Number: 1, WithExtents: withExtents}, nil)
+		data[len(magic)] ^= '2' ^ '3'
+		if _, _, err := DecodeBatch(data); err == nil {
+			t.Errorf("a batch is accepted although its magic was changed to %q", data[1:1+len(magic)])
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// directWrites writes large entries once instead of twice. Their data goes to its final place in
+// the active segment before they are committed, and the journal gets only the extents.
+//
+//	persist   the data is written ahead of the log's end
+//	journal   syncs the segment, and then writes the extent
+//	apply     the frame's header is filled in
+//
+// A new leader may replace such entries. Their data is cut off after the journal has synced the new
+// entries, and before these are applied.
+type directWrites struct {
+	*state
+	// cuts counts the replacements whose old data is still in the segment. Meanwhile raft's responses
+	// wait in held, so that raft applies none of the new entries.
+	cuts int
+	held []*raftpb.Message
+}
+
+// maxEntriesAhead limits how far beyond the last applied entry an entry is written directly,
+// because finding its place takes a pass over the entries before it.
+const maxEntriesAhead = 256
+
+// write writes the large entries of an update directly, as far as their places are certain, and
+// adds their extents to the update.
+func (d *directWrites) write(u *journal.Update) {
+	if d.cfg.DirectBytes == 0 || d.cuts > 0 || d.store == nil || !slices.ContainsFunc(u.Entries, d.isLarge) {
+		return
+	}
+	first := api.Index(u.Entries[0].GetIndex())
+	if first > d.store.Last()+maxEntriesAhead {
+		return
+	}
+	gap := int64(0)
+	for _, e := range append(d.image.Entries(d.store.Last()+1, first, math.MaxUint64), u.Entries...) {
+		if d.store.FullAfter(gap, d.machine.SegmentBytes()) || !d.keepsSegmentBytes(e) {
+			return
+		}
+		if index := api.Index(e.GetIndex()); index >= first && d.isLarge(e) && d.cfg.Journal.RequestExtents(d.store) {
+			u.Extents, u.Holder = append(u.Extents, journal.Extent(d.store.WriteAhead(index, gap, e.GetData()))), d.store
+		}
+		gap += segment.FrameBytes(e.GetData())
+	}
+}
+
+func (d *directWrites) isLarge(e *raftpb.Entry) bool {
+	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= d.cfg.DirectBytes
+}
+
+// keepsSegmentBytes reports whether an entry leaves the size at which segments roll as it is.
+func (d *directWrites) keepsSegmentBytes(e *raftpb.Entry) bool {
+	return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || d.cfg.OnlyAppends(e.GetData())
+}
+
+// replacedBy reports whether new entries replace one that was written directly.
+func (d *directWrites) replacedBy(entries []*raftpb.Entry) bool {
+	return len(entries) > 0 && d.store != nil && api.Index(entries[0].GetIndex()) <= d.store.LastAhead()
+}
+
+// persistAndCut gives the journal an update that replaces entries which were written directly.
+// When it is synced, nothing refers to the old data any more, and the data is cut off.
+func persistAndCut(r *Replica, u journal.Update, responses []*raftpb.Message) {
+	d, store, from := &r.direct, r.store, api.Index(u.Entries[0].GetIndex())
+	r.traceEvent(trace.Mark, "direct write replaced", from)
+	d.cuts++
+	cut := func(err error) {
+		if err != nil {
+			r.cfg.Host.Fail(err)
+			return
+		}
+		if d.cuts--; d.cuts == 0 {
+			held := d.held
+			d.held = nil
+			r.sendResponses(held)
+		}
+	}
+	r.cfg.Journal.Append(u, func() {
+		r.sendResponses(responses)
+		if r.closed || r.store != store {
+			cut(nil) // the whole folder is about to go
+			return
+		}
+		store.CutAhead(from, cut)
+	})
+}

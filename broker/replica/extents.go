@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// extentRecovery is the first step in opening a log with entries that were written directly. It
+// reads their data from the segments, and gives it to the journal. After that, the log is opened as
+// if there had never been a direct write: all that follows the checkpoint may be cut off.
+//
+// Damaged data is copied from another replica, which has it at the same place once it has applied
+// the entry. If none has it, the replica cannot keep its word, and its log counts as lost.
+type extentRecovery struct {
+	cfg Config
+	log segment.Log
+	// entries are the journal's entries from the first extent on. extents are those still to read.
+	entries []*raftpb.Entry
+	extents []journal.Extent
+	// attempt selects the replica to ask, and failures counts the attempts at the present extent.
+	// refusals counts the answers that showed that a replica lacks its data.
+	attempt, failures, refusals int
+	onRepair, done              func()
+}
+
+// recoverExtents calls done when the journal has synced the data of all of a log's entries. It calls
+// onRepair whenever it has to ask other replicas.
+func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
+	extents := image.Extents()
+	if len(extents) == 0 {
+		done()
+		return
+	}
+	x := &extentRecovery{
+		cfg: cfg, log: logIn(cfg, image.Folder), extents: slices.Clone(extents), onRepair: onRepair, done: done,
+		entries: slices.Clone(image.Entries(extents[0].Index, image.Last()+1, math.MaxUint64)),
+	}
+	x.load()
+}
+
+// cancelled reports whether the replica was removed during a repair.
+func (x *extentRecovery) cancelled() bool {
+	return x.attempt > 0 && !x.cfg.Copier.NeedsLog(x.cfg.Group)
+}
+
+// load reads the next extent from this node's disk. Each attempt begins here, because a disk may
+// return wrong data on one read and the right data on the next.
+func (x *extentRecovery) load() {
+	if x.cancelled() {
+		return
+	}
+	segment.Extent(x.extents[0]).Load(x.log, func(data []byte, err error) {
+		switch {
+		case x.cancelled():
+		case err == nil:
+			x.found(data)
+		default:
+			if x.failures == 0 {
+				x.warn("damaged segment found")
+			}
+			x.onRepair()
+			x.attempt++
+			x.copy(nil)
+		}
+	})
+}
+
+// copy requests the rest of the next extent from another replica.
+func (x *extentRecovery) copy(have []byte) {
+	extent := segment.Extent(x.extents[0])
+	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes)))
+	x.cfg.Copier.CopyFromAny(x.cfg.Group, x.attempt, extent.Segment, extent.Position+int64(len(have)), length, func(data []byte, err error) {
+		have = append(have, data...)
+		switch {
+		case x.cancelled():
+		case err == nil && len(data) > 0 && int64(len(have)) < extent.Length:
+			x.copy(have)
+		case err == nil && extent.Holds(have):
+			x.warn("damaged segment restored")
+			x.found(have)
+		default:
+			x.retryLater(err == nil || isGone(err))
+		}
+	})
+}
+
+func (x *extentRecovery) retryLater(refused bool) {
+	x.failures++
+	if refused {
+		x.refusals++
+		x.failures = min(x.failures, x.refusals)
+	}
+	if x.refusals >= maxRefusals {
+		x.cfg.Copier.LogLost(x.cfg.Group)
+	}
+	x.cfg.Copier.RetryLater(x.failures, x.load)
+}
+
+// found takes the data of the next extent.
+func (x *extentRecovery) found(data []byte) {
+	at := x.extents[0].Index - api.Index(x.entries[0].GetIndex())
+	x.entries[at] = proto.CloneOf(x.entries[at])
+	x.entries[at].Data = data
+	x.failures, x.refusals = 0, 0
+	if len(x.extents) > 1 {
+		x.extents = x.extents[1:]
+		x.load()
+		return
+	}
+	x.cfg.Trace(trace.Event{Level: trace.Mark, Name: "direct writes recovered", Group: x.cfg.Group})
+	x.cfg.Journal.Append(journal.Update{Group: x.cfg.Group, Entries: x.entries}, func() {
+		if !x.cancelled() {
+			x.done()
+		}
+	})
+}
+
+func (x *extentRecovery) warn(name string) {
+	extent := x.extents[0]
+	x.cfg.Trace(trace.Event{
+		Level: trace.Warn, Name: name, Group: x.cfg.Group, Replica: x.cfg.ID,
+		Index: extent.Segment, File: segment.File{Segment: extent.Segment}.Name(x.log.Folder),
+	})
+}

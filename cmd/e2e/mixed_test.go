@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// One node runs another release than the two others, so whatever it gets comes from the other
+// release. It repairs a lost segment, and copies a log whose start it has missed. There are enough
+// partitions for today's nodes to let idle ones quiesce.
+func TestRepairAndCopyBetweenReleases(t *testing.T) {
+	first, today := releases(t)
+	for _, pair := range [][2]*release{{first, today}, {today, first}} {
+		one, others := pair[0], pair[1]
+		t.Run(fmt.Sprintf("%s from %s", one, others), func(t *testing.T) {
+			c := newCluster(t, first, setup{founder: []string{"--segment-bytes", "65536"}})
+			c.run(first, "topic", "create", "lines")
+			c.run(first, "topic", "create", "idle", "--partitions", "70")
+			for i, r := range []*release{one, others, others} {
+				c.replace(c.nodes[i], r, syscall.SIGTERM)
+			}
+			n := c.nodes[0]
+
+			// Deleting records makes a checkpoint, so the journal no longer has the lost entries.
+			c.fillSegments(others, 4)
+			c.dropRecords(others, 1, 3, n)
+			n.process.end(syscall.SIGKILL)
+			if err := os.Remove(segmentsOfLines(n)[1]); err != nil {
+				t.Fatal(err)
+			}
+			c.serve(n, one)
+			c.await("a repair", func() error {
+				if said := n.process.printed(); !strings.Contains(said, "damaged segment restored") {
+					return fmt.Errorf("%v says\n%s", n, said)
+				}
+				return nil
+			})
+			c.awaitCaughtUp(n)
+
+			n.process.end(syscall.SIGKILL)
+			c.fillSegments(others, 3)
+			c.dropRecords(others, 6, 1, c.nodes[1:]...)
+			c.serve(n, one)
+			c.awaitCaughtUp(n)
+			if files := segmentsOfLines(n); !strings.HasSuffix(filepath.Dir(files[len(files)-1]), "-2") {
+				t.Errorf("%v has %v, and no second log", n, files)
+			}
+			c.sameBytes()
+		})
+	}
+}
+
+// fillSegments appends records to the topic "lines", each of which fills a segment.
+func (c *cluster) fillSegments(r *release, count int) {
+	c.t.Helper()
+	for range count {
+		c.feed(strings.Repeat("x", 70_000)+"\n", r, "produce", "--topic", "lines")
+	}
+}
+
+// segmentsOfLines lists a node's files of the topic "lines". As the cluster's first topic, it is
+// group 1.
+func segmentsOfLines(n *node) []string {
+	paths, _ := filepath.Glob(filepath.Join(n.data, "groups", "1", "*", "*.seg"))
+	return paths
+}
+
+// dropRecords deletes the records of the topic "lines" before an offset. It waits until the nodes
+// have only the files of the records that are left.
+func (c *cluster) dropRecords(r *release, before, left int, nodes ...*node) {
+	c.t.Helper()
+	c.run(r, "topic", "delete-records", "--topic", "lines", "--partition", "0", "--before", fmt.Sprint(before))
+	for _, n := range nodes {
+		c.await("the removal of old segments", func() error {
+			if files := segmentsOfLines(n); len(files) != left+1 { // the active segment is empty
+				return fmt.Errorf("%v has %v", n, files)
+			}
+			return nil
+		})
+	}
+}

@@ -1,0 +1,93 @@
+package oracle
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/sim/disk"
+)
+
+// directLevel is the cluster level from which a node may write entries directly to segments.
+const directLevel api.Level = 2
+
+// checkExtents checks an update that a node is writing to its journal. The data to which its
+// extents refer must be durable already, because the update may become durable at any moment.
+func (o *Oracle) checkExtents(h *host, u *journal.Update) {
+	if len(u.Extents) == 0 {
+		return
+	}
+	if level := o.Level(api.MetaGroup); level < directLevel {
+		o.fail(AboveLevel, "%s writes entry %d of group %d directly, which needs level %d, but the cluster has level %d",
+			h.name, u.Extents[0].Index, u.Group, directLevel, level)
+	}
+	im := h.written.image(u.Group)
+	for _, x := range u.Extents {
+		if !im.refersTo(x) || h.disk.HadDamage() {
+			continue
+		}
+		if name := im.fileOf(u.Group, x); !holds(h.disk.Platter(name), x) {
+			o.fail(MarkNotDurable, "%s: the journal says that entry %d of group %d is durable from byte %d of its segment on, but %s",
+				h.name, x.Index, u.Group, x.Position, cmp.Or(unsynced(h.disk, name), name+" has other bytes there"))
+		}
+	}
+}
+
+// checkExtentsKept checks a change of a segment file. It must not touch the data of an entry to
+// which the durable journal still refers.
+func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
+	group, _ := segmentOf(op.Name)
+	if !h.writesAhead || h.disk.HadFault() {
+		return
+	}
+	im := h.durable.image(group)
+	if im == nil {
+		return
+	}
+	for _, x := range im.extents {
+		apart := op.Kind == disk.Write && (op.Position >= x.Position+x.Length || op.Position+int64(len(op.Data)) <= x.Position)
+		if !apart && im.fileOf(group, x) == op.Name && !holds(h.disk.Contents(op.Name), x) {
+			o.fail(PromiseBroken, "%s: a %v of %s destroys entry %d of group %d, which the journal on the disk still has there",
+				h.name, op.Kind, op.Name, x.Index, group)
+		}
+	}
+}
+
+// checkNothingFollows checks a frame that a node appends without its data having been written
+// ahead. If other data was written ahead at its place, that must be durably gone. Otherwise the
+// frame could be followed, after a crash, by bytes that a client has chosen.
+func (o *Oracle) checkNothingFollows(h *host, op disk.Operation) {
+	group, _ := segmentOf(op.Name)
+	if !h.writesAhead || h.disk.HadFault() {
+		return
+	}
+	if _, _, err := segment.DecodeFrame(group, op.Data); err != nil {
+		return
+	}
+	old, _ := h.disk.SyncedParts(op.Name)
+	old = old[min(op.Position, int64(len(old))):]
+	for i := range min(len(old), len(op.Data)) {
+		if old[i] != 0 && old[i] != op.Data[i] {
+			o.fail(MarkNotDurable, "%s writes a frame to %s at %d, where the disk still has the data of an entry that was replaced",
+				h.name, op.Name, op.Position)
+			return
+		}
+	}
+}
+
+// holds reports whether a file has an extent's data.
+func holds(file []byte, x journal.Extent) bool {
+	return x.Position+x.Length <= int64(len(file)) && segment.Extent(x).Holds(file[x.Position:x.Position+x.Length])
+}
+
+// refersTo reports whether the image still has an extent. A later update may have replaced it.
+func (im *image) refersTo(x journal.Extent) bool {
+	return im != nil && slices.Contains(im.extents, x)
+}
+
+func (im *image) fileOf(group api.GroupID, x journal.Extent) string {
+	return fmt.Sprintf("%s%020d.seg", folderName(group, im.replica, im.folder), uint64(x.Segment))
+}

@@ -1,0 +1,34 @@
+package plan
+
+import "github.com/reprise-mq/reprise/broker/prng"
+
+// direct makes the standard plan of a seed, with nodes that write entries directly to segments, and
+// with power failures.
+func direct(seed uint64) *Plan {
+	g := newGenerator(seed)
+	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
+	g.needsProcessFaults = true
+	p := g.standard()
+	p.Config.DirectBytes = drawDirectBytes(g.seed)
+	return p
+}
+
+// drawDirectBytes draws a size that all record batches have, or many, or few.
+func drawDirectBytes(seed *prng.Stream) int {
+	return []int{1, 1, 300, 1000}[seed.Split("direct bytes").Below(4)]
+}
+
+// directWrites cuts a leader off, so that the entries which it has written directly are replaced.
+// Then it loses power around the time at which it learns that, and later all nodes do.
+func (g script) directWrites(s *prng.Stream, at Milliseconds) {
+	g.plan.Config.DirectBytes = 1
+	alone := between(s, 2_000, 4_000)
+	node := Target{Node: int(s.Between(1, int64(g.plan.Nodes)))}
+	g.schedule(Fault{Kind: Isolate, At: at, Length: alone, Target: node})
+	one := Fault{Kind: Crash, At: at + alone + between(s, 0, 400), Target: node, Moment: Syncing, Delay: s.Below(1_000)}
+	drawCrash(s, &one)
+	g.schedule(one)
+	all := Fault{Kind: CrashAll, At: at + 10_000}
+	drawCrash(s, &all)
+	g.schedule(all)
+}
