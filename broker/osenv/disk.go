@@ -14,10 +14,10 @@ import (
 //
 //   - the sync of a folder waits for earlier creations and removals below it;
 //   - List and the removal of a folder wait for every earlier call below the
-//     folder, and later calls there wait for them.
+//     folder. Later calls there wait for the removal, and for a List whose result they could change.
 //
-// Each folder directly under the root has its own workers. So writes to segments do not hold up the
-// journal, except if the device itself is slow.
+// Each folder directly under the root has its own workers. So the journal's calls do not queue
+// behind those on segments.
 //
 // After a failed sync, nobody knows which writes were lost, and the next sync may succeed without
 // them. So every later sync of that file fails, too, until the file is removed or the process ends.

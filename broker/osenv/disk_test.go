@@ -293,7 +293,7 @@ func TestErrorAtEvictionIsRemembered(t *testing.T) {
 	r.wantSync("x/first", env.ErrIO)
 }
 
-// A call waits for a listing of any folder above it, and the listing for any earlier call below.
+// A call that would change a listing waits for it, and the listing for any earlier call below.
 // Calls in other folders wait for neither.
 func TestListingOrdersAllLevelsBelow(t *testing.T) {
 	r := newRig(t)
@@ -322,6 +322,23 @@ func TestListingOrdersAllLevelsBelow(t *testing.T) {
 	r.disk.workers.Wait()
 	if left := r.disk.below["x/aa/"]; left != nil {
 		t.Fatalf("the index keeps %d removed files", len(left))
+	}
+}
+
+// Calls in a subfolder that exists cannot change the listing of a folder, so they do not wait for it.
+func TestCallsInSubfoldersOvertakeAListing(t *testing.T) {
+	r := newRig(t)
+	r.callDisk(func(d *Disk) { d.Create("x/a/b/f", 0) })
+	r.wantSync("x/a/b/f", nil)
+	release := r.hold("list x/")
+	defer release()
+	r.callDisk(func(d *Disk) {
+		d.List(1<<40, "x/")
+		d.WriteAt("x/a/b/f", 0, []byte("data"))
+		d.Create("x/a/b/g", 0)
+	})
+	for _, name := range []string{"x/a/b/f", "x/a/b/g", "x/a/b/"} {
+		r.wantSync(name, nil)
 	}
 }
 

@@ -55,8 +55,9 @@ type fileQueue struct {
 	pool  *pool
 	calls []*call // oldest first; a call stays here until it has finished
 	owned bool    // a worker runs its calls, or the queue is in pool.ready
-	// barrier is the last of the calls that is a barrier, or nil.
-	barrier *call
+	// barrier is the last of the calls that is a barrier, and removal the last that removes the folder.
+	// Both may be nil.
+	barrier, removal *call
 
 	// Only the worker that owns the queue uses the following fields.
 	file   File            // open, or nil
@@ -85,6 +86,9 @@ func (d *Disk) enqueue(c *call) {
 	d.waitForOthers(c)
 	if c.isBarrier() {
 		l.barrier = c
+		if c.kind == remove {
+			l.removal = c
+		}
 	}
 	l.calls = append(l.calls, c)
 	if !d.linger(l, c) {
@@ -115,13 +119,17 @@ func (d *Disk) pool(name string) *pool {
 	return p
 }
 
-// waitForOthers makes c wait for conflicting earlier calls in other queues. Every call waits for a
-// pending listing or removal of an ancestor folder. A call on a folder also waits for calls on the
-// folder's contents (see lastBefore).
+// waitForOthers makes c wait for conflicting earlier calls in other queues. It waits for the
+// removal of a folder above it, and for a listing whose result it could change. A call on a folder
+// also waits for calls on the folder's contents (see lastBefore).
 func (d *Disk) waitForOthers(c *call) {
 	for folder := range foldersAbove(c.name) {
-		if above := d.queues[folder]; above != nil && above.barrier != nil {
+		switch above := d.queues[folder]; {
+		case above == nil || above.barrier == nil:
+		case d.showsInListing(c, folder):
 			c.startAfter(above.barrier)
+		case above.removal != nil:
+			c.startAfter(above.removal)
 		}
 	}
 	for below := range d.below[c.name] {
@@ -130,6 +138,19 @@ func (d *Disk) waitForOthers(c *call) {
 			d.schedule(below) // start any appends that are held back for merging
 		}
 	}
+}
+
+// showsInListing reports whether a call could change the listing of a folder above it. A call in a
+// subfolder can only do so by creating that subfolder. Other calls must not wait for listings,
+// because the journal may wait for them: the deletion of a large topic lists groups/ for seconds.
+func (d *Disk) showsInListing(c *call, folder string) bool {
+	element, rest, _ := strings.Cut(c.name[len(folder):], "/")
+	if rest == "" {
+		return true
+	}
+	sub := c.name[:len(folder)+len(element)+1]
+	stays := d.made[sub] && (d.queues[sub] == nil || d.queues[sub].removal == nil)
+	return c.kind == create && !stays
 }
 
 // lastBefore returns the last call in l that must finish before c starts, or nil. c is a call on a
@@ -203,6 +224,9 @@ func (d *Disk) finish(l *fileQueue, n int) {
 		done[i] = nil
 		if c == l.barrier {
 			l.barrier = nil
+		}
+		if c == l.removal {
+			l.removal = nil
 		}
 		for _, next := range c.next {
 			next.waits--
