@@ -116,7 +116,7 @@ func claimedSize(data []byte) int64 {
 }
 
 // syncMark makes the sector which records that a batch was synced. It is always of version 2, so
-// that an earlier release does not take a journal that goes on in version 3 for a whole one.
+// that an earlier release can read it, and notices that later batches exist.
 func syncMark(h Header) []byte {
 	h.Synced, h.WithExtents = h.Number, false
 	empty := draft{plain: emptyBatch(nil)}

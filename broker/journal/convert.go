@@ -1,8 +1,11 @@
 package journal
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // conversion is how far the journal's files are on their way from version 2 of the batches to
@@ -44,18 +47,26 @@ func (j *Journal) convert() {
 	}
 }
 
-// removeSlot removes the file j.free[k] from the disk.
+// removeSlot removes the file j.free[k] from the disk. It looks whether the file is gone, because
+// the sync of a folder does not report a failed removal.
 func (j *Journal) removeSlot(k int) {
-	j.disk.Remove(j.free[k].name)
+	name := j.free[k].name
 	j.free = slices.Delete(j.free, k, k+1)
 	j.count--
 	j.removing = true
-	j.disk.Sync(j.opts.Folder, func(err error) {
-		j.removing = false
-		if err != nil {
-			err = fmt.Errorf("sync %s: %w", j.opts.Folder, err)
-		}
-		j.stepEnded(err)
+	j.disk.Remove(name)
+	j.disk.Sync(j.opts.Folder, func(syncErr error) {
+		j.disk.List(j.opts.Folder, func(left []env.FileInfo, err error) {
+			j.removing = false
+			err = errors.Join(syncErr, err)
+			if slices.ContainsFunc(left, func(f env.FileInfo) bool { return f.Name == name }) {
+				err = env.ErrIO
+			}
+			if err != nil {
+				err = fmt.Errorf("remove %s: %w", name, err)
+			}
+			j.stepEnded(err)
+		})
 	})
 }
 

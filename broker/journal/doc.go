@@ -26,7 +26,7 @@
 //	         ...
 //
 //	batch    0  "rpj2", or "rpj3" in version 3
-//	         4  CRC-32C of the header from 8 on and the records; in version 3 it begins with 3
+//	         4  CRC-32C of the header from 8 on and the records; in version 3 its initial value is 3
 //	         8  length of the records
 //	        16  number    sequence number, from 1; all numbers are 8 bytes, little-endian
 //	        24  salt      identifies the run (the time from one Open to the next): the count

@@ -48,7 +48,7 @@ func (j *Journal) MayHaveExtents() bool { return j.withExtents }
 
 // syncHolders makes the data of the next batch's extents durable, and then calls write.
 //
-// The batch waits for these syncs, although it could be synced beside them. So an extent in the
+// The batch waits for these syncs, although it could be synced in parallel. So an extent in the
 // journal proves that its data was durable, and missing data always means damage. Otherwise
 // recovery could not tell damage from a write that a crash cut short, and would have to drop entries
 // that the node may have acknowledged.

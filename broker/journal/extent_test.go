@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -135,8 +136,25 @@ func countVersions(d *memDisk) (two, three int) {
 	return two, three
 }
 
+// lastOfVersion2 returns the last batch that a release finds which knows only version 2, and whether
+// it opens the journal.
+func lastOfVersion2(fx *fixture) (last uint64, opens bool) {
+	r := &recovery{}
+	for _, name := range slices.Sorted(maps.Keys(fx.disk.names)) {
+		data := fx.disk.names[name].seen
+		r.slots = append(r.slots, &slot{size: int64(len(data))})
+		r.scanPiece(len(r.slots)-1, 0, data)
+	}
+	chain, whole := validBatches(slices.DeleteFunc(r.found, func(l location) bool { return l.WithExtents }), r.syncMarks)
+	if !whole || len(chain) == 0 {
+		return 0, false
+	}
+	return chain[len(chain)-1].Number, true
+}
+
 // The process is killed, or the power fails, after each disk call of a conversion. The journal
-// opens with all that was synced, and the conversion can be finished.
+// opens with all that was synced, and the conversion can be finished. An earlier release opens it
+// with all that was acknowledged, or not at all.
 func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
 	ends := map[string]func(*memDisk, uint64){
 		"kill":       func(d *memDisk, _ uint64) { d.kill() },
@@ -149,10 +167,10 @@ func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
 			fx := newFixture(t, 4096, 4)
 			fx.mustOpen()
 			fx.sync(Update{Group: 7, Install: &Install{Replica: 1, Folder: 1, Index: 1, Term: 1}})
-			synced := api.Index(1)
+			synced, lastSynced := api.Index(1), uint64(0)
 			add := func() {
 				index := fx.j.Image(7).Last() + 1
-				fx.j.Append(Update{Group: 7, Entries: []*raftpb.Entry{entry(index, 1, "x")}}, func() { synced = index })
+				fx.j.Append(Update{Group: 7, Entries: []*raftpb.Entry{entry(index, 1, "x")}}, func() { synced, lastSynced = index, fx.j.synced })
 				fx.j.Flush()
 			}
 			for range 40 { // so that every file was used
@@ -165,6 +183,9 @@ func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
 				fx.disk.deliver()
 			}
 			end(fx.disk, uint64(steps))
+			if last, opens := lastOfVersion2(fx); opens && last < lastSynced {
+				t.Fatalf("%s after %d steps: an earlier release opens the journal up to batch %d of %d", how, steps, last, lastSynced)
+			}
 			fx.opts.MustExist = true
 			if err := fx.open(); err != nil || fx.j.Image(7).Last() < synced {
 				t.Fatalf("%s after %d steps: %v, or entries up to %d are lost", how, steps, err, synced)

@@ -209,7 +209,18 @@ func (j *Journal) batchSynced(err error) {
 		return
 	}
 	j.synced = j.next - 1
-	j.writeSyncMark()
+	if f := j.previous; f != nil && f.slot.hasVersion2 && j.withExtents {
+		// Without the mark, an earlier release would open the journal and miss this batch. So nothing
+		// is acknowledged before the mark is durable.
+		j.writeSyncMark(j.endBatch)
+		return
+	}
+	j.writeSyncMark(func() {})
+	j.endBatch()
+}
+
+// endBatch frees the files that the synced batch has made needless, and calls those who wait for it.
+func (j *Journal) endBatch() {
 	j.releaseFiles(j.header.Oldest)
 	if cap(j.sealed) > maxKeptBuffer && len(j.sealed) == sector {
 		j.sealed = nil // batches are small again, so free the large buffer

@@ -114,8 +114,9 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 }
 
 // writeSyncMark appends a marker sector to the previous file, recording that the current file has a
-// synced batch. Without this marker, recovery could not notice the loss of the current file.
-func (j *Journal) writeSyncMark() {
+// synced batch. Without this marker, recovery could not notice the loss of the current file. If it
+// writes one, it calls synced when the marker is durable.
+func (j *Journal) writeSyncMark(synced func()) {
 	f := j.previous
 	if f == nil {
 		return
@@ -125,7 +126,9 @@ func (j *Journal) writeSyncMark() {
 	j.disk.Sync(f.slot.name, func(err error) {
 		if err != nil {
 			j.opts.Fail(fmt.Errorf("journal: write %s: %w", f.slot.name, err))
+			return
 		}
+		synced()
 	})
 }
 

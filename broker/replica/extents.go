@@ -18,7 +18,8 @@ import (
 // if there had never been a direct write: all that follows the checkpoint may be cut off.
 //
 // Damaged data is copied from another replica, which has it at the same place once it has applied
-// the entry. If none has it, the replica cannot keep its word, and its log counts as lost.
+// the entry. If none has it, the log counts as lost, because the replica may have acknowledged the
+// entry.
 type extentRecovery struct {
 	cfg Config
 	log segment.Log

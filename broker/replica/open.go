@@ -116,8 +116,8 @@ func (o *logOpener) open() {
 // cancelled reports whether the replica was removed while its log was being repaired.
 func (o *logOpener) cancelled() bool { return o.onRepair == nil && !o.cfg.Copier.NeedsLog(o.cfg.Group) }
 
-// syncCut makes the end of a log durable if data may have been written beyond it. The reason is
-// that of segment.Store.CutAhead. The cut may be from an earlier process that did not live to sync it.
+// syncCut syncs the truncation of the active segment; segment.Store.CutAhead says why. It syncs even
+// if Open has cut nothing, because an earlier process may have cut and died before its sync.
 func (o *logOpener) syncCut(store *segment.Store, then func()) {
 	if o.cfg.OnlyAppends == nil || !o.cfg.Journal.MayHaveExtents() {
 		then()

@@ -56,7 +56,7 @@ func (s *Store) WriteAhead(index api.Index, gap int64, data []byte) Extent {
 	return x
 }
 
-// appendBeforeEnd is Append for a file that goes on after the log's end.
+// appendBeforeEnd is Append for a file that has data written ahead.
 func (s *Store) appendBeforeEnd(fr *Frame) {
 	a, x := s.active(), s.ahead[0]
 	switch {

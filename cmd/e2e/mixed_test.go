@@ -75,7 +75,7 @@ func (c *cluster) dropRecords(r *release, before, left int, nodes ...*node) {
 	c.t.Helper()
 	c.run(r, "topic", "delete-records", "--topic", "lines", "--partition", "0", "--before", fmt.Sprint(before))
 	for _, n := range nodes {
-		c.await("the removal of old segments", func() error {
+		await(c.t, "the removal of old segments", func() error {
 			if files := segmentsOfLines(n); len(files) != left+1 { // the active segment is empty
 				return fmt.Errorf("%v has %v", n, files)
 			}
