@@ -21,7 +21,8 @@ func (c *cluster) run(script ...string) {
 
 // A client sends a deposed leader a record that contains a frame: a valid one, with a record that
 // was never committed, at the very place where the log will end after the next election. The node
-// loses power at each step of that replacement. It must never take the frame for a part of its log.
+// loses power at each step of that replacement, and again after its recovery. It must never take
+// the frame for a part of its log.
 func TestFrameInsideARecord(t *testing.T) {
 	steps := playForgery(t, "", 0)
 	for _, step := range steps {
@@ -37,9 +38,8 @@ func playForgery(t *testing.T, step string, seed int) story {
 	c := newCluster(t)
 	c.run("direct", "cluster n1 n2 n3", "append warm", "append up", "append first", "append second", "checkpoint")
 	deposed := c.nodes[0]
-	for range seed {
-		deposed.disk.PowerOff(disk.Crash{}) // each failure draws other losses
-		deposed.life = nil
+	for range 1 + seed {
+		deposed.losePower() // the disk draws other losses at each failure
 	}
 	c.loss = disk.Crash{Mix: 100}
 	c.revive()
@@ -56,9 +56,12 @@ func playForgery(t *testing.T, step string, seed int) story {
 	c.story, c.traps[step] = nil, "n1"
 	c.run("heal")
 	told := c.story
-	c.run("crash n1", "start n1", "append last", "wait 3")
+	if _, unused := c.traps[step]; unused && step != "" {
+		t.Fatalf("the story never gets to %q", step)
+	}
+	c.run("crash n1", "start n1", "crash n1", "start n1", "append last", "wait 3")
 	if log := deposed.log(); strings.Contains(log, "forged") || !strings.HasSuffix(log, "last") {
-		t.Errorf("after a power failure at %q with seed %d, n1 has %q", step, seed, log)
+		t.Fatalf("after a power failure at %q with seed %d, n1 has %q:\n%s", step, seed, log, c.story.tell(true))
 	}
 	return told
 }

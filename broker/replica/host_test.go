@@ -183,8 +183,13 @@ func (w watcher) Called(op disk.Operation) {
 	if op.Kind == disk.Remove && isSegment(op.Name) && w.node.hasOpenReplica() {
 		w.node.step("removes", segmentName(op.Name))
 	}
-	if op.Kind == disk.Truncate && isSegment(op.Name) && w.node.hasOpenReplica() {
-		w.node.step("cuts", segmentName(op.Name))
+	if w.node.direct && isSegment(op.Name) && w.node.hasOpenReplica() {
+		switch op.Kind {
+		case disk.Truncate:
+			w.node.step("cuts", segmentName(op.Name))
+		case disk.Write:
+			w.node.step("writes", fmt.Sprintf("%d bytes", len(op.Data)))
+		}
 	}
 	if w.node.stalled {
 		for _, u := range updates(op) {
