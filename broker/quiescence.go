@@ -53,8 +53,8 @@ const (
 	// retryTicks is the time between two attempts to quiesce. It must not be ten: raft clears
 	// RecentActive every ten ticks, and an attempt at that moment fails.
 	retryTicks = 6
-	// announceTicks is how long a leader announces that its group quiesces. That is time for two
-	// heartbeats, so one may be lost.
+	// announceTicks is how long a leader announces that its group quiesces. The leader sends two
+	// heartbeats in this time, so the loss of one does no harm.
 	announceTicks = 8
 	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat calls Rely
 	// again. Three intervals fit into RelyTicks, so two heartbeats may be lost.

@@ -15,7 +15,7 @@ type slot struct {
 	name string
 	size int64
 	used bool // it held batches before
-	// hasVersion2: a batch of version 2 was written to it, and may still be there.
+	// hasVersion2: the file may still hold a batch of version 2.
 	hasVersion2 bool
 }
 

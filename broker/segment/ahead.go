@@ -80,8 +80,8 @@ func (s *Store) LastAhead() api.Index {
 }
 
 // CutAhead removes what was written ahead for the entries from an index on, and syncs the file.
-// None of these indexes may be appended before done is called. Otherwise, after a crash, the new
-// frames could be followed by the rest of an old entry, in which a client may have forged a frame.
+// Wait for done before appending the entry at index from. Otherwise, after a crash, the new frames
+// could be followed by the rest of an old entry, in which a client may have forged a frame.
 func (s *Store) CutAhead(from api.Index, done func(error)) {
 	s.ahead = slices.DeleteFunc(s.ahead, func(x Extent) bool { return x.Index >= from })
 	a := s.active()
