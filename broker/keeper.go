@@ -216,6 +216,9 @@ func (k *replicaKeeper) removeLeftovers(then func()) {
 
 // removeGroupFolder removes a raft group's folder with all logs in it. The group must have no
 // replica on this node.
+//
+// It neither lists nor syncs groups/, because both take time for each group of the node, and a
+// deleted topic may have thousands. An empty folder that a crash brings back is a leftover.
 func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
 	k.files.List(name, func(logs []env.FileInfo, err error) {
 		left := 1
@@ -228,7 +231,9 @@ func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
 				done(err)
 				return
 			}
-			segment.RemoveAll(k.files, name, done)
+			// If the folder is missing already, the disk keeps that error until a Sync takes it.
+			k.files.Remove(name)
+			k.files.Sync(name, func(error) { done(nil) })
 		}
 		for _, folder := range logs {
 			left++
