@@ -242,6 +242,27 @@ func TestShutdownHandsOver(t *testing.T) {
 	c.fill(1, "n2:1", "n3:1")
 }
 
+// When a leader's process ends, its followers elect another within one tick: they wait for no clock.
+func TestKilledLeaderIsReplacedAtOnce(t *testing.T) {
+	c := newCluster(t, 14, three...)
+	c.prepareTopic(three...)
+	leads := func(name env.Endpoint) bool {
+		return slices.ContainsFunc(c.Nodes[name].Inspect(), func(v broker.GroupView) bool { return v.Group == 1 && v.Leads })
+	}
+	for range 5 {
+		c.elect(1, three...)
+		c.fill(1, three...)
+		c.Run(env.Second)
+		c.Hosts["n1:1"].Kill()
+		c.Run(broker.DefaultConfig().Tick)
+		if !leads("n2:1") && !leads("n3:1") {
+			t.Fatal("no leader one tick after the kill")
+		}
+		c.Start("n1:1", func(*broker.Config) {})
+	}
+	c.expectFine()
+}
+
 // A long poll is answered as soon as there is enough data, or with no data when its time is over.
 func TestLongPoll(t *testing.T) {
 	c := newCluster(t, 15, "n1:1")
@@ -456,14 +477,19 @@ func TestNodeDoesNotNameItself(t *testing.T) {
 }
 
 // Deleting a topic with many partitions does not block a node, because the node removes only a few
-// replicas per tick.
+// replicas per tick. No removal syncs the folder of all groups, which takes time for each group.
 func TestLargeTopicEndsBitByBit(t *testing.T) {
 	const partitions = 4*broker.MaxRemovals + 1
 	c := newCluster(t, 1, lone)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", partitions) }, lone)
 	c.Run(env.Second)
 	n := c.Nodes[lone]
-	last, most := n.Open(), 0
+	last, most, syncs := n.Open(), 0, 0
+	c.called = func(op disk.Operation) {
+		if op.Kind == disk.Sync && op.Name == "groups/" {
+			syncs++
+		}
+	}
 	c.ok(func() *api.Request {
 		return api.NewRequest(&api.DeleteTopicRequest{Topic: topic("t")})
 	}, lone)
@@ -480,6 +506,9 @@ func TestLargeTopicEndsBitByBit(t *testing.T) {
 	}
 	if n.Open() != 1 || left != 0 || most > broker.MaxRemovals {
 		t.Errorf("%d groups and %d files are left, and %d ended in a tick", n.Open(), left, most)
+	}
+	if folders := c.Hosts[lone].Disk.Folders(); syncs > 0 || slices.Contains(folders, "groups/1/") {
+		t.Errorf("groups/ was synced %d times, and the folders are %v", syncs, folders)
 	}
 	c.expectFine()
 }

@@ -149,6 +149,7 @@ func (h *groupHost) leaderLost(g *group) {
 	others := slices.DeleteFunc(slices.Sorted(slices.Values(conf.GetVoters())), func(id uint64) bool { return id == uint64(leader) })
 	if len(others) > 0 && others[0] == uint64(g.replica.ID()) {
 		g.campaigns = lossCampaigns
+		g.replica.Campaign()
 	}
 }
 

@@ -223,8 +223,8 @@ const (
 	// other replicas may not have been created yet.
 	campaignEvery = 4
 	maxCampaigns  = 10
-	// lossCampaigns is how many elections a follower calls after its link to the leader broke. One
-	// election may not be enough, because the other followers may not have noticed the loss yet.
+	// lossCampaigns is how often a follower repeats the election that it called when its link to the
+	// leader broke. The other followers may not have noticed the loss the first time.
 	lossCampaigns = 3
 	// tombstoneEvery is the number of ticks between two attempts to remove the tombstones of
 	// deleted raft groups from the journal (see metaGroup.tombstones).
