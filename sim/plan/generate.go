@@ -64,8 +64,19 @@ func (g *generator) standard() *Plan {
 	g.plan.Workload.Roaming = g.seed.Split("roaming").Chance(1, 4)
 	g.drawFamilies()
 	g.drawFaults()
+	g.drawThresholds()
 	g.finish(workloads.Generate(g.plan.Seed, g.plan.Workload))
 	return g.plan
+}
+
+// drawThresholds lowers the thresholds for direct writes and for quiescence, each in a
+// quarter of the seeds. Real nodes have both, but a simulation is too small to reach them.
+func (g *generator) drawThresholds() {
+	c := &g.plan.Config
+	if c.DirectBytes == 0 && g.seed.Split("direct").Chance(1, 4) {
+		c.DirectBytes = drawDirectBytes(g.seed)
+	}
+	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)
 }
 
 // drawFaults draws the faults of all families that are on.

@@ -14,7 +14,7 @@ import (
 func TestSwarm(t *testing.T) {
 	const seeds = 400
 	planned := make(map[Kind]int)
-	quietSeeds := 0
+	quietSeeds, direct, quiescing := 0, 0, 0
 	for seed := range uint64(seeds) {
 		p := Generate(seed)
 		if err := p.check(); err != nil {
@@ -26,6 +26,12 @@ func TestSwarm(t *testing.T) {
 			"clock": p.Families.Clock, "load": p.Families.Load,
 			"groups": p.Workload.Grouped(),
 			"topics": p.Workload.Retains(),
+		}
+		if p.Config.DirectBytes > 0 {
+			direct++
+		}
+		if p.Config.Quiesce {
+			quiescing++
 		}
 		here := make(map[Kind]bool)
 		for i, f := range p.Faults {
@@ -67,6 +73,9 @@ func TestSwarm(t *testing.T) {
 	}
 	if quietSeeds < seeds/10 {
 		t.Errorf("%d of %d seeds have no fault", quietSeeds, seeds)
+	}
+	if min(direct, quiescing) < seeds/6 || max(direct, quiescing) > seeds/3 {
+		t.Errorf("of %d seeds, %d write directly and %d quiesce, want a quarter each", seeds, direct, quiescing)
 	}
 }
 
