@@ -28,7 +28,6 @@ type Disk struct {
 	driver  *Driver
 	syncs   atomic.Uint64
 	workers sync.WaitGroup
-	making  sync.Mutex // held while folders are created
 	askFree func() (int64, error)
 	free    atomic.Int64 // the last result of askFree
 	// A top folder closes a file if it has more than poolFiles open, and the process more than

@@ -193,6 +193,18 @@ func TestNewFoldersAreSynced(t *testing.T) {
 	}
 }
 
+func TestFoldersDoNotWaitForEachOther(t *testing.T) {
+	r := newRig(t)
+	release := r.hold("mkdir x/a/")
+	defer release()
+	r.callDisk(func(d *Disk) { d.Create("x/a/f", 0) })
+	for r.fs.count("mkdir x/a/") == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	r.callDisk(func(d *Disk) { d.Create("x/b/f", 0) })
+	r.wantSync("x/b/f", nil)
+}
+
 func TestAppendsAreMerged(t *testing.T) {
 	r := newRig(t)
 	r.callDisk(func(d *Disk) { d.Create("f", 0) })

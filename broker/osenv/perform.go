@@ -157,12 +157,13 @@ func (d *Disk) fill(file File, size int64) error {
 // makeFolder makes a folder and the folders above it, and syncs them. It does nothing if this
 // process has already synced the folder. A folder from an earlier process is synced again, because
 // that process may have ended before the sync.
+//
+// Workers make folders in parallel, because a large topic needs thousands. If two make the same
+// folder, both sync it.
 func (d *Disk) makeFolder(name string) error {
 	if d.folderExists(name) {
 		return nil
 	}
-	d.making.Lock()
-	defer d.making.Unlock()
 	err := d.makeFolders(name)
 	d.mu.Lock()
 	defer d.mu.Unlock()
