@@ -17,8 +17,22 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // MinPayload.
 func Payload(v Value, size int) []byte {
 	b := make([]byte, max(size, MinPayload))
-	binary.LittleEndian.PutUint64(b[4:], uint64(v))
 	prng.New(uint64(v)).Read(b[MinPayload:])
+	return sealPayload(b, v)
+}
+
+// PayloadFilledWith is like Payload, with copies of a pattern in place of the random bytes.
+func PayloadFilledWith(pattern []byte, v Value, size int) []byte {
+	b := make([]byte, max(size, MinPayload))
+	for i := range b[MinPayload:] {
+		b[MinPayload+i] = pattern[i%len(pattern)]
+	}
+	return sealPayload(b, v)
+}
+
+// sealPayload writes the value and the checksum into the first bytes of b.
+func sealPayload(b []byte, v Value) []byte {
+	binary.LittleEndian.PutUint64(b[4:], uint64(v))
 	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 	return b
 }

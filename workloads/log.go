@@ -45,6 +45,8 @@ type Config struct {
 	Reborn bool `json:"reborn,omitempty"`
 	// Roaming: one more client writes to a topic of its own. Its records may go to any partition.
 	Roaming bool `json:"roaming,omitempty"`
+	// Forging: every second operation of a client that produces has forged records; see Op.Forged.
+	Forging bool `json:"forging,omitempty"`
 }
 
 // Standard is the workload of a standard simulation run: 60 s of 5 clients on 4 partitions.
@@ -258,6 +260,9 @@ func (g *generator) fillParameters(o *Op) {
 			o.Count = int(1 + g.draw(o, drawPart, 8))
 		}
 		o.Size = g.size(o)
+		if g.config.Forging && o.Number%2 == 0 {
+			o.Count, o.Size, o.Forged = 1, forgedSize, true
+		}
 	case Poll, Tail:
 		if g.draw(o, drawWait, 4) == 0 {
 			o.Wait = int32(g.draw(o, drawCount, 500))

@@ -67,6 +67,8 @@ type Op struct {
 	Count int `json:"count,omitempty"`
 	// Size is the size of each record's value, in bytes.
 	Size int `json:"size,omitempty"`
+	// Forged: the values are filled with bytes that look like batches of a node's journal.
+	Forged bool `json:"forged,omitempty"`
 	// Part is a position between the log start and the end as the client knows them, in
 	// thousandths: 500 is the middle. Reread fetches from there, and Trim deletes the records
 	// before it.

@@ -54,6 +54,8 @@ func Scenarios() []Scenario {
 			Says: "A node or two are killed, and soon after they are back their power fails: what they found on their disks may never have been synced."},
 		{Name: "double-failover", families: process, play: script.doubleFailover,
 			Says: "The next leader loses power before or soon after it is elected."},
+		{Name: "forged-batches", families: process, play: script.forgedBatches,
+			Says: "Clients produce records that look like batches of a journal, while a node loses power and reuses its journal's files."},
 		{Name: "full-leader", families: Families{Disk: true}, play: script.fullLeader,
 			Says: "There is no room on the disk of a leader, and enough on the others'."},
 		{Name: "heir-behind", families: Families{Process: true, Network: true, Membership: true}, play: script.heirBehind,

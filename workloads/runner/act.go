@@ -90,7 +90,7 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 	var records []batch.Record
 	for i := range op.Count {
 		call.Values = append(call.Values, op.Value(i))
-		records = append(records, batch.Record{Value: histories.Payload(op.Value(i), op.Size), Timestamp: op.Time(i)})
+		records = append(records, batch.Record{Value: op.Payload(i), Timestamp: op.Time(i)})
 		if op.Stamp != 0 {
 			call.Times = append(call.Times, int64(op.Time(i)))
 		}

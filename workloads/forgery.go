@@ -1,0 +1,32 @@
+package workloads
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// forgedSize is the size of a forged record's value. It covers several sectors of a journal.
+const forgedSize = 3000
+
+// Payload is the value of the i-th record that an operation produces.
+func (o *Op) Payload(i int) []byte {
+	if o.Forged {
+		return histories.PayloadFilledWith(forgedBatch(), o.Value(i), o.Size)
+	}
+	return histories.Payload(o.Value(i), o.Size)
+}
+
+// forgedBatch returns the first bytes of a valid, empty batch of a node's journal; see package
+// journal for the format. The batch claims to be the first of a later run, so a node that believes
+// it forgets everything. Its length is odd, so repeated copies meet a sector's start at every offset.
+func forgedBatch() []byte {
+	const length, number, salt, start, synced, oldest, size = 0, 1, 1 << 60, 1, 0, 1, 0
+	var fields []byte
+	for _, n := range []uint64{length, number, salt, start, synced, oldest, size} {
+		fields = binary.LittleEndian.AppendUint64(fields, n)
+	}
+	sum := crc32.Checksum(fields, crc32.MakeTable(crc32.Castagnoli))
+	return append(binary.LittleEndian.AppendUint32([]byte("Jrpj2"), sum), fields...)
+}
