@@ -6,8 +6,8 @@
 // up to.
 //
 // The journal never interprets entries, applies none, and touches no segment file. Checkpoints tell
-// it which entries are in the segments and need not be kept here. For a large entry it may get an
-// Extent, which says where in a segment the data already is.
+// it which entries are in the segments and need not be kept here. A replica may write a large entry
+// directly to its segment. The journal then stores only the entry's position there, an Extent.
 //
 // # Files
 //

@@ -152,9 +152,9 @@ func lastOfVersion2(fx *fixture) (last uint64, opens bool) {
 	return chain[len(chain)-1].Number, true
 }
 
-// The process is killed, or the power fails, after each disk call of a conversion. The journal
-// opens with all that was synced, and the conversion can be finished. An earlier release opens it
-// with all that was acknowledged, or not at all.
+// The test interrupts a conversion to version 3 after each disk call, by a kill or a power failure.
+// This release must then recover every synced update, and finish the conversion. An earlier release
+// must either recover every acknowledged update, or refuse the journal.
 func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
 	ends := map[string]func(*memDisk, uint64){
 		"kill":       func(d *memDisk, _ uint64) { d.kill() },

@@ -210,8 +210,8 @@ func (j *Journal) batchSynced(err error) {
 	}
 	j.synced = j.next - 1
 	if f := j.previous; f != nil && f.slot.hasVersion2 && j.withExtents {
-		// Without the mark, an earlier release would open the journal and miss this batch. So nothing
-		// is acknowledged before the mark is durable.
+		// An earlier release cannot read this batch of version 3. Only the sync mark in the previous
+		// file tells it that the batch exists. So the batch is acknowledged after the mark's sync.
 		j.writeSyncMark(j.endBatch)
 		return
 	}
