@@ -54,7 +54,7 @@ func (r *run) conclude() *Result {
 		Recording: r.Recording.End(r.ReadyAt(), r.groupNames()),
 	}
 	r.countAdminOperations()
-	logs := r.logs(r.Violation() == nil && !r.BlackBox && !r.Plan.Unrestricted)
+	logs := r.logs()
 	result.Violation = r.Violation()
 	result.Concerned = r.recordOf(result.Violation)
 	result.Report = checker.Check(&r.Recorded, logs, r.options())
@@ -161,10 +161,10 @@ func (r *run) options() checker.Options {
 }
 
 // logs returns the oracle's copy of every partition's records, for the checker to compare with the
-// history. The caller sets whole if that copy is complete and may be used; otherwise logs returns
-// nil.
-func (r *run) logs(whole bool) *checker.Facts {
-	if !whole {
+// history. It returns nil if the run has failed already, is judged only by what clients saw, or may
+// have damaged a majority of the nodes.
+func (r *run) logs() *checker.Facts {
+	if r.Violation() != nil || r.BlackBox || r.Plan.Unrestricted {
 		return nil
 	}
 	f := &checker.Facts{}

@@ -72,7 +72,7 @@ type Level uint64
 // release that reports no level supports only level 0.
 const HighestLevel Level = 2
 
-// Milliseconds of the wall clock since the Unix epoch.
+// Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
 type Milliseconds int64
 
 // Time returns the same moment in UTC.

@@ -12,12 +12,13 @@ type Request struct {
 	// Topic is the client's reference to the topic __groups. The node resolves it like any other
 	// topic, to find the shard.
 	Topic *api.TopicRef
-	// Partition is the partition of Topic that the request is for. Named is true if the request is
-	// about a single consumer group; its name, Group, then determines the partition instead.
+	// Partition is the shard to ask, unless Named is true.
 	Partition int32
-	Named     bool
-	Group     string
-	handle    func(*Shard, client)
+	// Named is true if the request is about one consumer group. Group is then that group's name,
+	// from which the shard is computed.
+	Named  bool
+	Group  string
+	handle func(*Shard, client)
 }
 
 // Parse finds the handler of a request. It returns false if the request is not about consumer

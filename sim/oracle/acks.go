@@ -24,10 +24,11 @@ type ackTracker struct {
 	// calls are the produce requests that have no response yet.
 	calls map[callKey]*api.ProduceRequest
 	// acks are the acknowledgements that a process has sent while it handles the current event.
-	// early are acknowledgements whose entry the oracle has not seen in any segment, because the
-	// sender's disk has failed. They are checked once a replica has written the entry.
-	acks  []ack
-	early []ack
+	acks []ack
+	// postponed are acknowledgements that are checked once a replica has written their entry to a
+	// segment, where the oracle sees it. An acknowledgement needs only the journals, so a node with
+	// a faulty disk may send one before that.
+	postponed []ack
 	// unwritten are acknowledgements that can never be checked, because the topic was deleted
 	// before any replica had written the entry.
 	unwritten []ack
@@ -54,19 +55,19 @@ func (t *ackTracker) returned() {
 	if len(t.acks) == 0 {
 		return
 	}
-	due := append(t.early, t.acks...)
-	t.early = nil
+	due := append(t.postponed, t.acks...)
+	t.postponed = nil
 	for _, a := range due {
 		_, known := t.group(a.group).find(a.offset)
-		early := !known && t.hosts.byName[a.from].disk.HadFault()
+		unseen := !known && t.hosts.byName[a.from].disk.HadFault()
 		switch {
-		case early && t.deleted(a.group):
+		case unseen && t.deleted(a.group):
 			t.unwritten = append(t.unwritten, a)
 			continue
 		case t.deleted(a.group):
 			continue
-		case early:
-			t.early = append(t.early, a)
+		case unseen:
+			t.postponed = append(t.postponed, a)
 			continue
 		}
 		fine := t.first == nil
@@ -81,14 +82,14 @@ func (t *ackTracker) returned() {
 // ended is called at the end of the run. It checks the acknowledgements that were put off because
 // no replica had written their entry to a segment yet.
 func (t *ackTracker) ended() {
-	for _, a := range t.early {
+	for _, a := range t.postponed {
 		if t.deleted(a.group) {
 			t.unwritten = append(t.unwritten, a)
 			continue
 		}
 		t.checkAck(&a)
 	}
-	t.early = nil
+	t.postponed = nil
 }
 
 // Unwritten calls f with each acknowledged batch of a group that never reached a segment. That is

@@ -274,7 +274,8 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 	return p
 }
 
-// RaisesLevel occurs in Part.Text if one of the entries raises the level of its raft group.
+// RaisesLevel is the phrase in Part.Text for an entry that raises a log's format version to the
+// cluster level; see command.KindLevel.
 const RaisesLevel = "raising the log's level to"
 
 // records says what record batches contain.

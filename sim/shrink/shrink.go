@@ -146,7 +146,7 @@ func (s *shrinker) cutAfterFailure() {
 	cut(s.best.Safety, func(o workloads.Op) bool { return late(o) && !o.Own })
 }
 
-// kind is a kind of parts that can be removed from a plan, such as its faults.
+// kind describes one list in a plan that the shrinker can shorten, such as the faults.
 type kind struct {
 	name  string
 	count func(*plan.Plan) int
