@@ -93,15 +93,15 @@ func assignRoundRobin(members []*candidate, topics []Topic) {
 	}
 }
 
-// assignSticky balances the members and moves few partitions:
+// assignSticky balances the members and moves few partitions. It has three steps:
 //
-//   - Every owner keeps its partitions.
-//   - Each free partition goes to the member that has the fewest.
-//   - Among members that want the same topics, partitions move from the member with the most to the
-//     one with the fewest, until the two differ by less than two.
+//  1. Each member starts with the partitions that it owns.
+//  2. Each free partition goes to the member that has the fewest.
+//  3. Among members that want the same topics, partitions move from the member with the most to
+//     the one with the fewest, until the two differ by less than two.
 //
-// The last step ends, because each move makes the sum of the squared loads smaller. A member first
-// loses the partitions that it has just been given, so that few change their owner.
+// Step 3 terminates, because each move makes the sum of the squared loads smaller. A member first
+// loses the partitions that it has just been given, so that few partitions change their owner.
 func assignSticky(members []*candidate, topics []Topic) {
 	owners := ownersOf(members, topics)
 	classes := classesOf(members, topics)
@@ -146,8 +146,8 @@ func ownersOf(members []*candidate, topics []Topic) [][]*candidate {
 	return owners
 }
 
-// class is a set of topics that have exactly the same subscribers, held in the field among. In most
-// groups all members subscribe to the same topics, so there is one class.
+// class is a set of topics that have exactly the same subscribers (class.among). In most groups all
+// members subscribe to the same topics, so there is one class.
 type class struct {
 	among  []*candidate
 	topics []int // indexes in the list of topics, ascending

@@ -253,9 +253,9 @@ func (s *State) sync(c *decoded, out *Outcome) {
 	out.Member = g.view(m)
 }
 
-// leave removes a member that has asked to leave, or whose session ran out. But a silent member
-// stays if it has joined or synced again since the leader proposed its removal. The partitions of
-// the removed member become free. Its group needs a new generation, which updateTopics begins.
+// leave removes a member that has asked to leave, or whose session ran out. The member's partitions
+// become free, and its group needs a new generation, which updateTopics begins. An expire command
+// has no effect if the member has joined or synced since the leader proposed it.
 func (s *State) leave(c *decoded, out *Outcome) {
 	g := s.groups[c.group]
 	if g == nil || g.members[c.member] == nil {
@@ -409,9 +409,9 @@ func (g *group) candidates(members []*member) []*candidate {
 	return list
 }
 
-// setTarget sets the partitions that a member is to own, and gives it the free ones immediately. If
-// the new assignment lets the member keep a partition that it was told to give up, it gets a new
-// epoch, so that a delayed Sync of the old epoch cannot give up that partition.
+// setTarget sets the partitions that a member is to own, and grants it the free ones immediately.
+// The new assignment may let the member keep a partition that it was told to give up. The member
+// then gets a new epoch, so that a delayed Sync of the old epoch cannot free that partition.
 func (g *group) setTarget(m *member, given []Partition, before map[Partition]*member) {
 	var kept []Partition
 	for _, p := range given {

@@ -33,8 +33,8 @@ type machine struct {
 	// sequences holds the sequence number of each member's last offset commit.
 	sequences map[MemberID]uint64
 	tokens    map[string]MemberID
-	// The heard map holds each partition's last owner. Here owner.since is the highest epoch in
-	// which that member could read the partition.
+	// heard holds the last member that could read each partition. In this map, owner.since is the
+	// highest epoch in which that member could read it.
 	heard map[Partition]owner
 }
 

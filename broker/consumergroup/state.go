@@ -14,12 +14,14 @@ import (
 const (
 	// MaxName is the maximum length of a group's name, and of a static member's instance name.
 	MaxName = 249
-	// MaxGroups limits the groups of a coordinator, and MaxMembers the members of a group.
-	// MaxTopics limits the topics that the members of a group subscribe to together, and
-	// MaxPartitions the partitions of these topics.
+	// MaxGroups limits the groups of a coordinator.
+	// MaxMembers limits the members of a group.
+	// MaxTopics limits the topics that all members of a group together subscribe to.
+	// MaxPartitions limits the total number of partitions of these topics.
 	MaxGroups, MaxMembers, MaxTopics, MaxPartitions = 10_000, 1000, 1000, 100_000
-	// MaxOffsets limits the committed offsets of a group, MaxMetadata the bytes of metadata of one
-	// offset, and MaxToken the bytes of a join's idempotency token.
+	// MaxOffsets limits the committed offsets of a group.
+	// MaxMetadata limits the bytes of metadata of one offset.
+	// MaxToken limits the bytes of a join's idempotency token.
 	MaxOffsets, MaxMetadata, MaxToken = 100_000, 4096, 64
 	// MinSession and MaxSession limit a member's session timeout and its rebalance timeout.
 	MinSession, MaxSession api.Milliseconds = 1_000, 30 * 60_000
@@ -43,10 +45,10 @@ type State struct {
 	segmentBytes uint64
 	// commands counts the entries that were not empty: each takes an offset of the log.
 	commands int64
-	// These fields limit the size of the log. Commands below the offset s.start may be deleted.
-	// s.half is the next value of s.start, and s.tail is the number of bytes appended from that
-	// offset on. When s.tail reaches keptBytes/2, s.start moves to s.half, and s.half to the end of
-	// the log.
+	// These fields limit the size of the log; see countCommand.
+	// start: commands below this offset may be deleted.
+	// half: the offset that becomes the next start, once tail reaches keptBytes/2.
+	// tail: the bytes of the commands from the offset half on.
 	start, half, tail int64
 	clock             logclock.Clock
 	groups            map[string]*group
@@ -87,12 +89,11 @@ type group struct {
 	// subscription.
 	due     bool
 	members map[MemberID]*member
-	// catalogue is the index in the meta log at which the topics field was copied from the
-	// metadata. The field began is the highest raft group id that existed when this consumer group
-	// was created, 0 if unknown. Each partition is a raft group, so a higher id identifies a
-	// partition that was created later.
+	// catalogue is the index in the meta log at which g.topics was copied from the metadata.
 	catalogue api.Index
-	began     api.GroupID
+	// began is the highest raft group id that existed when this consumer group was created, 0 if
+	// unknown. Each partition is a raft group, so a partition with a higher id was created later.
+	began api.GroupID
 	// topics has the existing topics that members subscribe to, ascending by id.
 	topics []Topic
 	// wants maps a topic's name to the number of members that subscribe to it.
@@ -105,8 +106,9 @@ type group struct {
 	offsets map[Partition]Offset
 	// emptied is the reading of State.clock when the last member left.
 	emptied api.Milliseconds
-	// committedBytes is the estimated memory of the group's offsets, and otherBytes that of
-	// everything else. The field counted is their sum as it was last added to State.bytes.
+	// committedBytes is the estimated memory of the group's offsets.
+	// otherBytes is the estimated memory of the rest of the group.
+	// counted is the group's share of State.bytes: the sum of the two at the last updateSize.
 	committedBytes, otherBytes, counted int
 	epochs                              *epochs // shared by all groups of the state
 }

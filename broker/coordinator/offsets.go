@@ -30,8 +30,8 @@ func (s *Shard) resetOffsets(c client, q *api.ResetOffsetsRequest) {
 	})
 }
 
-// withOffsets checks the offsets of a request. If all are valid, it passes them to the callback. It
-// refuses the request if a partition does not exist, or if an offset is below the parameter least.
+// withOffsets checks the offsets of a request, and passes them to the callback if all are valid. It
+// refuses the request if a partition does not exist, or if an offset is below the given minimum.
 // Before it reports a missing partition, it confirms that this node's metadata is up to date.
 func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset, then func([]consumergroup.Offset)) {
 	var offsets []consumergroup.Offset

@@ -52,9 +52,10 @@ func (s *Shard) checkSessions() {
 }
 
 // checkRebalance sets rebalanceTimedOut if the member takes longer than its rebalance timeout to
-// give up partitions. A new member epoch means that its partitions have changed, so the timer
-// restarts and the flag is cleared: the member may have released them in time, with a log entry
-// that was applied late.
+// give up partitions.
+//
+// A new member epoch restarts the timeout and clears the flag, because the member's partitions have
+// changed. The member may have released them in time, with a log entry that was applied late.
 func (m *memberSession) checkRebalance(is consumergroup.Session, now api.Milliseconds) {
 	if !is.Owes || !m.revoking || m.epoch != is.Epoch {
 		m.revoking, m.revokingSince, m.epoch, m.rebalanceTimedOut = is.Owes, now, is.Epoch, false

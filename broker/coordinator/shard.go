@@ -134,9 +134,10 @@ func (s *Shard) Tick() {
 	}
 }
 
-// read answers a request from the state once a quorum has confirmed this node's leadership. It
-// fails if the term has changed since the request arrived: the answer renews the member's lease,
-// but the new leader has not seen the request and could end the session before that lease ends.
+// read answers a request from the state once a quorum has confirmed this node's leadership.
+//
+// It fails if the term has changed since the request arrived. An answer would renew the member's
+// lease, but a new leader has not seen the request and could end the session during that lease.
 func (s *Shard) read(answer func(*api.Response), response func() *api.Response) {
 	s.log.Barrier(func(e *api.Error) {
 		if e != nil {

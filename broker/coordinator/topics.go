@@ -15,20 +15,20 @@ import (
 // metadata.
 type topicNews struct {
 	// seen: this node has compared all groups with the cluster's topics since it became the leader.
-	// changes is the version of the topics at the last comparison, and level is the cluster level
-	// of the log at that time.
-	seen    bool
+	seen bool
+	// changes is the value of meta's TopicChanges at the last comparison.
 	changes uint64
-	level   api.Level
-	// stale are the groups to check again. If urgent is set, they are checked before the next tick,
-	// because a member may be waiting.
-	stale  map[string]bool
+	// level is the cluster level of the shard's log at the last comparison.
+	level api.Level
+	// stale is the set of groups to check again.
+	stale map[string]bool
+	// urgent: these groups are checked before the next tick, because a member may be waiting.
 	urgent bool
-	// proposed is the set of groups whose new topic list is proposed but not applied yet. refused
-	// maps each group whose update failed with GROUPS_FULL to the state's size in bytes at that
-	// time; the update is retried once the state is smaller.
+	// proposed is the set of groups whose new topic list is proposed but not applied yet.
 	proposed map[string]bool
-	refused  map[string]int
+	// refused maps each group whose update failed with GROUPS_FULL to the state's size in bytes at
+	// that time. The update is retried once the state is smaller.
+	refused map[string]int
 }
 
 // forget clears what was tracked in this node's previous term as leader, so that refreshTopics

@@ -46,8 +46,8 @@ func (w *wires) change(how func()) {
 }
 
 // whole reports whether data can flow between two addresses. It also returns a channel that is
-// closed when any link is next cut or restored. other is "" for an accepted connection, because the
-// peer's listening address is unknown.
+// closed when any link is next cut or restored. For an accepted connection the second address is
+// "", because the peer's listening address is unknown.
 func (w *wires) whole(own, other string) (bool, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -45,9 +45,9 @@ type Partition struct {
 	// waiting are the fetches that wait for records.
 	waiting []*fetch
 	// appended counts the bytes of commands with records that were applied since the node started.
-	// grown is set if that count has increased since Look last checked the waiting fetches.
 	appended int64
-	grown    bool
+	// grown is set if that count has increased since Look last checked the waiting fetches.
+	grown bool
 }
 
 // Appended tells the partition that a command with records was applied.
@@ -96,8 +96,8 @@ type fetch struct {
 
 	offset             api.Offset
 	minBytes, maxBytes int
-	// enough is the value of Partition.appended, a running byte count, at which minBytes may be
-	// available. Until then the waiting fetch does not read the log again.
+	// enough is a threshold for the byte count Partition.appended. Below it, minBytes cannot be
+	// available, so the waiting fetch does not read the log again.
 	enough int64
 	// waits: the fetch is in the partition's list of waiting fetches.
 	waits bool
@@ -188,10 +188,11 @@ func (f *fetch) answerIfReady() {
 	}
 }
 
-// read reads whole batches from f.offset on, up to maxBytes or the end of the segment. If it
-// reaches the end of the log with fewer than minBytes, the fetch keeps waiting until its timeout.
-// Otherwise read answers, even with fewer bytes, because waiting would not enlarge the answer. It
-// calls over() to release the memory that was reserved for the disk read.
+// read reads whole batches from f.offset on, up to maxBytes or the end of the segment. It calls
+// over() to release the memory that was reserved for the disk read.
+//
+// With fewer than minBytes, the fetch keeps waiting only if its wait is not over and the read has
+// reached the end of the log. Before the end of the log, waiting would not enlarge the answer.
 func (f *fetch) read(over func()) {
 	p := f.partition
 	store, end, appended := p.Store(), p.State().End(), p.appended

@@ -60,9 +60,8 @@ func (c *Client) DescribeAcls(filter *api.Acl, timeout env.Time, done func(Resul
 	}, timeout)
 }
 
-// startChecked takes the error from validating an operation's arguments. It starts the operation if
-// the error is nil, and fails it otherwise. The client validates arguments itself, because protobuf
-// cannot encode invalid UTF-8.
+// startChecked starts an operation, or fails it if the validation of its arguments gave an error.
+// The client validates arguments itself, because protobuf cannot encode invalid UTF-8.
 func (c *Client) startChecked(wrong *api.Error, o *operation, timeout env.Time) {
 	if wrong != nil {
 		c.refuse(o.done, wrong)

@@ -30,9 +30,9 @@ func (a *assignment) find(p TopicPartition) (at int, found bool) {
 	return slices.BinarySearchFunc(a.partitions, p, func(o *ownedPartition, p TopicPartition) int { return CompareTopicPartitions(o.key, p) })
 }
 
-// update applies an answer of the coordinator. The consumer may keep the partitions in the list
-// keep. It has to release those in the list revoke before the given time. update returns the
-// partitions in revoke that the consumer does not own.
+// update applies an answer of the coordinator: the partitions that the consumer may keep, and the
+// revoked ones, which it must release by the given time. It returns the revoked partitions that the
+// consumer does not own.
 func (a *assignment) update(keep, revoke []TopicPartition, by env.Time) (notOwned []TopicPartition) {
 	a.dropLost(keep, revoke)
 	for _, p := range revoke {
@@ -96,9 +96,9 @@ func (a *assignment) notifyLost(list []TopicPartition) {
 }
 
 // setEpochs stamps each newly assigned partition with the member epoch in the coordinator's answer.
-// The partition keeps that epoch while the member owns it: it is already higher than any former
-// owner's epoch, which is enough for fencing. setEpochs also marks the partitions that were added
-// after the consumer group began.
+// The stamp does not change while the member owns the partition, because fencing only needs an
+// epoch above those of all former owners. setEpochs also marks the partitions that were added after
+// the consumer group began.
 func (a *assignment) setEpochs(answer *api.MembershipResponse) {
 	if a.closing {
 		return

@@ -22,9 +22,10 @@ type cluster struct {
 	bootstrap []env.Endpoint
 	nodes     map[api.NodeID]env.Endpoint
 	// endpoints lists the nodes for requests that any node can answer: first the known nodes by id,
-	// then the other bootstrap addresses. nextEndpoint is the index of the node to ask next. It
-	// advances when a node fails.
-	endpoints    []env.Endpoint
+	// then the other bootstrap addresses.
+	endpoints []env.Endpoint
+	// nextEndpoint is the index in endpoints of the node to ask next. It advances when a node
+	// fails.
 	nextEndpoint int
 	random       *prng.Stream
 	// metaLeader is 0 when unknown.
@@ -41,24 +42,25 @@ type topic struct {
 	partitions []partition
 	// batchBytes is the topic's limit on the size of the records in one batch; 0 if unknown.
 	batchBytes int
-	// refreshing: a look-up (a request for the topic's metadata) is in flight. linearizable: that
-	// look-up is a linearizable read, so its answer cannot be stale.
+	// refreshing: a look-up (a request for the topic's metadata) is in flight.
+	// linearizable: that look-up is a linearizable read, so its answer cannot be stale.
 	refreshing, linearizable bool
 	// lookUp is the look-up in flight, or else the last one; nil before the first.
 	lookUp *operation
 	// denied is the error of the last linearizable look-up, if that error is not retriable, such as
 	// a failed authorization.
 	denied *api.Error
-	// waiters are called when the topic's metadata request in flight ends. lateWaiters were added
-	// after that request was sent. If the answer lacks the topic, they wait for a second request,
-	// because the topic may have been created in between.
+	// waiters holds the callbacks to run when the look-up in flight ends.
+	// lateWaiters holds the callbacks that were added after that look-up was sent. If its answer
+	// lacks the topic, they wait for a second look-up, because the topic may be new.
 	waiters, lateWaiters []func(confirmed bool)
 }
 
 // partition is the client's view of a partition.
 type partition struct {
-	// leader is 0 when unknown. term is the raft term of the newest leader that metadata named.
-	leader   api.NodeID
+	// leader is 0 when unknown.
+	leader api.NodeID
+	// term is the raft term of the newest leader that metadata named.
 	term     api.Term
 	replicas []api.NodeID
 	// avoidUntil: until this time, records with ProduceOptions.Anywhere go to other partitions.

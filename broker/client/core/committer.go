@@ -158,8 +158,8 @@ func (c *committer) notifyCommitting(list []position) func(Result) {
 	return c.events.Committing(offsets)
 }
 
-// handleResult applies the result of a commit. The consumer may have joined the group again since
-// it sent the commit. Then an error says nothing about the new membership.
+// handleResult applies the result of a commit. It ignores an error if the membership has ended
+// since the commit was sent, because the error says nothing about a new membership.
 func (c *committer) handleResult(list []position, sameMembership bool, err *api.Error) {
 	switch {
 	case err == nil:

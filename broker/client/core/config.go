@@ -32,9 +32,11 @@ type Config struct {
 	OperationTimeout env.Time
 	// BackoffMin and BackoffMax bound the pause before a retry (default 20 ms, 250 ms).
 	BackoffMin, BackoffMax env.Time
-	// Waiting limits the operations that have no result yet (default 65,536). BufferedBytes limits
-	// the bytes of their records (default 64 MiB). Further operations fail with OVERLOADED.
-	Waiting       int
+	// Waiting limits the number of operations that have no result yet (default 65,536). Further
+	// operations fail with OVERLOADED.
+	Waiting int
+	// BufferedBytes limits the bytes of records in operations that have no result yet (default 64
+	// MiB). Further operations fail with OVERLOADED.
 	BufferedBytes int
 	// Trouble says why the last link to a node broke or could not be made ("" if unknown). Its
 	// second result is true if links will keep failing until the configuration is changed. Trouble

@@ -198,9 +198,10 @@ func (k *Consumer) commitLater(positions func() []position, done func(*api.Error
 }
 
 // Close gives up all partitions as after a revocation, and stops the consumer. The member leaves
-// the group, but a static member stays. The records of the last poll do not count as processed,
-// because the application may have failed. If they are processed, call Done first. The done
-// callback is called with the error of the last commit.
+// the group, unless it is static. The done callback gets the error of the last commit.
+//
+// Close does not count the records of the last poll as processed, because the application may have
+// failed. An application that has processed them calls Done first.
 func (k *Consumer) Close(done func(*api.Error)) {
 	if k.isStopped || k.closing {
 		k.client.callInNextFlush(func() { done(closedConsumer(k.options.Group)) })

@@ -40,8 +40,10 @@ type ConsumerOptions struct {
 	// takeover, polls of the former consumer fail with FENCED_INSTANCE.
 	Instance string
 	// Session is the session timeout (default 10 s): a member that sends no heartbeats for so long
-	// loses its partitions. Rebalance is the rebalance timeout (default 60 s): how long the member may
-	// take to give up a partition. It gives up partitions only between two polls.
+	// loses its partitions.
+	//
+	// Rebalance is the rebalance timeout (default 60 s): how long a member may take to give up a
+	// partition. A member gives up partitions only during a Poll or Close.
 	Session, Rebalance env.Time
 	// PollInterval is the longest time from the end of a poll to the next poll (default 5 min). After
 	// that time the application counts as stuck, although heartbeats continue. The consumer gives up
@@ -53,11 +55,12 @@ type ConsumerOptions struct {
 	AutoCommit env.Time
 	// Reset says where to start in a partition with no committed offset (default ResetEarliest).
 	Reset ResetPolicy
-	// FetchBytes limits one fetch from a partition (default 1 MiB). FetchWait is how long the leader
-	// may wait for records before it answers (default 500 ms). BufferedBytes limits the fetched
-	// records that are not yet handed out (default 32 MiB); each partition may exceed it by one batch.
-	FetchBytes    int32
-	FetchWait     env.Time
+	// FetchBytes limits one fetch from a partition (default 1 MiB).
+	FetchBytes int32
+	// FetchWait is how long the leader may wait for records before it answers (default 500 ms).
+	FetchWait env.Time
+	// BufferedBytes limits the fetched records that are not yet handed out (default 32 MiB). Each
+	// partition may exceed the limit by one batch.
 	BufferedBytes int
 	// Refresh is the interval at which Pattern is matched against the topics (default 30 s).
 	Refresh env.Time

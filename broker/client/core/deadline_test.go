@@ -74,9 +74,9 @@ func TestTopicNotFoundInTime(t *testing.T) {
 func TestRecordsUnsent(t *testing.T) {
 	for _, one := range []struct {
 		mode core.Mode
-		// The function hit selects the requests that fail. The nodes reply to them with the field
-		// answer, or not at all if that is nil.
-		hit    func(*api.Request) bool
+		// hit selects the requests that fail.
+		hit func(*api.Request) bool
+		// answer is the nodes' reply to these requests; nil means no reply.
 		answer *api.Response
 		want   string
 	}{

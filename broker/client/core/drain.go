@@ -103,8 +103,8 @@ func replicaOn(p *api.PartitionInfo, node uint64) *api.ReplicaInfo {
 	return p.GetReplicas()[i]
 }
 
-// Moving lists the replicas that a node is giving up, with their destinations, such as " (t/0 to
-// node 4)"; "" if there are none.
+// Moving returns text for a message: the replicas that a node is giving up, with their
+// destinations. An example is " (t/0 to node 4)". The text is empty if there are none.
 func Moving(m *api.MetadataResponse, node uint64) string {
 	var list []string
 	for _, t := range m.GetTopics() {

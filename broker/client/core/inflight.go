@@ -16,9 +16,9 @@ type inflightBatch struct {
 	request *api.ProduceRequest
 	// bytes is the estimated size of the batch's records before compression; see encodedSize.
 	bytes int
-	// number is 1 for the writer's first batch, 2 for the next, and so on. sequence is the sequence
-	// of the first record.
-	number   uint64
+	// number is 1 for the writer's first batch, 2 for the next, and so on.
+	number uint64
+	// sequence is the producer's sequence number of the batch's first record.
 	sequence api.Sequence
 	// attempt is the attempt in flight, nil while the batch waits for a retry.
 	attempt  *attempt
@@ -108,8 +108,8 @@ func (w *partitionWriter) readyToSend(now env.Time) bool {
 }
 
 // hasRoom reports whether one more batch may be in flight. The broker remembers only a producer's
-// last maxInflight batches, and must recognize a retry of the oldest one in flight. So all batches
-// after the oldest one count, even if they are already answered.
+// last maxInflight batches, and must recognize a retry of the oldest one in flight. So every later
+// batch counts against maxInflight, even if it is already answered.
 func (w *partitionWriter) hasRoom() bool {
 	switch {
 	case len(w.inflight) == 0:

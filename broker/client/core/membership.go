@@ -33,8 +33,9 @@ type memberState struct {
 	epoch, generation uint64
 	// joinToken identifies the join in progress, nil if there is none.
 	joinToken []byte
-	// ended counts how often the consumer has lost its membership. An answer is ignored if the
-	// count has changed since its request. former is the previous member id, 0 for none.
+	// ended counts the memberships that the consumer has lost. An answer is ignored if this count
+	// has changed since the request was sent.
+	// former is the previous member id, 0 for none.
 	ended, former uint64
 
 	// inFlight: a join or heartbeat has no answer yet.

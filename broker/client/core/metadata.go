@@ -50,9 +50,9 @@ func (m *metadata) evictTopics() {
 	}
 }
 
-// awaitLookUp calls the callback after a metadata request for the topic has finished. If the
-// callback's argument is true, the request began after this call and was linearizable, so even the
-// answer "no such topic" is final.
+// awaitLookUp calls the callback after a look-up of the topic has finished. The callback gets true
+// if the look-up was linearizable and began after this call. In that case even the answer "no such
+// topic" is final.
 func (m *metadata) awaitLookUp(t *topic, then func(confirmed bool)) {
 	if t.refreshing {
 		t.lateWaiters = append(t.lateWaiters, then)

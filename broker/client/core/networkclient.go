@@ -237,9 +237,9 @@ func (n *networkClient) lostResponse(a *attempt, open bool) *api.Response {
 	return localError(api.Code_DISCONNECTED, "no link to %s could be made%s", a.to, n.linkError(a.to))
 }
 
-// isUnreachable reports whether it is useless to try any node again. Every address then has a
-// problem that lasts until the configuration changes, such as a certificate of an unknown
-// authority. If a node has ever answered, the client keeps trying, and isUnreachable returns false.
+// isUnreachable reports whether further retries are useless: no node has ever answered, and every
+// address has a problem that lasts until the configuration changes, such as a certificate of an
+// unknown authority.
 func (n *networkClient) isUnreachable() bool {
 	return n.config.Trouble != nil && n.cluster.id == "" && !slices.ContainsFunc(n.cluster.endpoints, func(at env.Endpoint) bool {
 		_, lasting := n.config.Trouble(at)

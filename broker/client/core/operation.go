@@ -254,9 +254,9 @@ func (o *operation) resolveTopic() bool {
 	return false
 }
 
-// topicReplaced handles a topic whose id is not the one that the operation needs. A higher id means
-// that the topic was deleted and created again, so the operation ends. A lower id means that the
-// client's metadata may be outdated, so the client first looks the topic up again.
+// topicReplaced handles a cached topic whose id differs from o.incarnation. If the cached id is
+// higher, the topic was deleted and created again, so the operation ends. If it is lower, the cache
+// may be outdated, so the client first looks the topic up again.
 func (o *operation) topicReplaced(t *topic) bool {
 	if t.id < o.incarnation && !o.confirmed {
 		t.forget(t.id)

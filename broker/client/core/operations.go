@@ -7,9 +7,9 @@ type operations struct {
 	config *Config
 	// latest is the most recently started operation, which Client.Latest returns.
 	latest Operation
-	// waiting counts the operations that have no result yet, up to config.Waiting. buffered counts
-	// the bytes of their records, up to config.BufferedBytes.
-	waiting  int
+	// waiting counts the operations that have no result yet, up to config.Waiting.
+	waiting int
+	// buffered counts the bytes of records in these operations, up to config.BufferedBytes.
 	buffered int
 	// finished holds the results that the next Flush delivers. spare is an empty slice. The two are
 	// swapped at each delivery, to avoid allocations.

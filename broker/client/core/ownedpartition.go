@@ -37,9 +37,10 @@ type ownedPartition struct {
 	retryAt  env.Time
 	failures int
 
-	// Three offsets, with processed <= delivered <= fetchFrom. The application has finished with
-	// the records below the first, and has received those below the second. The next fetch begins
-	// at the third.
+	// The offsets keep the order processed <= delivered <= fetchFrom.
+	// processed: the application has finished with the records below this offset.
+	// delivered: the application has received the records below this offset.
+	// fetchFrom: the next fetch begins at this offset.
 	processed, delivered, fetchFrom api.Offset
 	// committed is the offset that the coordinator has stored, -1 if there is none.
 	committed api.Offset
@@ -154,8 +155,8 @@ func (p *ownedPartition) pump(now env.Time, maxBytes int) {
 	}
 }
 
-// request calls start, which begins an operation for the partition. It passes the result to the
-// callback. If the consumer has lost the partition meanwhile, the result is ignored.
+// request runs an operation for the partition: the first function starts it, and the second gets
+// its result. The result is ignored if the consumer has lost the partition meanwhile.
 func (p *ownedPartition) request(start func(done func(Result)), then func(Result)) {
 	p.inFlight = true
 	start(func(r Result) {
@@ -223,8 +224,8 @@ func (p *ownedPartition) listOffset(spec api.OffsetSpec, then func(api.Offset)) 
 	}, then)
 }
 
-// askOffset runs the offset lookup that its first argument starts, and passes the offset to the
-// callback. If the lookup fails, it backs off and does not call the callback.
+// askOffset runs a request for an offset: the first function starts it, and the second gets the
+// offset. If the request fails, askOffset only delays the partition's next request.
 func (p *ownedPartition) askOffset(ask func(done func(Result)), then func(api.Offset)) {
 	p.request(ask, func(r Result) {
 		switch {

@@ -31,29 +31,30 @@ import (
 type partitionWriter struct {
 	client *Client
 	key    writerKey
-	// Callbacks into the producer: schedule asks it to run this writer in the next Flush, and
-	// remove unregisters the writer. writerTo returns the writer to another partition of the topic,
-	// or nil if there are too many writers.
+	// schedule asks the producer to run this writer in the next Flush.
+	// remove unregisters this writer from the producer.
 	schedule, remove func()
-	writerTo         func(api.Partition) *partitionWriter
+	// writerTo returns the writer for another partition of the topic, or nil if there are too many
+	// writers.
+	writerTo func(api.Partition) *partitionWriter
 
 	// topic is the id of the topic that the writer writes to, 0 before that is known.
 	topic api.TopicID
 
 	queue []*produceCall
-	// queuedBytes is the size of the queued records. lastCall is the serial number of the latest
-	// Produce call.
+	// queuedBytes is the size of the queued records.
 	queuedBytes int
-	lastCall    uint64
+	// lastCall is the serial number of the latest Produce call.
+	lastCall uint64
 	// limit is the size of a full batch in bytes, unless the topic's max.message.bytes is lower.
 	// adjustLimit adapts it to the speed of the answers.
 	limit int
 	// movable: the queue or a batch has records that may go to another partition.
 	movable bool
-	// lookingUp is set while the writer waits for the topic's metadata. missingUpTo is the number
-	// of the last Produce call made before that request. If the answer lacks the partition, only
-	// the calls up to that number fail.
-	lookingUp   bool
+	// lookingUp is set while the writer waits for a look-up of the topic.
+	lookingUp bool
+	// missingUpTo is the serial number of the last Produce call before that look-up. If the answer
+	// lacks the partition, only the calls up to this number fail.
 	missingUpTo uint64
 
 	// inflight holds the batches that were sent and have no result yet, in sequence order.
@@ -72,18 +73,19 @@ type partitionWriter struct {
 	// topicGone: the topic was deleted, so a retry cannot reveal whether a batch was appended.
 	broken, needsNewID, topicGone bool
 
-	// No attempt begins before retryAt. After a success, failures and redirects count from 0 again.
-	retryAt   env.Time
+	// retryAt is the earliest time for the next attempt.
+	retryAt env.Time
+	// failures and redirects are counters that a success resets to 0.
 	failures  int
 	redirects int
 	// lookUpAt is when a writer without acknowledgements looks its leader up again.
 	lookUpAt env.Time
 
 	timer timers.Timer
-	// expireAt is when to look for timed-out Produce calls next. usedAt is the time of the last
-	// Produce call.
+	// expireAt is when to look for timed-out Produce calls next.
 	expireAt env.Time
-	usedAt   env.Time
+	// usedAt is the time of the last Produce call.
+	usedAt env.Time
 	// scheduled: the writer is in producer.scheduled.
 	scheduled bool
 }

@@ -11,7 +11,7 @@ type produceCall struct {
 	bytes    int
 	queuedAt env.Time
 	deadline env.Time
-	// number is the sequence number of this call within its partitionWriter, starting at 1.
+	// number is the serial number of this call within its partitionWriter, starting at 1.
 	number uint64
 	writer *partitionWriter
 	// anywhere: while the partition is not available, the records may go to another partition.

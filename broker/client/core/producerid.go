@@ -32,9 +32,9 @@ func (w *partitionWriter) ensureProducerID() bool {
 	return false
 }
 
-// producerIDReceived handles the answer to a request for a producer id, or for the next epoch of
-// one. If the broker refuses the next epoch, another client may already use it. The writer then
-// requests a new id.
+// producerIDReceived handles the answer to a request for a producer id, or for an id's next epoch.
+// If the request for the next epoch fails, the writer requests a new id, because another client may
+// be using the old one.
 func (w *partitionWriter) producerIDReceived(r Result) {
 	w.schedule()
 	if r.Err == nil {

@@ -22,9 +22,9 @@ type Reader struct {
 	// topic is the topic's id, 0 before the first look-up. It changes when the topic is deleted and
 	// created again.
 	topic api.TopicID
-	// The last look-up of the topic began at lookedUpAt, and inFlight is set until its answer
-	// arrives. The next look-up is due at lookUpAt.
-	inFlight             bool
+	// inFlight: a look-up of the topic has no answer yet.
+	inFlight bool
+	// lookedUpAt is when the last look-up began. lookUpAt is when the next one is due.
 	lookedUpAt, lookUpAt env.Time
 	// troubles are the errors that polls have yet to report, oldest first.
 	troubles []ReadResult

@@ -136,10 +136,10 @@ func (s *silence) otherReplica(p *partition, silent env.Endpoint) env.Endpoint {
 	return others[s.checks%len(others)]
 }
 
-// ask sends one metadata request, without retries. If the answer names new leaders, requests that
-// wait for the unresponsive node are redirected to them. It bypasses metadata.lookUpTopic, which
-// allows only one look-up per topic at a time, because that look-up may itself be stuck at the
-// unresponsive node.
+// ask sends one metadata request, without retries. If the answer names new leaders, the requests
+// that wait for the silent node are redirected to them. ask bypasses metadata.lookUpTopic, because
+// that allows only one look-up per topic at a time, and the current one may be stuck at the silent
+// node.
 func (s *silence) ask(q question, silent env.Endpoint) {
 	request := api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: q.topic}}})
 	s.network.send(q.to, request, s.network.config.AttemptTimeout, func(r *api.Response) {

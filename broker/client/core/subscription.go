@@ -66,8 +66,9 @@ func (s *subscription) matchPattern(r Result) {
 	}
 }
 
-// topicName returns the name of a subscribed topic. If it does not know the id, it returns "" and
-// looks up the topics whose ids it lacks. It calls the function lookedUp after each look-up.
+// topicName returns the name of the subscribed topic with the given id. If the metadata cache lacks
+// that id, it returns "", and looks up the subscribed topics that have no cached id. The callback
+// runs after each look-up.
 func (s *subscription) topicName(id api.TopicID, lookedUp func()) string {
 	for _, name := range s.topics {
 		t := s.client.metadata.topic(name)

@@ -17,10 +17,10 @@ type node struct {
 	// past is the stale metadata that a removed node still serves. It is nil while the node belongs
 	// to the cluster.
 	past *api.MetadataResponse
-	// otherCluster is the id of the cluster that the node has founded by itself, "" for none. If
-	// old is true, the node ignores the cluster id of requests, as older releases do.
+	// otherCluster is the id of the cluster that the node has founded by itself, "" for none.
 	otherCluster string
-	old          bool
+	// old: the node ignores the cluster id of requests, as older releases do.
+	old bool
 }
 
 func (w *World) join() *node {

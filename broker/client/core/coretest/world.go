@@ -46,8 +46,9 @@ type World struct {
 
 // Faults says how likely each fault is for a request, in thousandths, and how long messages take.
 type Faults struct {
-	// LoseRequest and LoseAnswer: the message is lost. LateAnswer: the answer comes up to 5 s late.
-	// Twice: the answer comes twice.
+	// LoseRequest and LoseAnswer: the message is lost.
+	// LateAnswer: the answer comes up to 5 s late.
+	// Twice: the answer is duplicated.
 	LoseRequest, LoseAnswer, LateAnswer, Twice int64
 	// Break: the link breaks, and no answer comes. The node may have executed the request.
 	Break int64
@@ -169,7 +170,8 @@ type Host struct {
 type link struct {
 	// generation counts the cuts. Messages sent before a cut do not arrive after it.
 	generation int
-	// there and back are the arrival times of the last message in each direction.
+	// there is the arrival time of the last message to the node.
+	// back is the arrival time of the last message to the client.
 	there, back env.Time
 }
 
