@@ -115,8 +115,8 @@ func claimedSize(data []byte) int64 {
 	return sectors(headerBytes + int(records))
 }
 
-// syncMark makes the sector which records that a batch was synced. It is always of version 2, so
-// that an earlier release can read it, and notices that later batches exist.
+// syncMark makes the sector which records that a batch was synced. The sector is always of version
+// 2, so that an earlier release can read it and learn that later batches exist.
 func syncMark(h Header) []byte {
 	h.Synced, h.WithExtents = h.Number, false
 	empty := draft{plain: emptyBatch(nil)}

@@ -8,15 +8,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// conversion is how far the journal's files are on their way from version 2 of the batches to
-// version 3, which may have extents. The package comment says why no batch of version 2 may stay.
+// conversion is the progress of converting the journal's files from batch version 2 to version 3,
+// which allows extents. The package comment says why no batch of version 2 may stay.
 type conversion uint8
 
 const (
 	unconverted conversion = iota
 	converting
 	converted
-	// A file could not be made or removed. The journal tries again when it is opened next.
+	// conversionFailed: a file could not be made or removed. The journal tries again only after the
+	// next Open.
 	conversionFailed
 )
 
@@ -47,8 +48,8 @@ func (j *Journal) convert() {
 	}
 }
 
-// removeSlot removes the file j.free[k] from the disk. It looks whether the file is gone, because
-// the sync of a folder does not report a failed removal.
+// removeSlot removes the file j.free[k] from the disk. It then lists the folder to check that the
+// file is gone, because the sync of a folder does not report a failed removal.
 func (j *Journal) removeSlot(k int) {
 	name := j.free[k].name
 	j.free = slices.Delete(j.free, k, k+1)

@@ -13,8 +13,8 @@ import (
 // batch is being built.
 const largeBytes = 1 << 10
 
-// sealStep is how much seal copies before it adds the same bytes to the checksum. They are still in
-// the processor's cache then, so the entries are read from memory only once.
+// sealStep is how many bytes seal copies before it adds them to the checksum. So few bytes are
+// still in the processor's cache, and the entries are read from memory only once.
 const sealStep = 48 << 10
 
 // draft is a journal batch under construction. It only references the data of large entries, so

@@ -22,9 +22,9 @@ type Extent struct {
 	Sum uint32
 }
 
-// Holder has the files to which a group's extents refer.
+// Holder owns the segment files into which a group's extents point.
 type Holder interface {
-	// SyncAhead makes the data of all extents so far durable, and the names of their files.
+	// SyncAhead syncs the data of all extents written so far, and the names of their files.
 	SyncAhead(done func(error))
 }
 
@@ -32,9 +32,9 @@ type Holder interface {
 // take longer than writing the data twice.
 const maxHolders = 4
 
-// RequestExtents reports whether the next batch takes extents of a holder. The first request begins
-// to convert the journal's files, and all requests are refused until that is done. Earlier releases
-// cannot open the journal afterwards.
+// RequestExtents reports whether the next batch may include extents of h. The first call starts
+// the conversion of the journal's files to version 3, and the result is false until the conversion
+// is done. Earlier releases cannot open a converted journal.
 func (j *Journal) RequestExtents(h Holder) bool {
 	if j.conversion == unconverted {
 		j.conversion = converting
@@ -71,8 +71,8 @@ func (j *Journal) syncHolders(write func()) {
 	synced(nil)
 }
 
-// Extents lists the entries held that were written directly, in order. After a restart these
-// entries have no data.
+// Extents returns the extents of the image's directly written entries, in order. After a restart,
+// the image holds these entries without their data.
 func (i *Image) Extents() []Extent { return i.extents }
 
 // extentsBelow counts the extents of the entries before an index.
@@ -80,10 +80,10 @@ func extentsBelow(extents []Extent, index api.Index) int {
 	return sort.Search(len(extents), func(k int) bool { return extents[k].Index >= index })
 }
 
-// maxExtentBytes is more than any entry has.
+// maxExtentBytes limits the length of an extent. No entry is that large.
 const maxExtentBytes = 1 << 30
 
-// extentsFit reports whether the extents are in order, and each is of one of the entries.
+// extentsFit reports whether the extents are in order, and each belongs to one of the entries.
 func extentsFit(extents []Extent, entries []*raftpb.Entry) bool {
 	if len(entries) == 0 {
 		return len(extents) == 0

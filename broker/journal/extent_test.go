@@ -136,8 +136,8 @@ func countVersions(d *memDisk) (two, three int) {
 	return two, three
 }
 
-// lastOfVersion2 returns the last batch that a release finds which knows only version 2, and whether
-// it opens the journal.
+// lastOfVersion2 reads the journal like a release that knows only version 2. It returns the number
+// of the last batch that this release finds, and whether this release opens the journal.
 func lastOfVersion2(fx *fixture) (last uint64, opens bool) {
 	r := &recovery{}
 	for _, name := range slices.Sorted(maps.Keys(fx.disk.names)) {

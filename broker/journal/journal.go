@@ -46,14 +46,15 @@ type Journal struct {
 	// raft groups' entries.
 	uncounted int
 
-	// These fields describe the next batch. gathering has its encoded updates. mustSync is set once
-	// an update changes more than a commit index. waiting has the callbacks to run after the sync.
-	// newImages lists the states of the raft groups whose first update is in this batch.
+	// gathering has the encoded updates of the next batch.
 	gathering draft
-	mustSync  bool
-	waiting   []func()
+	// mustSync is set once an update of the next batch changes more than a commit index.
+	mustSync bool
+	// waiting has the callbacks to run after the next batch's sync.
+	waiting []func()
+	// newImages lists the images whose first update, or a full copy, is in the next batch.
 	newImages []*Image
-	// holders have the data of the next batch's extents.
+	// holders own the segments that must be synced before the next batch is written.
 	holders []Holder
 	// idleFlushes counts the calls of Flush that put off a write, because no caller waits for it.
 	idleFlushes int
@@ -71,9 +72,12 @@ type Journal struct {
 	next, synced uint64 // sequence numbers of the next batch and of the last synced batch
 	slots
 
-	// withExtents is set once the journal writes batches of version 3. They get extents only when
-	// the conversion is done. rewriteDue: the conversion needs the next batch to open a file, with all
-	// images. removing: it waits for the removal of a file.
+	// withExtents is set once the journal writes batches of version 3. These batches get extents
+	// only after the conversion is done.
+	//
+	// rewriteDue is set if the conversion needs the next batch to open a file and copy all images.
+	//
+	// removing is set while the conversion waits for the removal of a file.
 	withExtents, rewriteDue, removing bool
 	conversion                        conversion
 }
@@ -210,8 +214,8 @@ func (j *Journal) batchSynced(err error) {
 	}
 	j.synced = j.next - 1
 	if f := j.previous; f != nil && f.slot.hasVersion2 && j.withExtents {
-		// An earlier release cannot read this batch of version 3. Only the sync mark in the previous
-		// file tells it that the batch exists. So the batch is acknowledged after the mark's sync.
+		// An earlier release cannot read this batch of version 3, and learns of it only from the
+		// sync mark in the previous file. So the batch is acknowledged after the mark's sync.
 		j.writeSyncMark(j.endBatch)
 		return
 	}
@@ -219,7 +223,8 @@ func (j *Journal) batchSynced(err error) {
 	j.endBatch()
 }
 
-// endBatch frees the files that the synced batch has made needless, and calls those who wait for it.
+// endBatch runs after a batch is synced. It frees the files that are no longer needed, and runs
+// the callbacks that wait for the batch.
 func (j *Journal) endBatch() {
 	j.releaseFiles(j.header.Oldest)
 	if cap(j.sealed) > maxKeptBuffer && len(j.sealed) == sector {

@@ -50,9 +50,10 @@ type recovery struct {
 
 	slots []*slot
 	found []location
-	// syncMarks holds the markers found after a file's last batch, each of which proves that the
-	// next file had a synced batch. otherVersion is set if a batch has another format version.
-	syncMarks    []Header
+	// syncMarks holds the sync marks found. Each stands after the last batch of a file, and proves
+	// that the next file had a synced batch.
+	syncMarks []Header
+	// otherVersion is set if a batch has an unknown format version.
 	otherVersion bool
 	// torn holds the headers of batches that are not whole.
 	torn []Header
@@ -218,9 +219,8 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 		return cmp.Or(cmp.Compare(b.Salt, a.Salt), cmp.Compare(a.Number, b.Number),
 			cmp.Compare(a.slot, b.slot), cmp.Compare(a.at, b.at))
 	})
-	// The batches are sorted by run, newest first; a run is one opening of the journal, identified
-	// by its salt. A run numbers its batches upward from Header.Start, which invalidates older
-	// runs' batches with such numbers. floor is the lowest Start among the newer runs.
+	// The batches are sorted by run (salt), newest run first. A run voids the batches of older runs
+	// whose number is its Header.Start or higher. floor is the lowest Start among the newer runs.
 	valid := make(map[uint64]location)
 	floor, synced := uint64(math.MaxUint64), uint64(0)
 	for k, l := range found {

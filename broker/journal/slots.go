@@ -40,13 +40,16 @@ type slots struct {
 	// free lists the journal files that are ready for use. There is always at least one, because
 	// the last free file is only used for a batch that frees another file.
 	free []*slot
-	// count is the number of journal files, and limit the maximum. noSpace is true while the disk
-	// has no space for another file.
+	// count is the number of journal files, and limit the maximum.
 	count, limit int
-	creating     bool
-	noSpace      bool
-	nextName     int
-	rolls        uint64
+	// creating is set while a journal file is being created.
+	creating bool
+	// noSpace is set while the disk has no space for another file.
+	noSpace bool
+	// nextName is the number in the name of the next file to create.
+	nextName int
+	// rolls counts the switches to another file since Open.
+	rolls uint64
 	// previous is the file before the current one. It is set to nil once writeSyncMark has recorded
 	// there that the journal continues in a newer file.
 	previous *file
@@ -113,9 +116,9 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 	j.disk.Sync(f.slot.name, done)
 }
 
-// writeSyncMark appends a marker sector to the previous file, recording that the current file has a
-// synced batch. Without this marker, recovery could not notice the loss of the current file. If it
-// writes one, it calls synced when the marker is durable.
+// writeSyncMark appends a sync mark to the previous file, to record that the current file has a
+// synced batch. Without the mark, recovery could not notice the loss of the current file. The
+// callback runs when the mark is durable. If j.previous is nil, there is no mark and no callback.
 func (j *Journal) writeSyncMark(synced func()) {
 	f := j.previous
 	if f == nil {

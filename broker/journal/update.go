@@ -45,9 +45,10 @@ type Update struct {
 	// Entries have consecutive indexes. They replace all entries that the journal holds from the
 	// first of these indexes on.
 	Entries []*raftpb.Entry
-	// Extents are for those of the Entries whose data Holder has written directly, in order; see
-	// RequestExtents. Holder is not stored.
-	Extents    []Extent
+	// Extents locates the data of those Entries that were written directly to a segment, in order;
+	// see RequestExtents.
+	Extents []Extent
+	// Holder syncs the segments into which Extents point. It is not written to the journal.
 	Holder     Holder
 	Checkpoint *Checkpoint
 	// Destroyed, if not 0, is the id of a replica that was permanently removed. The journal records

@@ -17,16 +17,17 @@ import (
 
 // Times, in ticks of the node.
 const (
-	// A beat is a batch, possibly empty, that shows that this node is up. beatTicks is the time
-	// between two beats to a node on whose session a group relies.
+	// beatTicks is the time between two beats to another node, while a group relies on the session
+	// with that node. A beat is a batch, possibly empty, that shows that this node is up.
 	beatTicks = 2
-	// SilentTicks without a batch from a node end the session with it.
+	// SilentTicks is how long a node may send no batch before the session with it ends.
 	SilentTicks = 6
-	// RelyTicks is how long a call of Rely holds.
+	// RelyTicks is how long a group may rely on a session after a call of Rely.
 	RelyTicks = 200
 )
 
-// Number names one side of a session. 0 means that the node keeps no sessions.
+// Number is the id that one of the two nodes has chosen for their session. A node whose sessions
+// are off sends 0.
 type Number uint64
 
 // Sessions are the sessions of one node. They are off at first.
@@ -53,7 +54,7 @@ type peer struct {
 }
 
 // New returns the sessions of a node. nonce must differ from one start of the node to the next.
-// ended is called when a session ends on which a group may rely.
+// The callback ended runs when a session ends while a group may still rely on it.
 func New(nonce uint64, ended func(api.NodeID)) *Sessions {
 	return &Sessions{ended: ended, last: Number(nonce | 1)}
 }
@@ -88,15 +89,15 @@ func (s *Sessions) Heard(node api.NodeID, number Number) {
 	p := s.peer(node)
 	p.silent = 0
 	if number != p.theirs {
-		// This node keeps its own number. Otherwise the two would answer each other's new numbers
-		// with new numbers for ever.
+		// The other node has begun a new session. This node does not change p.mine, because the two
+		// nodes would then answer each other's new numbers with new numbers for ever.
 		s.end(p)
 		p.theirs = number
 	}
 }
 
-// Rely reports whether there is a session with a node. If so, this node keeps the session alive
-// with beats for RelyTicks, and reports if the session ends during that time.
+// Rely reports whether there is a session with a node. If so, for the next RelyTicks this node
+// sends beats to keep the session alive, and calls the callback ended if the session ends.
 func (s *Sessions) Rely(node api.NodeID) bool {
 	at, found := s.find(node)
 	if !found || s.peers[at].theirs == 0 {
@@ -129,7 +130,8 @@ func (s *Sessions) Tick(beat func(api.NodeID)) {
 	s.peers = slices.DeleteFunc(s.peers, func(p *peer) bool { return p.silent > RelyTicks })
 }
 
-// giveUp ends a session for a cause that the other node may not know. The new number tells it.
+// giveUp ends a session for a cause that the other node may not have noticed. It takes a new
+// number, from which the other node learns that the session has ended.
 func (s *Sessions) giveUp(p *peer) {
 	p.mine = s.newNumber()
 	s.end(p)

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// side is one of two nodes. relies is set while a group of it would be quiescent.
+// side is one of two nodes. The field relies is set while an idle group on this node would rely on
+// the session.
 type side struct {
 	*Sessions
 	id     api.NodeID
@@ -37,7 +38,7 @@ func agree(a, b *side) {
 	a.relies, b.relies = a.Rely(b.id), b.Rely(a.id)
 }
 
-// run lets ticks pass on both sides, and delivers the beats of those that are heard.
+// run lets ticks pass on both sides. It delivers a side's beats only if heard(side) is true.
 func run(ticks int, a, b *side, heard func(*side) bool) {
 	for range ticks {
 		for _, s := range []*side{a, b} {

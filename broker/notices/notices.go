@@ -50,9 +50,9 @@ type Notices struct {
 type Node struct {
 	ID api.NodeID
 	At env.Endpoint
-	// Heard is the tick of the node's last message. Expected: the node should be sending messages
-	// now.
-	Heard    uint64
+	// Heard is the tick of the node's last message.
+	Heard uint64
+	// Expected is true if the node should be sending messages now.
 	Expected bool
 }
 
@@ -71,8 +71,9 @@ type Replica struct {
 	Replica api.ReplicaID
 	Term    api.Term
 	Leads   bool
-	// Led: the replica knows a leader. Leader is the leader's node, 0 if that is unknown.
-	Led    bool
+	// Led is true if the replica knows a leader.
+	Led bool
+	// Leader is the leader's node, 0 if that is unknown.
 	Leader api.NodeID
 }
 
@@ -80,10 +81,11 @@ type Replica struct {
 type notice struct {
 	told  bool
 	since uint64 // the tick at which the condition began
-	// These fields form a leaky bucket that limits the rate of messages. Each message increments
-	// spent, which is decremented every noticePause ticks, counted from the tick stored in "at".
+	// spent is the level of a leaky bucket that limits the rate of messages. Each message adds 1,
+	// and every noticePause ticks take 1 away.
 	spent int
-	at    uint64
+	// at is the tick from which the current noticePause is counted.
+	at uint64
 }
 
 // afford reports whether the rate limit allows another message now, and counts the message if so.

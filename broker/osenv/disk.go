@@ -30,8 +30,8 @@ type Disk struct {
 	workers sync.WaitGroup
 	askFree func() (int64, error)
 	free    atomic.Int64 // the last result of askFree
-	// A top folder closes a file if it has more than poolFiles open, and the process more than
-	// processFiles.
+	// A file is closed only when both limits are exceeded: its top-level folder has more than
+	// poolFiles files open, and the process has more than processFiles.
 	poolFiles, processFiles int
 	// measuring: a query of the free space is under way.
 	measuring atomic.Bool
@@ -43,11 +43,11 @@ type Disk struct {
 	below  folderIndex           // the same queues, by the folders above them
 	made   map[string]bool       // folders that exist and are synced
 	unmade map[string]error      // by folder: the error of its last creation, if that failed
-	// Small appends are delayed so that they can be merged. The map lingering holds the number of
-	// delayed bytes for each file. lingerEnds is set while a timer is running that will release
-	// them within lingerTime.
-	lingering  map[*fileQueue]int
+	// lingering holds, for each file, the bytes of small appends that are delayed to be merged.
+	lingering map[*fileQueue]int
+	// lingerEnds is set while a timer runs that will release the delayed appends.
 	lingerEnds bool
+	// lingerTime is the longest delay.
 	lingerTime time.Duration
 }
 

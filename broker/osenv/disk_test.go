@@ -248,7 +248,8 @@ func TestOpenFilesAreBounded(t *testing.T) {
 	}
 }
 
-// The first disk takes what the process allows beyond poolFiles, so the second gets nothing more.
+// All disks share the limit processFiles. The first disk uses it up, so the second keeps only
+// poolFiles files open.
 func TestDisksShareTheFilesOfTheProcess(t *testing.T) {
 	const files, own = 40, 3
 	allowed := int(openFiles.Load()) + files
@@ -305,8 +306,8 @@ func TestErrorAtEvictionIsRemembered(t *testing.T) {
 	r.wantSync("x/first", env.ErrIO)
 }
 
-// A call that would change a listing waits for it, and the listing for any earlier call below.
-// Calls in other folders wait for neither.
+// A listing waits for every earlier call below its folder. A later call that would change the
+// listing waits for the listing. Calls in other folders do not wait.
 func TestListingOrdersAllLevelsBelow(t *testing.T) {
 	r := newRig(t)
 	r.callDisk(func(d *Disk) { d.Create("x/a/b/f", 0) })

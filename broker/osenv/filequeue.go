@@ -55,8 +55,8 @@ type fileQueue struct {
 	pool  *pool
 	calls []*call // oldest first; a call stays here until it has finished
 	owned bool    // a worker runs its calls, or the queue is in pool.ready
-	// barrier is the last of the calls that is a barrier, and removal the last that removes the folder.
-	// Both may be nil.
+	// barrier is the last queued call for which isBarrier is true, or nil.
+	// removal is the last queued call that removes this folder, or nil.
 	barrier, removal *call
 
 	// Only the worker that owns the queue uses the following fields.
@@ -141,8 +141,10 @@ func (d *Disk) waitForOthers(c *call) {
 }
 
 // showsInListing reports whether a call could change the listing of a folder above it. A call in a
-// subfolder can only do so by creating that subfolder. Other calls must not wait for listings,
-// because the journal may wait for them: the deletion of a large topic lists groups/ for seconds.
+// subfolder can only do so by creating that subfolder.
+//
+// Only such calls may wait for a listing. The deletion of a large topic lists groups/ for seconds,
+// and a delayed call on a segment can hold up the journal.
 func (d *Disk) showsInListing(c *call, folder string) bool {
 	element, rest, _ := strings.Cut(c.name[len(folder):], "/")
 	if rest == "" {

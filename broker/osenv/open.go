@@ -5,11 +5,12 @@ import "sync/atomic"
 // Limits on the files that stay open. filesOf lowers them if file descriptors are scarce. In
 // addition, each worker may briefly have one more file open.
 const (
-	// poolFiles may stay open in each top-level folder.
+	// poolFiles is how many files each top-level folder may always keep open.
 	poolFiles = 256
-	// A folder may keep more, while all disks of the process together have at most processFiles
-	// open. That is above the usual number of partitions on a node. With more active segments than
-	// open files, nearly every append would close a file, and that costs a sync.
+	// processFiles limits the open files of all disks of the process together. Below this limit, a
+	// folder may exceed poolFiles. The value is above the usual number of partitions on a node:
+	// with more active segments than open files, nearly every append would close a file, and that
+	// costs a sync.
 	processFiles = 16384
 )
 

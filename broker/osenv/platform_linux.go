@@ -22,8 +22,8 @@ func syncData(f *os.File) error {
 }
 
 // startWriteBack asks the kernel to begin to write a range of a file to the device, and does not
-// wait for it. It ignores errors, because the next sync reports a write that has failed. That holds
-// only without the flags that wait: a call with them would take the error away from the sync.
+// wait for it. It ignores errors, because the next sync reports a write that has failed. Do not add
+// the SYNC_FILE_RANGE_WAIT flags: the call would consume the error, and the sync would succeed.
 func startWriteBack(f *os.File, from, to int64) {
 	_ = unix.SyncFileRange(int(f.Fd()), from, to-from, unix.SYNC_FILE_RANGE_WRITE)
 }

@@ -43,13 +43,11 @@ func readSettings(r *codec.Reader) (Settings, bool) {
 
 // Limits on spans, the offset ranges that retention deletes as a whole.
 const (
-	// A span is a piece of the log that retention drops as a whole. A partition has at most
-	// maxSpans. When there are more, the two smallest neighbours are merged. If each span has 64
-	// MiB, maxSpans of them cover 256 GiB, and their state takes about 100 KB.
+	// maxSpans limits the spans of a partition. Beyond it, the two smallest neighbours are merged.
+	// With 64 MiB each, maxSpans spans cover 256 GiB, and their state takes about 100 KB.
 	maxSpans = 4096
-	// A span (an offset range that retention deletes as a whole) takes new records for at most
-	// 1/spansPerRetention of the retention time. A record may outlive the retention time by that
-	// much.
+	// A span takes new records for at most 1/spansPerRetention of the retention time. A record may
+	// outlive the retention time by that much.
 	spansPerRetention = 8
 	// maxSpanBytes caps the total log size counted in spans.bytes, so that it cannot overflow.
 	maxSpanBytes = 1 << 62
@@ -89,10 +87,9 @@ func (s *State) Settings() Settings { return s.settings }
 // Age returns the time since the log began, by the monotonic clocks of its leaders.
 func (s *State) Age() api.Milliseconds { return s.age }
 
-// Due reports whether the leader should now write the log's age (the clock for retention) to the
-// log with EncodeAge. It returns true if the oldest records have expired, because applying that
-// command drops them. It also returns true at intervals, because after a restart the clock resumes
-// from the last age written.
+// Due reports whether the leader should now propose an age command (EncodeAge). It returns true if
+// the oldest records have expired, because applying that command drops them. It also returns true
+// at intervals, because after a restart the log's age resumes from the last age written.
 func (s *State) Due(age api.Milliseconds) bool {
 	keep := s.settings.RetentionTime
 	if keep == NoLimit || len(s.spans.list) == 0 {
@@ -135,9 +132,8 @@ func (s *State) extend(info batch.Info) {
 	s.spans.bytes += n
 }
 
-// spansFull reports whether p, an offset range that retention deletes as a whole, can take no more
-// batches: it has reached the segment size, or has been open for 1/spansPerRetention of the
-// retention time.
+// spansFull reports whether the span p can take no more batches: it has reached the segment size,
+// or has been open for 1/spansPerRetention of the retention time.
 func (s *State) spansFull(p *span) bool {
 	keep := s.settings.RetentionTime
 	return uint64(p.bytes) >= s.settings.SegmentBytes || keep != NoLimit && s.age-p.first >= max(keep/spansPerRetention, 1)

@@ -77,9 +77,9 @@ func (p *Packer) encode(m *raftpb.Message) []byte {
 	return b[start:len(b):len(b)]
 }
 
-// Messages returns the messages of a batch, each with its group. It skips messages that cannot be
-// decoded. A message is valid until the next one comes. Its fields point into the batch. Do not
-// change the batch afterwards, because raft may keep such a pointer.
+// Messages yields the messages of a batch, each with its group. It skips messages that cannot be
+// decoded. A message is valid only until the next one is yielded. Its fields point into the batch.
+// Do not change the batch afterwards, because raft may keep such a pointer.
 func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 	return func(yield func(api.GroupID, *raftpb.Message) bool) {
 		for _, packed := range batch.GetRaft() {

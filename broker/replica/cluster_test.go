@@ -50,11 +50,13 @@ type cluster struct {
 	loss disk.Crash
 	// journalBytes is the size of a journal's file.
 	journalBytes int64
-	// holdCommits is the replicas' Config.HoldCommits. messages counts the raft messages sent.
+	// holdCommits is the replicas' Config.HoldCommits.
 	holdCommits bool
-	messages    int
-	// direct: records are written directly to segments. segmentBytes is the size at which these roll.
-	direct       bool
+	// messages counts the raft messages sent.
+	messages int
+	// direct is true if records are written directly to segments.
+	direct bool
+	// segmentBytes is the size at which segments roll.
 	segmentBytes uint64
 	// acknowledged are the records whose clients have got an answer, by offset.
 	acknowledged map[api.Offset]string
@@ -78,10 +80,10 @@ type node struct {
 	held    []func()
 	// dying: the node handles no more events, and loses power once the current event is over.
 	dying bool
-	// What the journal has synced: durable has the term of each entry, and hard has the node's own
-	// term and vote.
+	// durable has the term of each entry that the journal has synced.
 	durable map[api.Index]api.Term
-	hard    journal.HardState
+	// hard is the node's own term and vote, as the journal has synced them.
+	hard journal.HardState
 
 	*life // nil while the node is down
 }

@@ -19,13 +19,13 @@ import (
 //	journal   syncs the segment, and then writes the extent
 //	apply     the frame's header is filled in
 //
-// A new leader may replace such entries. Their data is cut off after the journal has synced the new
-// entries, and before these are applied.
+// A new leader may replace directly written entries. The old data is then cut off the segment:
+// after the journal has synced the new entries, and before the new entries are applied.
 type directWrites struct {
 	*state
-	// cuts counts the replacements whose old data is still in the segment. Meanwhile raft's responses
-	// wait in held, so that raft applies none of the new entries.
+	// cuts counts how often entries were replaced whose old data is not yet cut off the segment.
 	cuts int
+	// held keeps raft's responses while cuts is above 0, so that raft applies no new entry.
 	held []*raftpb.Message
 }
 
@@ -33,8 +33,8 @@ type directWrites struct {
 // because finding its place takes a pass over the entries before it.
 const maxEntriesAhead = 256
 
-// write writes the large entries of an update directly, as far as their places are certain, and
-// adds their extents to the update.
+// write writes the large entries of an update directly, and adds their extents to the update. It
+// stops at the first entry that belongs in the next segment, or may change the segment size.
 func (d *directWrites) write(u *journal.Update) {
 	if d.cfg.DirectBytes == 0 || d.cuts > 0 || d.store == nil || !slices.ContainsFunc(u.Entries, d.isLarge) {
 		return
@@ -59,7 +59,7 @@ func (d *directWrites) isLarge(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= d.cfg.DirectBytes
 }
 
-// keepsSegmentBytes reports whether an entry leaves the size at which segments roll as it is.
+// keepsSegmentBytes reports whether an entry is sure not to change Machine.SegmentBytes.
 func (d *directWrites) keepsSegmentBytes(e *raftpb.Entry) bool {
 	return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || d.cfg.OnlyAppends(e.GetData())
 }
@@ -69,8 +69,8 @@ func (d *directWrites) replacedBy(entries []*raftpb.Entry) bool {
 	return len(entries) > 0 && d.store != nil && api.Index(entries[0].GetIndex()) <= d.store.LastAhead()
 }
 
-// persistAndCut gives the journal an update that replaces entries which were written directly.
-// When it is synced, nothing refers to the old data any more, and the data is cut off.
+// persistAndCut gives the journal an update that replaces directly written entries. After the
+// update is synced, no extent refers to the old data, and persistAndCut cuts it off the segment.
 func persistAndCut(r *Replica, u journal.Update, responses []*raftpb.Message) {
 	d, store, from := &r.direct, r.store, api.Index(u.Entries[0].GetIndex())
 	r.traceEvent(trace.Mark, "direct write replaced", from)

@@ -19,10 +19,10 @@ func (c *cluster) run(script ...string) {
 	}
 }
 
-// A client sends a deposed leader a record that contains a frame: a valid one, with a record that
-// was never committed, at the very place where the log will end after the next election. The node
-// loses power at each step of that replacement, and again after its recovery. It must never take
-// the frame for a part of its log.
+// A client sends a deposed leader a record whose bytes are a valid frame. This forged frame is
+// written exactly where the log will end after the next election. The node loses power at each step
+// of replacing the record's entry, and again after its recovery. The node must never take the
+// forged frame, which was never committed, for a part of its log.
 func TestFrameInsideARecord(t *testing.T) {
 	steps := playForgery(t, "", 0)
 	for _, step := range steps {
@@ -32,8 +32,8 @@ func TestFrameInsideARecord(t *testing.T) {
 	}
 }
 
-// playForgery returns what happened from the end of the partition on. The seed chooses what a
-// power failure leaves.
+// playForgery runs the scenario once, with a power failure at the given output line. It returns
+// the output of healing the network partition. seed chooses which unsynced data survives.
 func playForgery(t *testing.T, step string, seed int) story {
 	c := newCluster(t)
 	c.run("direct", "cluster n1 n2 n3", "append warm", "append up", "append first", "append second", "checkpoint")

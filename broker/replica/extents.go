@@ -17,17 +17,19 @@ import (
 // reads their data from the segments, and gives it to the journal. After that, the log is opened as
 // if there had never been a direct write: all that follows the checkpoint may be cut off.
 //
-// Damaged data is copied from another replica, which has it at the same place once it has applied
-// the entry. If none has it, the log counts as lost, because the replica may have acknowledged the
-// entry.
+// Damaged data is copied from another replica. Every replica that has applied the entry has the
+// data at the same position. If no replica has the data, the log counts as lost, because this
+// replica may have acknowledged the entry.
 type extentRecovery struct {
 	cfg Config
 	log segment.Log
-	// entries are the journal's entries from the first extent on. extents are those still to read.
+	// entries holds the journal's entries, from the first directly written one on.
 	entries []*raftpb.Entry
+	// extents lists the extents that are still to be read.
 	extents []journal.Extent
-	// attempt selects the replica to ask, and failures counts the attempts at the present extent.
-	// refusals counts the answers that showed that a replica lacks its data.
+	// attempt selects the replica to ask.
+	// failures counts the failed attempts at the present extent, and sets the pause before a retry.
+	// refusals counts the answers in which a replica lacked the present extent's data.
 	attempt, failures, refusals int
 	onRepair, done              func()
 }
@@ -105,7 +107,8 @@ func (x *extentRecovery) retryLater(refused bool) {
 	x.cfg.Copier.RetryLater(x.failures, x.load)
 }
 
-// found takes the data of the next extent.
+// found puts the data of the next extent into its entry. After the last extent, it appends the
+// entries, now with their data, to the journal.
 func (x *extentRecovery) found(data []byte) {
 	at := x.extents[0].Index - api.Index(x.entries[0].GetIndex())
 	x.entries[at] = proto.CloneOf(x.entries[at])

@@ -115,8 +115,8 @@ func (r *reads) expireReads() {
 	r.answerReads(expired, ErrReadLost)
 }
 
-// ageRounds adds a tick to the age of each pending ReadIndex request. It returns the requests that
-// have not timed out, and the expired slice with the callbacks of the others appended.
+// ageRounds adds a tick to the age of each round. It returns the rounds that have not timed out.
+// It appends the callbacks of the other rounds to expired, and returns that slice, too.
 func ageRounds(rounds []readRound, expired []func(error)) (kept []readRound, _ []func(error)) {
 	for _, round := range rounds {
 		round.ticks++

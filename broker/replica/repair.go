@@ -18,8 +18,8 @@ type segmentRepair struct {
 	folder string // the folder with the log's segment files
 	// queue has the files to repair. The first one is being repaired.
 	queue []segment.DamagedFile
-	// attempt selects the replica to ask. It grows after each failure, so that the replicas are
-	// asked in turn. refusals counts the replicas in a row that had none of the log's files.
+	// attempt selects the replica to ask. It grows after each failure, so replicas take turns.
+	// refusals counts the replicas in a row that had none of the log's files.
 	// failures counts the failed attempts since a file was last repaired.
 	attempt, refusals, failures int
 	// cancelled() reports whether the repair is no longer needed. dropped(i) reports whether the

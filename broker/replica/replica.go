@@ -97,9 +97,9 @@ type Config struct {
 	// DirectBytes is the size from which an entry's data is written directly to the segment, and not
 	// to the journal first. 0 turns this off.
 	DirectBytes int
-	// OnlyAppends reports whether a command may be written directly, or come before one that is. It
-	// must not change the machine's SegmentBytes. The function is nil if the group never had and never
-	// will have direct writes.
+	// OnlyAppends reports whether a command may be written directly, or precede one that is. It may
+	// return true only for commands that do not change Machine.SegmentBytes. OnlyAppends is nil if
+	// the group never had and never will have direct writes.
 	OnlyAppends func(command []byte) bool
 }
 
