@@ -19,8 +19,9 @@ func (o *Op) Payload(i int) []byte {
 }
 
 // forgedBatch returns the first bytes of a valid, empty batch of a node's journal; see package
-// journal for the format. The batch claims to be the first of a later run, so a node that believes
-// it forgets everything. Its length is odd, so repeated copies meet a sector's start at every offset.
+// journal for the format. The batch claims to be the first after a later opening of the journal. If
+// recovery accepted it, all real batches would be void. The result has an odd length, so repeated
+// copies of it begin at every offset within a sector.
 func forgedBatch() []byte {
 	const length, number, salt, start, synced, oldest, size = 0, 1, 1 << 60, 1, 0, 1, 0
 	var fields []byte

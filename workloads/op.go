@@ -11,8 +11,8 @@ import (
 // Action is the kind of an operation.
 type Action string
 
-// Actions. A client learns offsets of a partition from the answers to its own operations. The range
-// that it knows is called the known log.
+// The actions of clients. A client knows the start and the end of a log only from the answers to
+// its own operations.
 const (
 	// These actions append Count records. Produce uses the client's idempotent producer,
 	// ProducePlain uses no producer id, and ProduceNone uses acks=none.
@@ -57,9 +57,9 @@ type Op struct {
 	// busy then, it begins later.
 	At     histories.Time `json:"at"`
 	Action Action         `json:"do" needed:"true"`
-	// Topic and Partition are the target of the action, if it has one. Own means that only this
-	// client uses the topic.
-	Topic     string        `json:"topic,omitempty"`
+	// Topic and Partition are the target of the action, if it has one.
+	Topic string `json:"topic,omitempty"`
+	// Own: this client creates and deletes the topic, and no other client writes to it.
 	Own       bool          `json:"own,omitempty"`
 	Partition api.Partition `json:"partition,omitempty"`
 	// Count is how many records to produce, how many partitions to create, or how many offsets

@@ -13,13 +13,15 @@ func direct(seed uint64) *Plan {
 	return p
 }
 
-// drawDirectBytes draws a size that all record batches have, or many, or few.
+// drawDirectBytes draws Config.DirectBytes. Depending on the value, all, many or few record batches
+// are large enough for a direct write.
 func drawDirectBytes(seed *prng.Stream) int {
 	return []int{1, 1, 300, 1000}[seed.Split("direct bytes").Below(4)]
 }
 
-// directWrites cuts a leader off, so that the entries which it has written directly are replaced.
-// Then it loses power around the time at which it learns that, and later all nodes do.
+// directWrites isolates a node. Where the node leads, the entries that it writes directly meanwhile
+// are replaced by those of a new leader. The node loses power at about the time when it learns of
+// the replacement. Later all nodes lose power.
 func (g script) directWrites(s *prng.Stream, at Milliseconds) {
 	g.plan.Config.DirectBytes = 1
 	alone := between(s, 2_000, 4_000)

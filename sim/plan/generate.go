@@ -26,8 +26,8 @@ const kibi = 1024
 const ReserveBytes = 1024 * kibi
 
 // ScrubBytes is how much a node reads in a tick to look for damage; see broker.Config. The logs are
-// small, so a small value is enough. They take turns, so the value grows with their number: the
-// scrub must go round within the time for recovery.
+// small, so a small value is enough. The value grows with the number of partitions, because the
+// scrub reads one log after another and must cover all within Plan.Liveness.
 func (p *Plan) ScrubBytes() int {
 	return 8 * kibi * max(1, p.Workload.Partitions/workloads.Standard.Partitions)
 }
@@ -37,7 +37,7 @@ func (p *Plan) ScrubBytes() int {
 type generator struct {
 	plan *Plan
 	seed *prng.Stream
-	// needsProcessFaults turns that family on, whatever the seed draws.
+	// needsProcessFaults turns Families.Process on, whatever the seed draws.
 	needsProcessFaults bool
 }
 
@@ -222,7 +222,8 @@ func (g *generator) addFaults(s *prng.Stream, kind Kind, count int64, each func(
 	}
 }
 
-// target chooses a certain node, a follower, or the leader of a partition or of the meta group.
+// target chooses a node: by its number, as a follower, or as the leader of a partition or of the
+// meta group.
 func (g *generator) target(s *prng.Stream) Target {
 	t := g.partition(s)
 	switch s.Below(6) {
@@ -370,7 +371,8 @@ func (g *generator) addSegmentDamage() {
 			g.schedule(Fault{Kind: Kill, At: f.At + 1, Length: between(s, 10, 1_000), Target: f.Target})
 		}
 	})
-	// The same node also loses its disk or its journal. A cluster can afford to lose one node.
+	// The node with the damaged segments also loses its disk or its journal. A cluster can afford
+	// to lose one node.
 	s := g.seed.Split("lost node")
 	g.addFaults(s, []Kind{g.lostDisk(), JournalRot, LostJournal}[s.Below(3)], 1, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length = victim, between(s, 0, 5_000)

@@ -14,8 +14,9 @@ func (g *generator) idle() *Plan {
 	return p
 }
 
-// troubleWhileIdle takes a leader's node away while many of its groups are quiescent. The short
-// absences end a session on one side only.
+// troubleWhileIdle twice kills, pauses or isolates a leader's node while many of its groups are
+// quiescent. A short absence makes only one of two nodes give up the session between them (see
+// package liveness).
 func (g script) troubleWhileIdle(s *prng.Stream, at Milliseconds) {
 	g.plan.Workload.Partitions, g.plan.Config.Quiesce = idlePartitions, true
 	kinds := []Kind{Kill, Pause, Isolate}

@@ -28,8 +28,8 @@ type Plan struct {
 	// recover within Liveness.
 	Safety   Milliseconds `json:"safety_ms"`
 	Liveness Milliseconds `json:"liveness_ms"`
-	// Blackout: once the cluster has recovered, all nodes lose power at the same time, with all
-	// unsynced data. The final reads come after that.
+	// Blackout: once the cluster has recovered, all nodes lose power at the same time, and all
+	// unsynced data is lost. The final reads come after that.
 	Blackout bool `json:"blackout"`
 	// Unrestricted: faults may damage any number of nodes and their journals, and lost nodes are
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
@@ -56,8 +56,9 @@ type Plan struct {
 
 // Kept describes the past failure for which a plan is stored as a regression test.
 type Kept struct {
-	// Was is the verdict of the failed run. Cause says in one line why the run failed.
-	Was   string `json:"was"`
+	// Was is the verdict of the failed run.
+	Was string `json:"was"`
+	// Cause says in one line why the run failed.
 	Cause string `json:"cause,omitempty"`
 	// Faults lists kinds of faults, and Marks lists trace events. A run of the plan must still
 	// produce each of them. Otherwise it no longer reaches the situation that once failed.
@@ -80,12 +81,14 @@ type Config struct {
 	// the broker's default.
 	CopyRate   int64 `json:"copy_rate,omitempty"`
 	TickMillis int64 `json:"tick_ms" needed:"true"`
-	// On average, one in LateIn calls of Flush comes late, by at most LateMicros; see world.Config.
-	LateIn     int64 `json:"late_in"`
+	// LateIn makes some calls of Flush late: on average, one of every LateIn calls. See
+	// world.Config.
+	LateIn int64 `json:"late_in"`
+	// LateMicros is the longest delay of a late Flush.
 	LateMicros int64 `json:"late_us"`
 	// HoldCommits is the setting of that name in broker.Config.
 	HoldCommits bool `json:"hold_commits,omitempty"`
-	// Quiesce lets idle raft groups quiesce, however few replicas a node has.
+	// Quiesce lets idle raft groups quiesce, even on a node with few replicas.
 	Quiesce bool `json:"quiesce,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`

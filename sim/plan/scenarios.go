@@ -32,9 +32,9 @@ func (g *generator) addScenarios() {
 	g.maybeAddScenario("voter in the dark", f.Process && f.Network, play.voterInTheDark)
 }
 
-// maybeAddScenario adds a scenario to half of the plans in which it is possible. It adds the
-// scenario once or twice. A scenario is possible if the plan may contain the kinds of faults that
-// it needs.
+// maybeAddScenario adds a scenario, once or twice, to half of the plans that allow it. The
+// parameter possible says whether this plan may contain the kinds of faults that the scenario
+// needs.
 func (g *generator) maybeAddScenario(name string, possible bool, play func(*prng.Stream, Milliseconds)) {
 	s := g.seed.Split(name)
 	if !possible || s.Chance(1, 2) {

@@ -154,9 +154,9 @@ type kind struct {
 	remove func(p *plan.Plan, from, to int)
 }
 
-// reduce removes parts of a plan in chunks. It begins with one chunk of all parts, and then tries
-// smaller ones, down to a given size. At size 1 it continues until no part can be removed. Later
-// parts go first, because they may depend on earlier ones.
+// reduce removes the plan's elements of kind k in chunks. It begins with one chunk of all elements,
+// and halves the chunk size down to the parameter least. At size 1 it continues until no element
+// can be removed. Later elements are tried first, because they may depend on earlier ones.
 func (s *shrinker) reduce(k kind, least int) {
 	s.stage = k.name
 	least = max(least, 1)

@@ -32,7 +32,7 @@ func (s *shrinker) simplify() {
 // checkpoints.
 const smallFile = 4096
 
-// plainer are simplifications of the settings, those with the greatest effect first.
+// plainer lists changes that simplify the settings. Those with the greatest effect come first.
 var plainer = []func(*plan.Plan){
 	renumberPartitions,
 	func(p *plan.Plan) { p.Workload.Clients = slices.Max(append(clientsOf(p), 0)) + 1 },

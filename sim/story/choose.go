@@ -91,9 +91,9 @@ func repeats(f *facts, found []candidate, e *recording.Event, text string) bool 
 }
 
 // markFailure gives the highest relevance score to event i, at which an oracle detected the
-// failure. Some checks run only once the node's event handler has returned, a few events after the
-// cause. So if the last selected event has the same time as event i and a high score, it is marked
-// instead. text describes event i, and may be "".
+// failure. If the last selected event has the same time as event i and a high score, markFailure
+// marks that event instead, because some checks run only once the node's event handler has
+// returned, a few events after the cause. The parameter text describes event i, and may be "".
 func markFailure(f *facts, found []candidate, i int, text string) []candidate {
 	r := f.recording
 	if n := len(found); n > 0 && (found[n-1].event == i || r.Events[found[n-1].event].At == r.Events[i].At && found[n-1].worth >= aLot) {

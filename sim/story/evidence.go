@@ -27,8 +27,9 @@ func firstContact(f *facts) []candidate {
 	return nil
 }
 
-// fetchBehindRead finds the request that brought the failure's record to the last read that proves
-// the failure. It shows whether the client asked for the wrong thing or the node answered wrongly.
+// fetchBehindRead applies if the last operation that proves the failure is a read. It finds the
+// fetch that brought the failure's record to that read. The fetch shows whether the client asked
+// for the wrong thing or the node answered wrongly.
 func fetchBehindRead(f *facts) []candidate {
 	if len(f.witness) == 0 {
 		return nil
@@ -108,8 +109,9 @@ func topicOf(partition string) string {
 // report matches a raft group's report of its configuration, in the text of meta's entries.
 var report = regexp.MustCompile(`\((group \d+) reports: ([^)]*)\)`)
 
-// lastReport finds the first write of the partition's last report to meta, if the failure is about
-// the set of its replicas.
+// lastReport applies if the failure is about a partition's set of replicas. It takes the last
+// configuration that the partition reported to meta, and finds the event in which a node first
+// wrote that report to its disk.
 func lastReport(f *facts) (found []candidate) {
 	n, told := namer{f.recording, f.history}, tally{}
 	for i := range f.end {
@@ -132,7 +134,8 @@ var (
 	reportedVoters = regexp.MustCompile(`\[([\d ]*)\] are voters`)
 )
 
-// droppedEarly returns a remark if meta has dropped a replica that votes even in the last report.
+// droppedEarly returns a remark if meta has recorded a replica as removed, although the partition's
+// last report still lists that replica as a voter.
 func droppedEarly(f *facts, report string) string {
 	dropped, voters := droppedVoter.FindStringSubmatch(f.about.detail), reportedVoters.FindStringSubmatch(report)
 	if dropped == nil || voters == nil || !slices.Contains(strings.Fields(voters[1]), dropped[1]) {

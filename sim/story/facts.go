@@ -15,9 +15,10 @@ type facts struct {
 	about     subject
 	// witness has the history indexes at which the operations that prove the failure completed.
 	witness []histories.Index
-	// until is the time of the failure, and end is the number of events that lead up to it.
+	// until is the time of the failure.
 	until env.Time
-	end   int
+	// end is the number of events that lead up to the failure.
+	end int
 	// doubtful is the index of the event in which a node sent a probably wrong response, or -1.
 	doubtful int
 	// arrived[m] is true if message m arrived, or may still be in flight at the end of the run.

@@ -17,10 +17,10 @@ var (
 	segmentFile = regexp.MustCompile(`^groups/(\d+)/\S+/0*(\d+)\.seg$`)
 )
 
-// fileWrite describes event i, a write or sync, and returns its relevance score. The event is relevant
-// only on a node that the failure message names, and only if the message names the file too, or a
-// small file such as the node's identity stays unsynced. Unsynced writes to the journal and the
-// segments are normal.
+// fileWrite describes event i, a write or sync, and returns its relevance score. Only nodes that
+// the failure message names count. On such a node, an event is relevant if the message also names
+// the file, or if a write to a small file, such as the node's identity, stays unsynced. Unsynced
+// writes to the journal and the segments are normal.
 func fileWrite(f *facts, i int) (string, int) {
 	e := &f.recording.Events[i]
 	if !f.about.names(e.Host) {

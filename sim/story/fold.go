@@ -15,11 +15,13 @@ var particulars = regexp.MustCompile(`\S*\d\S*`)
 // the same text apart from numbers and names.
 type alike struct{ host, words string }
 
-// maxAlike is how many near-duplicate lines keep their full relevance score. burst is the time
-// window within which near-duplicate log messages or disk operations merge into one line.
+// Limits on near-duplicate lines.
 const (
+	// maxAlike is how many near-duplicate lines keep their full relevance score.
 	maxAlike = 3
-	burst    = env.Second
+	// burst is the time window within which near-duplicate log messages or disk operations merge
+	// into one line.
+	burst = env.Second
 )
 
 // fold keeps near-duplicate lines from filling a story. Log messages or disk operations that repeat

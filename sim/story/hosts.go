@@ -46,8 +46,9 @@ func (h *hosts) start(i int) (string, int) {
 	return text + " again, from what is on its disk" + finalCheck(h.recording.Events[:i], e), worth
 }
 
-// finalCheck explains a node's start that belongs to the checks at the end of a run: the cluster has
-// recovered, and the node stopped in the same instant. It returns "" for other starts.
+// finalCheck returns a remark for a node's restart that is part of the checks at the end of a run.
+// It recognizes such a restart by two signs: the cluster has recovered, and the node stopped at the
+// very time at which it starts. It returns "" for other starts.
 func finalCheck(before []recording.Event, start *recording.Event) string {
 	recovered, stopped, how := false, false, "killing"
 	for i := range before {

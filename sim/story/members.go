@@ -15,7 +15,8 @@ type members struct {
 	*facts
 	// reading maps each host that now reads the partition to the id of its member.
 	reading map[string]int64
-	// assigned has what a member and its coordinator last told each other.
+	// assigned has the last text about the partition on each link between a member and its
+	// coordinator.
 	assigned map[link]string
 	// lastSessions has the session of each member at the end of the run.
 	lastSessions map[int64]session

@@ -57,7 +57,7 @@ func (r *replicas) hostWorth(host string) int {
 	return 0
 }
 
-// newerLeaders returns a remark for each replica that leads in a later term than that of own.
+// newerLeaders returns a remark for each replica that leads in a term after own.Term.
 func (r *replicas) newerLeaders(own *recording.State) (text string) {
 	for _, host := range slices.Sorted(maps.Keys(r.states)) {
 		if s := r.states[host]; s.Role == leader && s.Term > own.Term {
@@ -142,8 +142,8 @@ func (r *replicas) change(e *recording.Event) (string, int) {
 // handOver is the recorded text of the raft message that transfers leadership.
 const handOver = "is to lead now"
 
-// roleChange describes the term with which a replica starts, if the failure is about votes, and a
-// leader that steps down before the failure's record is committed. Otherwise it returns "".
+// roleChange describes two kinds of events: a replica starts, if the failure is about votes; or a
+// leader steps down before the failure's record is committed. It returns "" for other events.
 func (r *replicas) roleChange(e *recording.Event, before *recording.State) string {
 	now, writes := e.State, r.written[e.Host]
 	switch {

@@ -66,8 +66,8 @@ func (r *requests) exchange(e *recording.Event) (string, int) {
 }
 
 // unrelatedRefusal reports whether a response, well before the failure, refuses a request as
-// invalid or misdirected. The client raw sends many such requests on purpose. If the failure is a
-// request that was accepted, no refusal is related.
+// invalid or misdirected. The rogue client sends many such requests on purpose. If the failure is
+// that a node accepted a bad request, earlier refusals are unrelated whatever their error code.
 func (r *requests) unrelatedRefusal(e *recording.Event) bool {
 	if r.about.name == "bad-input-taken" && e.At < r.endTime()-env.Millisecond {
 		return errorCode.MatchString(detail(e))

@@ -14,17 +14,18 @@ type silence struct {
 	first, count int // the event of the first message, and the number of messages
 }
 
-// fewest is how many consecutive messages a link must lose to be mentioned in a story. mostSilences
-// is the maximum number of such links in a story.
+// Limits on the silences that a story mentions.
 const (
-	fewest       = 10
+	// fewest is how many consecutive messages a link must lose to be mentioned.
+	fewest = 10
+	// mostSilences is the maximum number of such links.
 	mostSilences = 4
 )
 
-// silences describes the links that lose every message from some point until the end of the run,
-// the longest outage first. They often explain why a cluster does not recover. Messages to a
-// stopped host count only if the failure message names that host or the sending client, because a
-// removed node never receives anything.
+// silences describes the links that lose every message from some point until the end of the run.
+// The link with the most lost messages comes first. Such links often explain why a cluster does not
+// recover. Messages to a stopped host count only if the failure message names that host or the
+// sending client, because a removed node never receives anything.
 func silences(f *facts) (found []candidate) {
 	r := f.recording
 	lasting := make(map[link]*silence)

@@ -67,11 +67,12 @@ type Story struct {
 	Code []string
 	// Commands are the commands with which the user can look into the run.
 	Commands []Command
-	// Partition, Offset and Record say what the failure is about. A field that does not apply is "",
-	// histories.NoOffset or histories.Unreadable.
+	// Partition is the partition that the failure is about, or "".
 	Partition string
-	Offset    api.Offset
-	Record    histories.Value
+	// Offset is the offset that the failure is about, or histories.NoOffset.
+	Offset api.Offset
+	// Record is the record that the failure is about, or histories.Unreadable.
+	Record histories.Value
 }
 
 // Line is one thing that happened.

@@ -14,8 +14,8 @@ import (
 
 // subject says what a failure is about. Most of it is read from the failure message.
 type subject struct {
-	// Tell sets these five to the fields of Story with the same names. Until then, partition is the
-	// first one that the message mentions.
+	// Tell copies name, detail, partition, offset and record from the fields of Story with the same
+	// names. Before that, partition is the first partition that the message mentions.
 	name, detail, partition string
 	offset                  api.Offset
 	record                  histories.Value
@@ -26,8 +26,12 @@ type subject struct {
 	// hosts are the nodes and clients that the message names, and memberIDs the members, such as
 	// "member 4".
 	hosts, memberIDs []string
-	// These flags say whether the message is about, respectively, a consumer group, an election, a
-	// partition's replica set, node addresses, or disk syncs.
+	// These flags say what the message is about:
+	//   - members: a consumer group
+	//   - votes: an election
+	//   - replicas: a partition's replica set
+	//   - addresses: node addresses
+	//   - syncs: disk syncs
 	members, votes, replicas, addresses, syncs bool
 	// levels: the message is about cluster levels.
 	levels bool

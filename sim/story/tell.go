@@ -65,8 +65,8 @@ func (s *Story) addViolation(r *sim.Result) {
 	}
 }
 
-// others names the findings after the first. An oracle's finding comes with its message, because
-// the oracle sees more than the clients.
+// others returns a sentence that names a run's further findings. For an oracle's finding it also
+// gives the message, because the oracle sees more than the clients.
 func others(findings []sim.Finding, n namer) string {
 	var all []string
 	for _, f := range findings {

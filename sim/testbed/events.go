@@ -28,18 +28,20 @@ type Counts struct {
 	Marks map[string]int `json:"marks"`
 	// Events is the number of events that the simulator ran.
 	Events uint64 `json:"events"`
-	// LossyCrashes is the number of crashes that lost unsynced bytes, LostBytes the number of these
-	// bytes, TornWrites the number of writes that survived in part.
+	// LossyCrashes is the number of crashes that lost unsynced bytes.
 	LossyCrashes int `json:"lossy_crashes"`
-	LostBytes    int `json:"lost_bytes"`
-	TornWrites   int `json:"torn_writes"`
+	// LostBytes is the number of unsynced bytes that crashes lost.
+	LostBytes int `json:"lost_bytes"`
+	// TornWrites is the number of writes that survived in part.
+	TornWrites int `json:"torn_writes"`
 	// Cuts is the number of network cuts that dropped a message or broke a connection while a
 	// client's operation was under way.
 	Cuts int `json:"cuts"`
 	// ReadyMillis is the time until the cluster was ready. The times of plan and history count from
 	// then.
 	ReadyMillis int64 `json:"ready_ms"`
-	// HealMillis is the longest time that the cluster took to recover.
+	// HealMillis is the longest time that the cluster took to recover. A run may wait for a
+	// recovery more than once, for example again after the blackout.
 	HealMillis int64 `json:"heal_ms"`
 	// FinalRead: every partition was read to its end.
 	FinalRead bool         `json:"final_read"`

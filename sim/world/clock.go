@@ -85,9 +85,10 @@ func (h *Host) SetClockRight() {
 
 // alarm is the process's timer. There is only one.
 type alarm struct {
+	// asked: the timer is set.
 	asked bool
-	// The timer's deadline, on the process's clock (wanted) and in virtual time (at). Both are
-	// valid only while the timer is set (asked).
+	// wanted is the deadline on the process's clock, and at is the same deadline in virtual time.
+	// Both are valid only while the timer is set.
 	wanted, at env.Time
 	// next is the virtual time at which the timer is checked next. If no check is scheduled, next is
 	// in the past.

@@ -14,9 +14,10 @@ type Config struct {
 	Disk disk.Speed
 	// Client: the host is a client. Its connections deliver messages in order until they break.
 	Client bool
-	// On average one in LateIn calls of Flush is late, by at most LateMax; 0 means none. A Flush
-	// that is not late runs without any delay, after the events that are already due.
-	LateIn  int64
+	// LateIn makes some calls of Flush late: on average, one of every LateIn calls. 0 means none. A
+	// Flush that is not late runs without any delay, after the events that are already due.
+	LateIn int64
+	// LateMax is the longest delay of a late Flush, unless the host is slow; see Host.Slow.
 	LateMax env.Time
 }
 
@@ -57,8 +58,8 @@ type Place struct {
 	Random *prng.Stream
 }
 
-// MoveTo changes the address of a node's host, which must be down. A host that had this address
-// before cannot be reached until it moves too.
+// MoveTo changes the address of a node's host, which must be down. If another host has the new
+// address, that other host cannot be reached until it moves too.
 func (h *Host) MoveTo(address env.Endpoint) {
 	if h.Up() {
 		panic("world: a host may move only while it is down")

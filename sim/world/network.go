@@ -19,8 +19,8 @@ type network struct {
 	watcher NetworkWatcher
 	links   *netsim.Network
 	// live holds the connections that their client considers open, by client name and node address.
-	// named holds those that their node considers open, by connection name, such as c1#7.
-	live  map[pair]*connection
+	live map[pair]*connection
+	// named holds the connections that their node considers open, by connection name, such as c1#7.
 	named map[env.Endpoint]*connection
 	made  uint64
 	// sent is the number of the last message that was sent.

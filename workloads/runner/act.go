@@ -109,9 +109,10 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 }
 
 const (
-	// Of the operations that change the cluster's state, one in giveUpOneIn is cancelled after a
-	// random time below longestWish, unless it has ended by then.
+	// giveUpOneIn says how often a client cancels an operation that changes the cluster's state:
+	// one of every giveUpOneIn, unless the operation has already ended.
 	giveUpOneIn = 16
+	// longestWish bounds the random time after which the client cancels.
 	longestWish = 2 * env.Second
 )
 

@@ -15,14 +15,16 @@ type MemberConfig struct {
 	Log Log
 	// Options of the consumer. With AutoCommit the consumer commits by itself.
 	Options core.ConsumerOptions
-	// Max is the most records that a poll returns. Work is how long the member takes to process
-	// them. Every StallEvery-th poll takes Stall instead, to simulate a stuck consumer (0: never).
-	// From the time Until on, processing takes no time.
-	Max        int
-	Work       env.Time
+	// Max is the most records that a poll returns.
+	Max int
+	// Work is how long the member takes to process the records of a poll.
+	Work env.Time
+	// StallEvery simulates a stuck consumer: every StallEvery-th poll takes the time Stall instead
+	// of Work. 0 means never.
 	StallEvery int
 	Stall      env.Time
-	Until      histories.Time
+	// Until is the time from which processing takes no time, and the member no longer fails.
+	Until histories.Time
 	// If AutoCommit is off, the member commits at every CommitEvery-th poll.
 	CommitEvery int
 	// FailEvery simulates application errors: at every FailEvery-th poll (0: never), the member
@@ -60,9 +62,9 @@ type Member struct {
 	// generation are ignored.
 	life  int
 	polls int
-	// record writes the member's events to the history. spells holds the member's progress in each
-	// partition that it owns now. Start resets both.
+	// record writes the member's events to the history. Start resets it.
 	record *histories.Member
+	// spells holds the member's progress in each partition that it owns now. Start resets it.
 	spells map[core.TopicPartition]*spell
 	// open is the set of offset commits in flight, identified by their process ids in the history.
 	open map[histories.Process]bool
@@ -75,9 +77,9 @@ type Member struct {
 type spell struct {
 	of     core.TopicPartition
 	record *histories.Spell
-	// Offsets in the partition. The member has received all records below next, and processed all
-	// below done. committed is the highest offset of a successful commit, or else the offset at
-	// which the member began to read.
+	// next is the offset after the last record that the member has received. done is the offset
+	// after the last record that it has processed. committed is the highest offset of a successful
+	// commit, or else the offset at which the member began to read.
 	next, done, committed api.Offset
 }
 

@@ -63,9 +63,9 @@ type Runner struct {
 // new process id.
 type slot struct {
 	process histories.Process
-	// acted is set while the slot has a process id in the history, which makes slot.process and
-	// slot.stood valid. Otherwise the next operation allocates a new id. busy is set while an
-	// operation is in flight.
+	// acted: the slot has a process id in the history, and the fields process and stood are valid.
+	// If acted is false, the next operation allocates a new id.
+	// busy: an operation is in flight.
 	acted, busy bool
 	// stood[p] is the offset after the last record that the process received from partition p.
 	stood map[place]api.Offset
