@@ -76,12 +76,13 @@ const (
 	Fault
 	// Leader: a node became the leader of a raft group.
 	Leader
-	// Assigned: a member of a consumer group starts to read a partition. Processed: the member has
-	// processed its records up to an offset. Revoked: the member has stopped reading and gives the
-	// partition up. Lost: the partition was taken from the member.
+	// Assigned: a member of a consumer group starts to read a partition.
 	Assigned
+	// Processed: a member has processed a partition's records up to an offset.
 	Processed
+	// Revoked: a member has stopped reading a partition, and gives it up.
 	Revoked
+	// Lost: a partition was taken from a member.
 	Lost
 	// Retention: the broker may delete old records of a topic by itself, at any time of the run.
 	Retention
@@ -142,11 +143,11 @@ type Call struct {
 	// Times are the time stamps of the values, or nil if they are not known.
 	Times []int64
 	Acks  api.Acks
-	// Producer and Epoch identify an idempotent producer. Producer 0 means that there is none.
-	// Sequence is the sequence of the first record of a Produce. If an InitProducer names a
-	// Producer, it asks for that producer's next epoch.
+	// Producer and Epoch identify an idempotent producer. Producer 0 means that there is none. An
+	// InitProducer that names a Producer asks for that producer's next epoch.
 	Producer api.ProducerID
 	Epoch    api.Epoch
+	// Sequence is the sequence number of the first record of a Produce.
 	Sequence api.Sequence
 	// Offset is where a Fetch begins. DeleteRecords deletes the records below it.
 	Offset api.Offset
@@ -217,12 +218,13 @@ type Note struct {
 	Partition api.Partition
 	Term      api.Term
 	Node      api.NodeID
-	// Group and Member are set for Assigned, Processed, Revoked and Lost. For Assigned, Offset is
-	// where the member begins to read. Committed says that the group had committed this offset. For
-	// Processed, Offset is one past the last processed record.
-	Group     string
-	Member    uint64
-	Offset    api.Offset
+	// Group and Member are set for Assigned, Processed, Revoked and Lost.
+	Group  string
+	Member uint64
+	// Offset is where the member begins to read (Assigned), or one past the last processed record
+	// (Processed).
+	Offset api.Offset
+	// Committed is true if an Assigned member begins at the group's committed offset.
 	Committed bool
 }
 

@@ -28,11 +28,12 @@ type jepsen struct {
 	events []Event
 	moment
 	clients map[Process]*jepsenClient
-	// spares counts the extra processes that the translation creates. last is the highest process
-	// number seen in the input so far. To avoid clashes, extra processes get the temporary numbers
-	// -2, -3 and so on; at the end, history() renumbers them from last+1.
+	// spares counts the extra processes that the translation creates. They get the temporary
+	// numbers -2, -3 and so on, which cannot clash with the input. At the end, history() renumbers
+	// them from j.last+1.
 	spares Process
-	last   Process
+	// last is the highest process number seen in the input so far.
+	last Process
 }
 
 // jepsenClient is a process of Jepsen, which has a producer and a consumer.
@@ -41,10 +42,11 @@ type jepsenClient struct {
 	// lanes[i] is the process number under which the i-th send or poll within each of the client's
 	// operations is recorded.
 	lanes []Process
-	// busy: the client has an operation under way. since is the moment when the operation began.
-	// sends has a call for each record that the operation sends.
-	busy  bool
+	// busy: the client has an operation under way.
+	busy bool
+	// since is the moment when that operation began.
 	since moment
+	// sends holds one Call for each record that the operation sends.
 	sends []*Call
 	// sequences[p] is the number of records sent to partition p, without those that failed.
 	sequences map[api.Partition]api.Sequence

@@ -26,9 +26,9 @@ type poll struct {
 }
 
 // take parses the result of one Jepsen :poll, {key [[offset value] ...]}, and adds it to polls, the
-// earlier results of the same operation. Results for the same partition are merged, because each
-// continues where the previous one ended. They are not merged if the client used :subscribe,
-// because a rebalance may have moved the partition in between.
+// earlier results of the same operation. If the client used :assign, results for the same partition
+// are merged, because each continues where the previous one ended. If it used :subscribe, they stay
+// separate, because a rebalance may have moved the partition in between.
 func (c *consumer) take(polls []poll, answer edn.Form) ([]poll, error) {
 	before := len(polls)
 	if c.subscribed {

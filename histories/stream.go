@@ -25,8 +25,8 @@ type Reader struct {
 	rules   rules
 	// plain is scratch space for the fast-path line parser, reused to avoid allocations.
 	plain plainFields
-	// The map unknown has the names of the unknown fields found so far, but at most
-	// textfile.MaxUnknown names.
+	// unknown collects the names of fields that the format does not define, up to
+	// textfile.MaxUnknown of them.
 	unknown map[string]bool
 }
 

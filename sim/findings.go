@@ -21,9 +21,9 @@ type Finding struct {
 	Proof []histories.Index
 }
 
-// Findings returns the earliest finding of each kind (Name). The run's failure is named after the
-// first element. The oracle's violation comes first, unless the checker's first anomaly happened
-// before it. In that case the violation is often only a consequence, and comes last.
+// Findings returns the earliest finding of each kind (Name). The first element gives the run's
+// failure its name. The oracle's violation comes last if the checker's first anomaly happened
+// before it, because the violation is then often only a consequence. Otherwise it comes first.
 func (r *Result) Findings() []Finding {
 	all := r.anomalies()
 	v := r.Violation

@@ -60,9 +60,10 @@ type run struct {
 	adversary   *adversary.Adversary
 	nemesis     *nemesis.Nemesis
 	convergence *convergence.Check
-	// election is the trace event with which a node last became a leader, and elected is that node.
+	// election is the latest trace event in which a node became a leader.
 	election trace.Event
-	elected  env.Endpoint
+	// elected is the node that reported that event.
+	elected env.Endpoint
 }
 
 // Run runs a plan to its end or to the first failure.

@@ -39,8 +39,9 @@ func (l *largeLines) check(r *release) {
 	}
 }
 
-// Large records do not keep a node from going back while the cluster's level is low. Once they are
-// written directly, the first release refuses the journal, says why, and changes no segment.
+// While the cluster level is low, a node that has stored large records can still be downgraded.
+// After the level rises, large records are written directly to segments. The first release then
+// refuses the journal, says why, and changes no segment.
 func TestDirectWrites(t *testing.T) {
 	first, today := releases(t)
 	c := newCluster(t, first, setup{})

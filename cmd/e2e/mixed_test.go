@@ -9,9 +9,10 @@ import (
 	"testing"
 )
 
-// One node runs another release than the two others, so whatever it gets comes from the other
-// release. It repairs a lost segment, and copies a log whose start it has missed. There are enough
-// partitions for today's nodes to let idle ones quiesce.
+// One node runs a different release from the other two, so all data that it receives crosses
+// releases. That node repairs a lost segment. Later it falls behind the log start, and copies the
+// log. The cluster has enough partitions for nodes of the current release to make idle ones
+// quiescent.
 func TestRepairAndCopyBetweenReleases(t *testing.T) {
 	first, today := releases(t)
 	for _, pair := range [][2]*release{{first, today}, {today, first}} {
@@ -25,7 +26,8 @@ func TestRepairAndCopyBetweenReleases(t *testing.T) {
 			}
 			n := c.nodes[0]
 
-			// Deleting records makes a checkpoint, so the journal no longer has the lost entries.
+			// Deleting records forces a checkpoint. So the node cannot rebuild the segment that is
+			// removed below from its journal.
 			c.fillSegments(others, 4)
 			c.dropRecords(others, 1, 3, n)
 			n.process.end(syscall.SIGKILL)

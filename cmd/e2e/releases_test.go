@@ -77,8 +77,8 @@ func releases(t *testing.T) (first, today *release) {
 	return first, today
 }
 
-// build compiles a release's two binaries, ./cmd/reprise and ./worker. The source and workers
-// arguments are the directories that these two paths are relative to.
+// build compiles a release's two binaries: ./cmd/reprise in the folder given as source, and
+// ./worker in the folder given as workers.
 func build(name, source, workers string) (*release, error) {
 	r := &release{name: name, source: source}
 	for _, b := range []struct {

@@ -111,9 +111,10 @@ func (c *cluster) refusesOld(first, today *release) {
 type lineUsers struct {
 	c        *cluster
 	releases []*release
-	// written: all lines in the topic. read: how many of them the consumer group has read.
+	// written holds all lines in the topic.
 	written []string
-	read    int
+	// read counts the lines that the consumer group has read.
+	read int
 }
 
 // use appends one line with each release. Then each release reads all lines. Each release also

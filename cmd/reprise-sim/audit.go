@@ -139,8 +139,8 @@ func (a *auditor) stage(ctx context.Context, first, seeds uint64, end time.Time)
 	return a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countScenario(t, o) })
 }
 
-// patience multiplies the number of attempts that tryWithoutFaults makes for a kind of fault, as
-// long as no fault of that kind has shown an effect.
+// patience gives a kind of fault more tries: while no fault of the kind has shown an effect,
+// tryWithoutFaults goes on for up to patience*samples rounds instead of samples.
 const patience = 4
 
 // tryWithoutFaults removes one fault from a plan and runs the plan again, to see whether the fault

@@ -41,8 +41,8 @@ func diffBuilds(cmd *cobra.Command, file, other string) error {
 }
 
 // compareBuilds runs a plan on this build and on another one, and prints the first event that
-// differs. The parameter other is the path of a reprise-sim, or a commit of the repository in this
-// folder.
+// differs. The last argument names the other build: the path of a reprise-sim binary, or a commit
+// of the git repository in the working directory.
 func compareBuilds(ctx context.Context, out io.Writer, p *plan.Plan, other string) (same bool, err error) {
 	folder, err := os.MkdirTemp("", "reprise-diff-")
 	if err != nil {

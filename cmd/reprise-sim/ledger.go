@@ -28,10 +28,10 @@ type ledger struct {
 type entry struct {
 	knob
 	planned, fired int
-	// seeds lists the seeds in whose runs this fault, operation or setting occurred, except failed
-	// runs. tried counts the reruns with one occurrence removed, and effective counts those that
-	// differed from the original run.
-	seeds            []uint64
+	// seeds lists the seeds whose runs had this fault, operation or setting, and did not fail.
+	seeds []uint64
+	// tried counts the reruns with one occurrence removed.
+	// effective counts the reruns that differed from the original run.
 	tried, effective int
 }
 

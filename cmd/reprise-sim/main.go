@@ -35,7 +35,7 @@ what the clients saw and what the nodes did.
 	return root
 }
 
-// files returns a check that a command has 1 to N arguments, where N is the parameter most.
+// files returns a check that a command has at least one argument, and no more than the given limit.
 func files(most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 || len(args) > most {

@@ -22,11 +22,11 @@ type outcome struct {
 	// sim.Result.Findings.
 	Anomalies []string `json:"anomalies"`
 	// Violation is the first broken invariant that an oracle found inside the nodes, if any.
-	// Witness is a description of Anomalies[0] for the user.
 	Violation *oracle.Violation `json:"violation,omitempty"`
-	Witness   string            `json:"witness,omitempty"`
-	Reasons   []string          `json:"reasons,omitempty"`
-	Trace     string            `json:"trace"`
+	// Witness describes Anomalies[0] for the user.
+	Witness string   `json:"witness,omitempty"`
+	Reasons []string `json:"reasons,omitempty"`
+	Trace   string   `json:"trace"`
 	// Received is the digest of the messages that nodes and clients received, if requested.
 	Received  string         `json:"received,omitempty"`
 	Ops       int            `json:"ops"`

@@ -24,10 +24,10 @@ type pool struct {
 	// twice: each task runs in two processes, whose traces must be equal.
 	twice bool
 	jobs  int
-	// The pool runs tasks from this channel until it is closed. The callback below receives each
-	// finished task and its outcome, and is never called concurrently.
+	// tasks supplies the tasks to run, until it is closed.
 	tasks chan task
-	took  func(task, *outcome)
+	// took is called with each finished task and its outcome, never concurrently.
+	took func(task, *outcome)
 }
 
 // run runs tasks on p.jobs workers until p.tasks is closed or ctx is done.
@@ -192,8 +192,8 @@ func (c *child) end() {
 	_ = c.cmd.Wait()
 }
 
-// tail keeps the first tailBytes (despite its name, not the last) that a child process writes to
-// stderr, because a panic prints its cause first.
+// tail keeps the start of a child process's stderr, up to tailBytes. The start matters more than
+// the end, because a panic prints its cause first.
 type tail struct {
 	lock sync.Mutex
 	kept bytes.Buffer

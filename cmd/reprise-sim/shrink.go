@@ -255,8 +255,8 @@ func (r *reducer) report(p *plan.Plan, out string, asJSON bool) error {
 }
 
 // keep saves the plan as a regression test. It records which faults fired and which rare code paths
-// (marks) were taken, so that the test can require them again. Marks that occur even without any
-// faults and operations say nothing about the bug, so a second run finds them and they are dropped.
+// (marks) were taken, so that the test can require them again. It also runs the plan without faults
+// and operations, and leaves out the marks of that run, because they say nothing about the bug.
 func (r *reducer) keep(p *plan.Plan, name string) error {
 	failed, err := r.play(p)
 	if err != nil {

@@ -103,8 +103,8 @@ type failures struct {
 	seen  map[string]*sameName
 }
 
-// sameName describes all failures with the same name. quickest is the failure that came soonest
-// after the start of its run.
+// sameName sums up the failed runs whose first problem has the same name. Its field quickest is the
+// run that failed earliest in virtual time.
 type sameName struct {
 	count    int
 	quickest failure

@@ -156,8 +156,8 @@ func (b *bench) measureAll(ctx context.Context) error {
 }
 
 // compare prints how fast this machine syncs and replicates data without a broker, and what
-// fraction of that rate the broker reached. The parameters are the broker's records per second and
-// its records per batch.
+// fraction of that rate the broker reached. The argument best is the broker's rate in records per
+// second, and perBatch is its number of records per batch.
 func (b *bench) compare(best, perBatch float64) error {
 	folder, err := osenv.OpenFolder(filepath.Join(b.cluster.Data(), "bare"))
 	if err != nil {

@@ -141,8 +141,9 @@ func isSettled(p *api.PartitionInfo) bool {
 	return p != nil
 }
 
-// wait polls the cluster's metadata until done returns true, ctx ends, or a request fails with a
-// permanent error. late says what is still pending, for the error message when ctx ends.
+// wait polls the cluster's metadata until done() returns true, ctx ends, or a request fails with a
+// permanent error. If ctx ends, the error quotes the argument late, which describes the unfinished
+// change.
 func (t *target) wait(ctx context.Context, cl *client.Client, late string, done func(*api.MetadataResponse, *api.PartitionInfo) bool) error {
 	var topics []string
 	if t.topic != "" {

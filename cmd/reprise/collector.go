@@ -14,12 +14,13 @@ const (
 	mostGCPercent  = 100
 )
 
-// paceCollector makes a collection come after about spareBytes of records have become garbage; see
-// gcPercent. It works until ctx ends, and does nothing if the operator has tuned the collector.
+// paceCollector adjusts GOGC so that a garbage collection starts after about spareBytes of records
+// have become garbage; see gcPercent. It keeps adjusting until ctx ends. It does nothing if the
+// operator has set GOGC or GOMEMLIMIT.
 //
-// By default Go lets the heap double, because a collection usually costs as much as the heap is
-// large. Under load most of a node's heap is records. They have no pointers, so they cost the
-// collector nothing, and doubling them only wastes memory.
+// By default Go lets the heap double, because the cost of a collection usually grows with the heap.
+// But under load most of a node's heap is records. Records have no pointers, so they cost the
+// collector nothing, and doubling the heap for them only wastes memory.
 func paceCollector(ctx context.Context, spareBytes int) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -31,10 +32,11 @@ func paceCollector(ctx context.Context, spareBytes int) {
 	})
 }
 
-// gcPercent returns by how much the heap may grow until the next collection, within the bounds
-// above. Memory without pointers may grow by its own size, but by spare/4 at least and by spare at
-// most. Memory that a collection must scan may grow by half, so collections take a bounded share of
-// the CPU however many partitions there are.
+// gcPercent returns the percentage by which the heap may grow until the next collection, from
+// leastGCPercent to mostGCPercent. The allowed growth is the sum of two parts:
+//   - The size of the memory without pointers (live-scanned), clamped to spare/4..spare.
+//   - Half of the memory that a collection must scan. This part keeps the collector's share of the
+//     CPU bounded, however many partitions there are.
 func gcPercent(live, scanned, spare uint64) int {
 	records := live - min(live, scanned)
 	growth := min(max(records, spare/4), spare) + scanned/2

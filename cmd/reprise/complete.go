@@ -70,9 +70,9 @@ func addCompletions(cmd *cobra.Command) {
 	}
 }
 
-// complete returns a shell completion function that offers names fetched from the cluster. The
-// second parameter is the maximum number of arguments to complete, or 0 for no limit. It prints no
-// errors, because the user is still typing.
+// complete returns a shell completion function that offers names fetched from the cluster. If
+// most > 0, the function offers nothing once the command has that many arguments. The function
+// prints no errors, because the user is still typing.
 func complete(names listNames, most int) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
 		c, err := connectionOf(cmd)

@@ -22,8 +22,8 @@ import (
 type connection struct {
 	bootstrap []string
 	timeout   time.Duration
-	// attempt limits each try of a command that tries again and again, such as consume. 0 means the
-	// same limit as timeout.
+	// attempt is the time limit for one try in a command that keeps retrying, such as consume. If
+	// it is 0, c.timeout is the limit.
 	attempt  time.Duration
 	security security
 	// says returns where to write messages to the user. If says is nil, there are no messages.

@@ -77,9 +77,9 @@ func defaultPort() int {
 	return port
 }
 
-// startCluster starts a cluster in this process with the settings of real nodes. The nodes use free
-// ports from the given port on; 0 means any free ports. Their data goes into a new folder inside
-// the given folder.
+// startCluster starts a cluster in this process with the settings of real nodes. The nodes take
+// free ports, counting up from port; if port is 0, they take any free ports. Their data goes into a
+// new folder inside the given folder.
 func startCluster(nodes int, log *slog.Logger, below string, port int) (*embed.Cluster, error) {
 	if nodes == 0 { // embed.Start would use its default instead of refusing 0
 		return nil, cli.Usagef("--nodes: %v: 0", embed.ErrNodes)

@@ -74,23 +74,25 @@ type groupMemberView struct {
 	Client   string   `json:"client"`
 	Epoch    uint64   `json:"epoch"`
 	Topics   []string `json:"topics"`
-	// Partitions lists what the member owns, such as "orders/3". Giving lists what it has to give
-	// up.
+	// Partitions lists the partitions that the member owns, such as "orders/3".
 	Partitions []string `json:"partitions"`
-	Giving     []string `json:"giving,omitempty"`
+	// Giving lists the partitions that the member has to give up.
+	Giving []string `json:"giving,omitempty"`
 }
 
 // groupOffsetView is a partition with a committed offset or an owner.
 type groupOffsetView struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	// Offset is null if the group has committed none. End is null if the leader does not answer or
-	// the topic is deleted. Lag counts the existing records that the group has yet to read. Lag is
-	// null if the leader does not answer, or if nothing is committed and the members' reset policy
-	// (earliest or latest) decides where the group starts.
+	// Offset is the group's committed offset, or null if there is none.
 	Offset *int64 `json:"offset"`
-	End    *int64 `json:"end"`
-	Lag    *int64 `json:"lag"`
+	// End is the end offset. It is null if the leader does not answer, the topic is deleted, or the
+	// user may not describe the topic.
+	End *int64 `json:"end"`
+	// Lag counts the existing records that the group has yet to read. It is 0 for a deleted topic.
+	// Otherwise it is null if End is null, or if nothing is committed and the members' reset policy
+	// (earliest or latest) decides where the group starts.
+	Lag *int64 `json:"lag"`
 	// Member is the partition's owner, 0 for none.
 	Member uint64 `json:"member"`
 

@@ -24,10 +24,10 @@ type resetFlags struct {
 	toTime               string
 	execute, asJSON      bool
 
-	// what: the name of the flag that sets the new offsets, such as to-time. at: the value of
-	// --to-time in milliseconds.
+	// The field what names the flag that chooses the new offsets, such as "to-time".
 	what string
-	at   int64
+	// The field at is the value of --to-time, in milliseconds.
+	at int64
 }
 
 func newGroupReset() *cobra.Command {

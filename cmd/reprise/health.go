@@ -26,17 +26,19 @@ const (
 // serves reports whether a raft group in this state has a leader.
 func (h health) serves() bool { return h == healthy || h == degraded }
 
-// nodeReports holds the status that each queried node reported. heard has every report. The maps
-// nodes and groups leave out nodes whose cluster id differs from the field cluster.
+// nodeReports holds the status that each queried node reported.
 type nodeReports struct {
-	heard   []*nodeReport
+	// heard holds every report, also those from nodes of other clusters.
+	heard []*nodeReport
+	// cluster is the id of the cluster whose status is shown.
 	cluster string
-	nodes   map[uint64]*nodeReport
-	groups  map[uint64]map[uint64]*api.GroupStatus // by node and group
+	// The two maps hold only the reports of nodes that belong to the cluster above.
+	nodes  map[uint64]*nodeReport
+	groups map[uint64]map[uint64]*api.GroupStatus // by node and group
 }
 
-// viewCluster builds the cluster's status from the nodes' reports. passing is true if the status is
-// probably transient, as during an election.
+// viewCluster builds the cluster's status from the nodes' reports. The second result is true if the
+// status is probably transient, as during an election.
 func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	m, confirmed := chooseMetadata(heard)
 	w := gather(heard, m.ClusterId)
@@ -123,7 +125,7 @@ func (w *nodeReports) at(address string) *nodeReport {
 // quorum is the state of a raft group's voters.
 type quorum struct {
 	leader uint64 // the leader's node id, or 0 if there is no leader
-	// voters counts all voters. answer counts the voters that answer.
+	// voters is the number of voters, and answer is the number of those that answered.
 	voters, answer int
 	majority       bool
 	// whole: none of the answering voters is still copying its log from another node.
@@ -285,12 +287,13 @@ func (w *nodeReports) strangers(m *api.MetadataResponse) []strangerView {
 	return list
 }
 
-// viewPartition describes a partition. soon is true if its state may change in a moment, for
-// example during an election.
+// viewPartition describes a partition. The second result is true if the partition's state may
+// change in a moment, for example during an election.
 //
-// If the leader answers but a majority of the replicas does not, either the leader is isolated and
-// will step down, or only this command cannot reach the others. viewPartition assumes the latter,
-// and shows the leader, if a quorum read of the metadata succeeded (confirmed).
+// The leader may answer while a majority of the replicas does not. Then either the leader is
+// isolated and will step down, or only this command cannot reach the others. The argument confirmed
+// decides: if a quorum read of the metadata succeeded, viewPartition shows the leader. Otherwise it
+// shows none.
 func (w *nodeReports) viewPartition(topic string, p *api.PartitionInfo, confirmed bool) (v partitionView, soon bool) {
 	nodeOf := make(map[uint64]uint64)
 	for _, r := range p.Replicas {

@@ -94,8 +94,8 @@ func awaitRoom(ctx context.Context, cfg server.Config, rest *pauses) bool {
 	}
 }
 
-// runNodeOnce starts the node, and runs it until it fails or ctx ends. After a failure, belongs
-// reports whether the node had become a member of a cluster.
+// runNodeOnce starts the node, and runs it until it fails or ctx ends. After a failure, the first
+// result reports whether the node had become a member of a cluster.
 func runNodeOnce(ctx context.Context, cfg server.Config, m *server.Monitor) (belongs bool, err error) {
 	s, err := server.Start(cfg)
 	if err != nil {

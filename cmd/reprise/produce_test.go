@@ -102,8 +102,9 @@ func TestProduceIsStopped(t *testing.T) {
 	fmt.Fprintln(lines, "one")
 	awaitEnd(t, cl, 1)
 	c.Node(1).Unplug()
-	// A write to the pipe blocks until the command reads it. The command reads the unfinished line
-	// "begun" only after it has accepted "two" for sending, so the interrupt finds "two" in flight.
+	// A write to the pipe blocks until the command reads it. The command reads the third write, an
+	// unfinished line, only after it has accepted "two" for sending. So "two" is in flight at the
+	// interrupt.
 	for _, line := range []string{"two\n", "three\n", "begun"} {
 		io.WriteString(lines, line)
 	}

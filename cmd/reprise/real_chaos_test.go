@@ -57,9 +57,10 @@ type chaos struct {
 	load      *load
 	topic     string
 	begun     time.Time
-	// what: a description of the current fault. led: the partitions whose leader the fault hit.
+	// The field what describes the current fault.
 	what string
-	led  []int
+	// led lists the partitions whose leader the current fault hit.
+	led []int
 }
 
 // measure injects a fault and waits for the recovery. Then it logs how long partitions were without

@@ -63,9 +63,10 @@ type groupRun struct {
 	topicID    uint64
 	partitions int
 	folder     string
-	// members holds the running member processes; the lives slice holds all that were ever started.
+	// members holds the running member processes.
 	members []*life
-	lives   []*life
+	// lives holds every member process that was ever started.
+	lives []*life
 	// onlooker repeatedly reads the committed offsets.
 	onlooker    *client.Client
 	stopLooking func()

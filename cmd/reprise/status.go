@@ -17,11 +17,12 @@ import (
 // clusterView is the output of 'cluster status'. Its JSON is for scripts.
 type clusterView struct {
 	Cluster string `json:"cluster"`
-	// State sums up the health of the nodes, the meta group and the partitions: the worst counts.
-	// Problems lists what is wrong. Works describes what the cluster can still do.
-	State    health   `json:"state"`
+	// State is the worst health found among the nodes, the meta group and the partitions.
+	State health `json:"state"`
+	// Problems lists what is wrong.
 	Problems []string `json:"problems"`
-	Works    string   `json:"works"`
+	// Works describes what the cluster can still do.
+	Works string `json:"works"`
 	// Level is the cluster's feature level, like Kafka's metadata.version. Nodes write only what
 	// this level allows, so that nodes of an older release can read it.
 	Level      uint64          `json:"level"`
@@ -51,9 +52,10 @@ type nodeView struct {
 	Address string `json:"address"`
 	// Meta is the node's role in the meta group: leader, voter or learner.
 	Meta string `json:"meta"`
-	// Answers: the node has reported the fields below. Otherwise Error says why not.
-	Answers bool   `json:"answers"`
-	Error   string `json:"error,omitempty"`
+	// Answers is true if the node answered, and so has reported the fields after Error.
+	Answers bool `json:"answers"`
+	// Error says why the node did not answer.
+	Error string `json:"error,omitempty"`
 	// AnswersAt is the address at which the node answers, if that is not Address.
 	AnswersAt string `json:"answers_at,omitempty"`
 	Version   string `json:"version,omitempty"`

@@ -42,10 +42,10 @@ func (c *connection) newSurvey() (*survey, error) {
 // nodeReport is the answer of the node at an address.
 type nodeReport struct {
 	address string
-	// The field node is what the node says about itself. If there was no answer, the field is nil, and
-	// err says why.
+	// node is the node's description of itself, or nil if it did not answer.
 	node *api.DescribeNodeResponse
-	err  *api.Error
+	// err says why the node did not answer.
+	err *api.Error
 	// known is the node's metadata, which may be out of date.
 	known *api.MetadataResponse
 	// confirmed is metadata that a majority of the meta group has confirmed, or nil.

@@ -13,7 +13,8 @@ import (
 const explainAfter = 2 * time.Second
 
 // explanation holds the cluster's state, which is fetched in the background when a command is slow.
-// view is set only if some raft group has no majority or no leader. A nil *explanation is valid.
+// Its field view is set only if some raft group has no majority or no leader. Methods may be called
+// on a nil *explanation.
 type explanation struct {
 	known chan struct{} // closed when view is set
 	view  *clusterView

@@ -37,8 +37,9 @@ type report struct {
 	out io.Writer
 	// printed is the time of the last output.
 	printed time.Time
-	// begun has the start times of the running test functions. output has what they printed.
-	begun  map[place]time.Time
+	// begun holds the start time of each running test function.
+	begun map[place]time.Time
+	// output holds what each running test function has printed.
 	output map[place]*strings.Builder
 	// How many test functions passed, and how many were skipped.
 	passed, skipped int

@@ -15,12 +15,12 @@ import (
 // MaxUnknown is the maximum number of unknown field names that are returned for a file.
 const MaxUnknown = 20
 
-// DecodeJSON reads a file with one JSON object, and returns an error if the validation callback,
-// check, rejects the object. Fields that T does not have are ignored, and their names are returned.
-// If the text has an error, the message says in which line.
+// DecodeJSON reads a file with one JSON object, and validates the object with check(). It ignores
+// fields that T does not have, and returns their names. An error in the text is reported with its
+// line number.
 //
-// If check requires a field, give the field the tag `needed:"true"`. Then the error names the field
-// when it is missing.
+// If check() requires a field, give the field the tag `needed:"true"`. Then the error names the
+// field when it is missing.
 func DecodeJSON[T any](from io.Reader, check func(*T) error) (value *T, unknown []string, err error) {
 	text, err := io.ReadAll(NewReader(from))
 	if err != nil {

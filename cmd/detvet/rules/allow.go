@@ -15,8 +15,8 @@ const allowPrefix = "//detvet:allow"
 var Allowances = &analysis.Analyzer{
 	Name: "allowances",
 	Doc:  "an allowance names a rule and gives a reason",
-	// init sets Run. Setting it here would be an initialization cycle: checkAllowances calls All,
-	// which refers to Allowances.
+	// Run is set in init() below. Setting it here would be an initialization cycle:
+	// checkAllowances calls All, which refers to Allowances.
 	Run: nil,
 }
 
