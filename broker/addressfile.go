@@ -50,7 +50,7 @@ func decodeLocation(file []byte) (latest location) {
 }
 
 // load reads the node's last address from the disk. If the configured address differs, load stores
-// that one with the next revision. It calls then() when it is done.
+// the configured one with the next revision. It calls then() when it is done.
 func (a *announcer) load(then func()) {
 	a.files.Load(addressFile, 0, 2*addressSlot, func(data []byte, err error) {
 		last := decodeLocation(data)
@@ -59,9 +59,9 @@ func (a *announcer) load(then func()) {
 		case err != nil && !errors.Is(err, env.ErrNotExist):
 			a.Fail(fmt.Errorf("read %s: %w", addressFile, err))
 		case last.at == "" && a.identity.Founded == "" && a.journal.Image(api.MetaGroup) == nil:
-			// The node has just joined, and its address may have changed since it asked to join. It
-			// has no metadata yet to check that. So it stores its current address with revision 1,
-			// which overrides the address in the join request (revision 0).
+			// The node has just joined, and may have moved since it sent the join request. Without
+			// metadata it cannot tell. So it stores its current address with revision 1, which
+			// overrides the address in the join request (revision 0).
 			a.store(1, then)
 		case last.at == "":
 			then()

@@ -9,12 +9,12 @@ import (
 // nodeClock is time as the node sees it: ticks, timers, and how long the node has been up.
 type nodeClock struct {
 	source env.Clock
-	// tick is the time between two ticks, nextTick is when the next tick is due, and ticks counts
-	// the ticks so far.
+	// tick is the time between two ticks. nextTick is when the next one is due.
 	tick, nextTick env.Time
-	ticks          uint64
-	upFor          uptimeClock
-	timers         timers.Queue
+	// ticks counts the ticks so far.
+	ticks  uint64
+	upFor  uptimeClock
+	timers timers.Queue
 }
 
 func newNodeClock(source env.Clock, tick env.Time) *nodeClock {

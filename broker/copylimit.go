@@ -26,7 +26,7 @@ type piece struct {
 // MaxCopyRate is the highest rate limit that can be set for copying segments, in bytes per second.
 const MaxCopyRate = 1 << 40
 
-// copyBurst divides the rate to give the token bucket's capacity: a fifth of a second's bytes.
+// copyBurst sets the token bucket's capacity to rate/copyBurst: the bytes of a fifth of a second.
 const copyBurst = 5
 
 // queuePiece queues a request for the given number of bytes of a segment. The callback sends the

@@ -59,9 +59,10 @@ func (d *directory) locationOf(node *meta.Node) location {
 }
 
 // isNewer reports whether the address that a node has announced is newer than its address in the
-// metadata. The caller has compared the revisions, but at cluster level 0 the metadata has none. At
-// that level the announcement wins if the metadata holds either the announced address or the one
-// that it held when the announcement arrived.
+// metadata. The caller has compared the revisions, which is enough unless the cluster level is 0.
+//
+// At level 0 the metadata has no revisions. There the announcement counts as newer until the
+// metadata changes to a third address: neither the announced one nor told.before.
 func (d *directory) isNewer(told location, node *meta.Node) bool {
 	switch {
 	case node.Revision > 0:

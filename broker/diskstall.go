@@ -11,9 +11,9 @@ import (
 type diskStall struct {
 	*self
 	local *localGroups
-	// batch is the oldest batch of the journal that waits for its sync, and ticks is how long it
-	// has waited.
+	// batch is the journal's oldest batch that is not synced yet.
 	batch uint64
+	// ticks is how long that batch has waited for its sync.
 	ticks int
 	// frozen are the raft groups that this node led and could not hand over. For them the node acts as
 	// if it were dead: no ticks and no messages. So the other replicas elect a leader.

@@ -38,10 +38,11 @@ type group struct {
 	leads bool
 	// ledSince is the tick at which the replica last became leader.
 	ledSince uint64
-	// preferred is the replica that should lead, as the meta group has decided. Leadership may move
-	// there from tick balanceAt on, or immediately if transferNow is set.
-	preferred   api.ReplicaID
-	balanceAt   uint64
+	// preferred is the replica that should lead, as the meta group has decided.
+	preferred api.ReplicaID
+	// balanceAt is the earliest tick at which leadership may move to the preferred replica.
+	balanceAt uint64
+	// transferNow lets leadership move without waiting for balanceAt.
 	transferNow bool
 	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
 	// yet.
@@ -56,9 +57,9 @@ type group struct {
 	// group until either index changes.
 	reconciled reconciledAt
 	// metaConfirmed is the last term in which this node, as the group's leader, brought its
-	// metadata up to date with a linearizable read (see confirmMeta). metaConfirming is set while
-	// that read is in flight.
-	metaConfirmed  api.Term
+	// metadata up to date with a linearizable read (see confirmMeta).
+	metaConfirmed api.Term
+	// metaConfirming is set while that read is in flight.
 	metaConfirming bool
 	// reportedConf is the log index of the last committed configuration that was reported to the meta
 	// group.
@@ -117,8 +118,8 @@ func (m *partitionMachine) age() api.Milliseconds {
 	return m.group.host.clock.uptime() + m.ageOffset
 }
 
-// noteAge syncs a follower's retention clock (the log's age) to the latest value written in the
-// log, so that the node counts on from there if it is elected. On a leader it does nothing.
+// noteAge sets ageOffset from the latest age written in the log, so that a follower counts on from
+// that age if it is elected. On a leader it does nothing.
 func (m *partitionMachine) noteAge() {
 	if !m.serves() {
 		m.ageOffset = m.state.Age() - m.group.host.clock.uptime()

@@ -15,7 +15,7 @@ import (
 // traffic counts the messages between a cluster's nodes, and the syncs and writes of their disks.
 type traffic struct{ messages, sentBytes, syncs, writtenBytes float64 }
 
-// trafficOf returns the traffic during some work, for each of the given units.
+// trafficOf runs work(), and returns the traffic that it caused, divided by units.
 func (c *cluster) trafficOf(units int, work func()) (t traffic) {
 	each := 1 / float64(units)
 	c.sent = func(_, _ env.Endpoint, m *api.Message) {
@@ -78,7 +78,7 @@ func measureGrowth(t testing.TB, size int) growth {
 			}
 		}
 	})
-	// The idle traffic of all nodes has gone on meanwhile.
+	// Subtract the idle traffic that all nodes sent during the produces.
 	share := float64(size) * float64(c.World.Agenda.Now()-begun) / float64(env.Second) / (ledByEach * inARow)
 	g.record.messages -= share * g.idle.messages
 	g.record.sentBytes -= share * g.idle.sentBytes

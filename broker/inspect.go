@@ -143,9 +143,9 @@ type ConsumerGroupView struct {
 	State      string
 	Members    int
 	Generation uint64
-	// Lag is the number of records that the group has yet to read, as far as this node knows. Unknown
-	// is the number of partitions whose lag this node does not know; see Node.lagOf.
-	Lag     uint64
+	// Lag is the number of records that the group has yet to read, as far as this node knows.
+	Lag uint64
+	// Unknown is the number of partitions whose lag this node does not know; see Node.lagOf.
 	Unknown int
 }
 
@@ -173,9 +173,9 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 	return views
 }
 
-// Meta reports whether this node knows a leader of the meta group. It also returns the cluster
-// level: the highest version of commands that the logs may contain, as far as the node knows. led
-// is false until the node has opened its own replica of the meta group.
+// Meta returns what this node knows of the meta group. The result led is true if the node has
+// opened its replica of the group, and knows a leader. The result level is the cluster level: the
+// highest version of commands that the logs may contain.
 func (n *Node) Meta() (led bool, level api.Level) {
 	return n.meta.group.replica != nil && n.observer.notices.Led(n.observer.replicaOf(n.meta.group)), n.meta.state.Level()
 }

@@ -75,9 +75,9 @@ func (k *replicaKeeper) followMeta() {
 	k.directory.dropHints()
 }
 
-// isUnwanted reports whether this node must destroy its replica of a group. It must if the meta
-// group has removed the replica, or deleted the topic. But this node's state of the meta group may
-// be old: if it does not know the replica yet, the replica stays.
+// isUnwanted reports whether this node must destroy its replica of a group, because the meta group
+// has removed the replica or deleted the topic. A replica that is newer than this node's metadata
+// stays.
 func (k *replicaKeeper) isUnwanted(g *group) bool {
 	mine := k.replicaID(g)
 	if mine == 0 {
@@ -217,8 +217,9 @@ func (k *replicaKeeper) removeLeftovers(then func()) {
 // removeGroupFolder removes a raft group's folder with all logs in it. The group must have no
 // replica on this node.
 //
-// It neither lists nor syncs groups/, because both take time for each group of the node, and a
-// deleted topic may have thousands. An empty folder that a crash brings back is a leftover.
+// It neither lists nor syncs the parent folder, groups/. The cost of both grows with the number of
+// groups, and a deleted topic may have thousands. So a crash may bring the empty folder back; then
+// removeLeftovers removes it.
 func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
 	k.files.List(name, func(logs []env.FileInfo, err error) {
 		left := 1
@@ -231,7 +232,8 @@ func (k *replicaKeeper) removeGroupFolder(name string, done func(error)) {
 				done(err)
 				return
 			}
-			// If the folder is missing already, the disk keeps that error until a Sync takes it.
+			// Remove fails if the folder is gone already, and the disk keeps that error for the
+			// next Sync of this name. The Sync below collects the error and ignores it.
 			k.files.Remove(name)
 			k.files.Sync(name, func(error) { done(nil) })
 		}

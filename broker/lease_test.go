@@ -20,9 +20,10 @@ type tenant struct {
 	token   string
 	now     *api.MembershipResponse // current membership; nil while not in the group
 	until   env.Time
-	// asked is the id of the unanswered request, or 0. at is when that request was sent.
+	// asked is the id of the unanswered request, or 0.
 	asked uint64
-	at    env.Time
+	// at is when that request was sent.
+	at env.Time
 	// away is the time until which the member sends nothing.
 	away env.Time
 }

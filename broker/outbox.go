@@ -83,8 +83,8 @@ const maxPeerBatch = 4 << 20
 type outgoingBatch struct {
 	to    api.NodeID
 	batch api.PeerBatch
-	// begun: the batch's header is filled in, and sendAll will send it. bytes is the approximate
-	// size of the batch's raft messages.
+	// begun is set once the batch's header is filled in. sendAll sends only such batches.
 	begun bool
+	// bytes is the approximate size of the batch's raft messages.
 	bytes int
 }

@@ -32,7 +32,8 @@ type quiescence struct {
 // woken up.
 type pace struct {
 	phase phase
-	// calm counts the ticks since the phase began, less retryTicks for each attempt to quiesce.
+	// calm counts the ticks since the phase began. Each attempt to quiesce subtracts retryTicks,
+	// which delays the next attempt by that long.
 	calm int
 }
 
@@ -56,16 +57,19 @@ const (
 	// announceTicks is how long a leader announces that its group quiesces. The leader sends two
 	// heartbeats in this time, so the loss of one does no harm.
 	announceTicks = 8
-	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat calls Rely
-	// again. Three intervals fit into RelyTicks, so two heartbeats may be lost.
+	// slowTicks is the time between two heartbeats of a quiescent group. Each heartbeat keeps the
+	// session between the two nodes alive for liveness.RelyTicks (see Sessions.Rely). That covers
+	// three intervals, so two heartbeats in a row may be lost.
 	slowTicks = liveness.RelyTicks * 3 / 10
 )
 
 func (g *group) wake() { g.pace = pace{} }
 
-// watch is called once a tick. A node with few replicas keeps no sessions, because their heartbeats
-// cost next to nothing. A node with frozen groups ends its sessions, so that their followers wake up
-// and elect new leaders.
+// watch turns the node's sessions on or off, and ticks them. It is called once a tick.
+//
+// Sessions are off on a node with few replicas, because the heartbeats of a few groups cost next to
+// nothing. They are also off while a hanging disk has frozen groups (see diskStall), so that the
+// followers of these groups wake up and elect new leaders.
 func (q *quiescence) watch() {
 	from := q.cfg.QuiesceFrom
 	q.sessions.Switch(from > 0 && len(q.local.order) >= from && len(q.stall.frozen) == 0)
@@ -109,8 +113,9 @@ func (q *quiescence) mayQuiesce(g *group) bool {
 	})
 }
 
-// sending notes a message of a group that goes into a batch. If the group is not awake, the batch
-// says so beside the heartbeat.
+// sending is called for each raft message that group g adds to a batch. Any message but a heartbeat
+// or a heartbeat's answer wakes the group. With a heartbeat of a group that is not awake, the batch
+// lists the group as quiescent, if there is a session with the receiver.
 func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
 	switch {
 	case !peerbatch.IsHeartbeat(m) && !peerbatch.IsHeartbeatAnswer(m):
@@ -120,15 +125,17 @@ func (q *quiescence) sending(g *group, m *raftpb.Message, out *outgoingBatch) {
 	}
 }
 
-// received notes a message for a group. Every message but a heartbeat's answer wakes the group. If
-// the batch names the group as quiescent, follow then slows it down again.
+// received is called for each raft message that arrives for group g. Any message but a heartbeat's
+// answer wakes the group. If the batch lists the group as quiescent, quiescence.follow slows it
+// down again afterwards.
 func (q *quiescence) received(g *group, m *raftpb.Message) {
 	if !peerbatch.IsHeartbeatAnswer(m) {
 		g.wake()
 	}
 }
 
-// follow lets the groups quiesce that a batch names, if its sender leads them.
+// follow handles the groups that a received batch lists as quiescent. It slows down this node's
+// follower of each, if the sender leads that group and has a session with this node.
 func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	if len(groups) == 0 || !q.sessions.Rely(sender) {
 		return
@@ -141,8 +148,9 @@ func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	}
 }
 
-// sessionEnded wakes the leaders that have a follower on a node, and the followers whose leader is
-// there. Other followers stay quiescent: their leaders still send slowly, so they would time out.
+// sessionEnded wakes the replicas here that depend on the given node: leaders with a follower on
+// it, and followers whose leader is on it. Other followers stay quiescent. If they woke up, they
+// would time out, because their leaders still send heartbeats slowly.
 func (q *quiescence) sessionEnded(node api.NodeID) {
 	for _, g := range q.local.order {
 		if g.pace.phase == awake {

@@ -25,7 +25,8 @@ func newIdleCluster(t *testing.T, seed uint64) *cluster {
 	return c
 }
 
-// heartbeatsIn counts the heartbeats of partitions, for each partition and second.
+// heartbeatsIn runs the cluster for the given seconds, and returns the number of heartbeats per
+// partition and second. Those of the meta group do not count.
 func (c *cluster) heartbeatsIn(seconds int) float64 {
 	heartbeats := 0
 	c.sent = func(_, _ env.Endpoint, m *api.Message) {
@@ -100,8 +101,9 @@ func TestIdlePartitionsQuiesceAndKeepTheirLeaders(t *testing.T) {
 	c.expectFine()
 }
 
-// The slow clocks alone would need more than ten seconds for an election. The partitions of the
-// other two nodes must keep their leaders.
+// A node fails while its partitions are quiescent. They must have new leaders within five seconds,
+// although their slow clocks alone would need more than ten. The partitions that the other two
+// nodes lead must keep their leaders.
 func TestQuiescentPartitionsFailOver(t *testing.T) {
 	victim, others := three[2], three[:2]
 	for name, fail := range map[string]func(*cluster){
@@ -139,7 +141,8 @@ func TestQuiescentPartitionsFailOver(t *testing.T) {
 	}
 }
 
-// A node is back before its sessions time out, but it leads nothing any more.
+// A node restarts so quickly that its sessions do not time out. The followers of its partitions
+// must still notice that it no longer leads, so that each partition gets a leader again.
 func TestQuiescentPartitionsNoticeAQuickRestart(t *testing.T) {
 	c := newIdleCluster(t, 2)
 	all := len(c.terms(three...))
@@ -154,8 +157,9 @@ func TestQuiescentPartitionsNoticeAQuickRestart(t *testing.T) {
 	}
 }
 
-// The followers wake up during the pause. The leader must learn of that, or they would miss its
-// heartbeats and elect another.
+// A node is paused briefly, and the followers of its partitions wake up. The node must then wake
+// its leaders, too. Otherwise their heartbeats would stay slow, and the followers would call
+// elections.
 func TestShortPauseCostsNoElection(t *testing.T) {
 	for seed := range uint64(3) {
 		c := newIdleCluster(t, seed)
@@ -177,7 +181,8 @@ func TestCutBetweenFollowersLeavesTheirGroupsAlone(t *testing.T) {
 	c.Run(10 * env.Second)
 }
 
-// One group's rare heartbeats do not keep a session alive. The nodes' own beats must.
+// A single group stays quiescent, although its heartbeats are too rare to keep a session alive. The
+// nodes must send beats of their own for that (see package liveness).
 func TestSingleQuiescentGroup(t *testing.T) {
 	c := newCluster(t, 6, three...)
 	c.prepareTopic(three...)
@@ -191,7 +196,8 @@ func TestSingleQuiescentGroup(t *testing.T) {
 	}
 }
 
-// A node of an older release knows no sessions, like one that has them turned off.
+// Groups stay awake if one of their nodes keeps no sessions. The test turns sessions off on one
+// node, which then behaves like a node of an older release.
 func TestGroupsStayAwakeForANodeWithoutSessions(t *testing.T) {
 	c := newIdleCluster(t, 3)
 	c.Hosts[three[2]].Kill()

@@ -98,11 +98,12 @@ func (r *reconciler) reconcileReplicas(g *group, p *meta.Partition) bool {
 	return settled
 }
 
-// confirmMeta reports whether this node's state of the meta group is new enough to change the
-// replicas of g. The state must not be older than the election that made this node the leader of g.
-// If confirmMeta does not know that yet, it asks the meta group and returns false.
+// confirmMeta reports whether this node's metadata is new enough to change the replicas of g. The
+// metadata must include all that was committed before this node became the leader of g. Until a
+// linearizable read of the meta group has ensured that, confirmMeta starts such a read (one at a
+// time) and returns false.
 //
-// With an older state, the leader could add back a replica that was already removed. That replica's
+// With older metadata, the leader could add back a replica that was already removed. That replica's
 // node may delete it at any time, which would lose acknowledged entries.
 func (r *reconciler) confirmMeta(g *group) bool {
 	term := g.replica.Role().Term

@@ -19,8 +19,8 @@ func (c *cluster) leads() map[uint64]int {
 	return n
 }
 
-// electAll pins a node as the leader of partitions 0 to partitions-1 of topic "t", as an
-// administrator can. Node 0 removes the pins.
+// electAll pins a node as the leader of the first partitions of topic "t", as an administrator can.
+// The argument partitions is their number. If node is 0, electAll removes the pins.
 func (c *cluster) electAll(partitions int32, node uint64) {
 	for p := range partitions {
 		c.ok(func() *api.Request {

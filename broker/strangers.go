@@ -86,8 +86,9 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 // noteCluster handles a node that is listed in --join but belongs to another cluster. It returns
 // false if that node has to be asked again.
 //
-// If this node has heard from peers in its own cluster, it only warns, because the node in --join
-// may have lost its disk and founded a new cluster.
+// If this node has heard from peers in its own cluster, noteCluster only warns: the listed node may
+// have lost its disk and founded a new cluster. Otherwise this node may be the one in the wrong
+// cluster, and may have to refuse all requests or stop with ErrWrongCluster.
 func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false

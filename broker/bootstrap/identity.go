@@ -26,9 +26,11 @@ type Identity struct {
 	// Token proves that a request comes from this node. The node chooses it at random before it
 	// asks to join.
 	Token []byte
-	// Founded (the founder's address) and SegmentBytes are set only on the node that founded the
-	// cluster. After a crash it needs them to rebuild the same initial state of the meta group.
-	Founded      string
+	// Founded is the address at which this node founded the cluster; empty if it joined. After a
+	// crash, the founder rebuilds the meta group's initial state from Founded and SegmentBytes.
+	Founded string
+	// SegmentBytes is the default segment size of the cluster that this node founded; 0 if it
+	// joined.
 	SegmentBytes uint64
 }
 

@@ -14,7 +14,7 @@ import (
 const (
 	// JoinPause is how long a node waits between two attempts to join.
 	JoinPause = 500 * env.Millisecond
-	// While a node cannot join, it writes one line to its log for every joinTold attempts.
+	// joinTold is the number of failed attempts to join between two warnings in the log.
 	joinTold = 20
 	// searchTime is how long a node looks for an existing cluster before it founds one. It applies
 	// when both Config.Init and Config.Join are set.

@@ -37,12 +37,12 @@ type Config struct {
 	// has one.
 	Init bool
 	Join []env.Endpoint
-	// SegmentBytes is the default segment size of a new cluster. Level is the highest cluster level
-	// (version of the log formats) that this node supports. A new cluster starts at that level, and
-	// a joining node reports it to the cluster.
+	// SegmentBytes is the default segment size of a new cluster.
 	SegmentBytes uint64
-	Level        api.Level
-	Journal      journal.Options
+	// Level is the highest cluster level (version of the log formats) that this node supports. A
+	// new cluster starts at that level, and a joining node reports it to the cluster.
+	Level   api.Level
+	Journal journal.Options
 }
 
 // Host is the interface through which bootstrap calls back into the starting node.
@@ -52,8 +52,8 @@ type Host interface {
 	// After calls the callback after the given delay.
 	After(wait env.Time, do func())
 	Fail(error)
-	// Opened is called with the journal once it is open. A new node gets this call before
-	// Host.Belongs, and a node that already has an identity gets it afterwards.
+	// Opened is called with the journal once it is open. On a new node, Opened is called before
+	// Belongs. On a node that already has an identity, the order is reversed.
 	Opened(*journal.Journal)
 	// Belongs is called when the disk says that the node belongs to a cluster. joined is true if
 	// the cluster has just accepted the node.

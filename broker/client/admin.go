@@ -81,8 +81,8 @@ func (c *Client) DeleteRecords(ctx context.Context, topic string, partition int3
 }
 
 // DescribeProducers lists the idempotent producers that a partition knows, the most recently used
-// first. known is the number of all producers that the partition knows. max limits the length of
-// the list: 0 means 1000, and the highest limit is 10,000. The read is linearizable.
+// first. The list has at most max entries: 0 means 1000, and the highest limit is 10,000. The
+// result known counts all producers, listed or not. The read is linearizable.
 func (c *Client) DescribeProducers(ctx context.Context, topic string, partition, max int32) (list []*api.ProducerState, known int, err error) {
 	r, err := c.do(ctx, request{
 		op: fmt.Sprintf("describe the producers of %s partition %d", topic, partition),
@@ -200,9 +200,9 @@ func (c *Client) Metadata(ctx context.Context, topics ...string) (*api.MetadataR
 	return r.Response.GetMetadata(), err
 }
 
-// MoveReplica moves a replica of a partition from one node to another. If from is 0, it only adds a
-// replica. If to is 0, it only removes one. It returns once the move is decided; Metadata shows the
-// progress.
+// MoveReplica moves a replica of a partition from one node to another. With from == 0 it only adds
+// a replica, and with to == 0 it only removes one. It returns once the move is decided; Metadata
+// shows the progress.
 func (c *Client) MoveReplica(ctx context.Context, topic string, partition int32, from, to uint64) error {
 	_, err := c.do(ctx, request{
 		op: fmt.Sprintf("move a replica of %s partition %d from node %d to node %d", topic, partition, from, to),

@@ -10,14 +10,15 @@ import (
 // room in the order of their arrival.
 type budget struct {
 	mu sync.Mutex
-	// limit is how many bytes may be in flight. A larger produce runs alone. bytes and calls count
-	// the bytes and the produces that are in flight now.
+	// limit is how many bytes may be in flight; a produce above the limit runs alone. The fields
+	// bytes and calls are the size and the number of the produces now in flight.
 	limit, bytes, calls int
 	waiting             []*claim
 	closed              bool
-	// full is called when a produce has to wait. changed is called when the number of bytes in
-	// flight changes. Its argument is the difference, which is negative when a produce ends.
-	full    func()
+	// full is called when a produce has to wait.
+	full func()
+	// changed is called with each change of the bytes in flight. The change is negative when a
+	// produce ends.
 	changed func(bytes int)
 	// idle is closed once the budget is closed and no operation is in flight.
 	idle chan struct{}

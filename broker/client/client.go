@@ -99,7 +99,7 @@ type Client struct {
 	stop    sync.Once
 
 	mu sync.Mutex
-	// spread has a partitioner for each topic. It chooses the partition of records that name none.
+	// spread has a partitioner for each topic, which chooses the partition for AnyPartition.
 	spread map[string]*partitioner
 	// The field told maps a topic name and partition to the id that the topic had when the client
 	// last returned an offset of that partition. It lets the client detect a stale offset: one that

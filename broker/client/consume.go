@@ -22,11 +22,11 @@ type FetchOptions struct {
 	Topic uint64
 	// MaxBytes bounds the answer (default 8 MiB). The first batch is returned even if it is larger.
 	MaxBytes int32
-	// MinBytes is how many bytes of records the node waits for (default 1). MaxWait limits this
-	// wait (default 0). The wait also ends early enough for the answer to arrive before the call's
-	// deadline.
+	// MinBytes is how many bytes of records the node waits for (default 1).
 	MinBytes int32
-	MaxWait  time.Duration
+	// MaxWait limits the wait for MinBytes (default 0: no wait). The wait also ends early enough
+	// for the answer to arrive before the call's deadline.
+	MaxWait time.Duration
 }
 
 // Fetched is the result of a Fetch.
@@ -93,9 +93,9 @@ type Consumer struct {
 	// id identifies the topic that the consumer's position belongs to. 0 means the current topic of
 	// that name.
 	id api.TopicID
-	// ready holds the messages that were fetched, but not yet returned by Next. ahead is the fetch
-	// of the messages after them.
-	ready   []Message
+	// ready holds the messages that were fetched, but not yet returned by Next.
+	ready []Message
+	// ahead is the prefetch of the messages that follow those in the field ready.
 	ahead   *pending
 	process *process
 	// goesOn is true if the next fetch continues right after the last message received, with no

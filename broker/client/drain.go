@@ -43,8 +43,8 @@ func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, e
 // answerTime is how long a node may take to answer before planDrain leaves it out.
 const answerTime = 2 * time.Second
 
-// planDrain picks destinations only among the nodes that answer, unless d.To lists them. A dead
-// node often has the fewest replicas and would be chosen first, but a move to it never ends.
+// planDrain plans moves to the nodes in d.To. If d.To is empty, it uses only the nodes that answer.
+// A dead node often has the fewest replicas and would be chosen first, but a move to it never ends.
 func (c *Client) planDrain(ctx context.Context, m *api.MetadataResponse, node uint64, d Drain) ([]Move, error) {
 	moves, err := core.PlanDrain(m, node, d.To)
 	if err != nil || len(moves) == 0 || len(d.To) > 0 {

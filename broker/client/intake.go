@@ -13,11 +13,11 @@ import (
 // are started together, with one call of Driver.Post and one reading of the clock.
 type intake struct {
 	driver *osenv.Driver
-	// clock is the core's clock. spare is an empty slice that startAll swaps with queue, to reuse
-	// its memory. answered counts the produces that have finished since the last startAll. Only the
-	// driver's goroutine may use these three fields.
-	clock    heldClock
-	spare    []*production
+	// clock is the core's clock. Only the driver's goroutine may use it and the next two fields.
+	clock heldClock
+	// spare is an empty slice that startAll swaps with queue, to reuse its memory.
+	spare []*production
+	// answered counts the produces that have finished since the last startAll.
 	answered int
 
 	mu sync.Mutex

@@ -22,12 +22,13 @@ type logbook struct {
 	mu sync.Mutex
 	// nodes has the nodes that could not be reached, now or earlier; at most maxOutages.
 	nodes map[env.Endpoint]*outage
-	// The field cluster tracks an outage of all nodes at once. The field silent is the time since
-	// which no node has answered any request, or zero. The field full rate-limits the warning that
-	// the produce buffer is full.
+	// cluster tracks an outage of all nodes at once.
 	cluster outage
-	silent  time.Time
-	full    reminder
+	// silent is when the first request went unanswered since the last answer from any node; zero if
+	// none did.
+	silent time.Time
+	// full rate-limits the warning that the produce buffer is full.
+	full reminder
 }
 
 // outage is a period in which a node, or the whole cluster, cannot be reached.

@@ -51,9 +51,9 @@ func valueOf(c *types.Const) string {
 // walk visits all types that a program can reach from the exported names of package client.
 type walk struct {
 	t *testing.T
-	// named has the types that have a name in package client. values has the constants that have a
-	// name there.
-	named  map[*types.TypeName]bool
+	// named has the types that have a name in package client.
+	named map[*types.TypeName]bool
+	// values has the constants that have a name in package client.
 	values map[string]bool
 	seen   map[types.Type]bool
 	// scopes has every declaration of each loaded package, by import path. The scope reached

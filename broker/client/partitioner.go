@@ -21,10 +21,10 @@ type partitioner struct {
 	partitions int32
 	// until is when the client asks again for the number of partitions.
 	until time.Time
-	// sticky is the current partition for records without a key. partitioner.left is how many more
-	// bytes go there before another partition is chosen.
+	// sticky is the current partition for records without a key.
 	sticky int32
-	left   int
+	// left is how many more bytes go to that partition before another is chosen.
+	left int
 }
 
 const (

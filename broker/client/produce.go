@@ -64,13 +64,13 @@ type production struct {
 	// chosen is set if the client picked the partition. anywhere is set if core.Client may move the
 	// records to another partition while this one is unavailable.
 	chosen, anywhere bool
-	// records is a copy of the caller's slice, because core.Client sets timestamps in it. For a
-	// single record, the array below backs the slice, which saves an allocation. bytes is the
-	// buffer space that is reserved for the records in Client.budget.
+	// records is a copy of the caller's slice, because core.Client sets timestamps in it.
 	records []Record
-	one     [1]Record
-	bytes   int
-	event   *event
+	// one is the backing array of a slice with a single record. It saves an allocation.
+	one [1]Record
+	// bytes is the buffer space that is reserved for the records in Client.budget.
+	bytes int
+	event *event
 	// ended is an optional callback that is called once with the result. It must not block.
 	ended func(Appended)
 

@@ -15,13 +15,13 @@ import (
 // ReadOptions say what Read reads. The zero value reads every partition from its first record, and
 // never ends.
 type ReadOptions struct {
-	// Set at most one of these three fields to say where to begin. From is an offset, Latest or
-	// Earliest (the first record that is not deleted). Since begins at the first record whose
-	// timestamp is at or after that time. Last begins with the given number of newest records in
-	// each partition.
-	From  int64
+	// From is where to begin: an offset, Latest or Earliest (the first record that is not deleted).
+	// Set at most one of From, Since and Last.
+	From int64
+	// Since makes Read begin at the first record whose timestamp is at or after this time.
 	Since time.Time
-	Last  int64
+	// Last makes Read begin with this many of the newest records in each partition.
+	Last int64
 	// Partitions to read. Without any, Read reads all, including those that are added later.
 	Partitions []int32
 	// UntilEnd ends the loop after the records that exist when the loop begins.

@@ -20,10 +20,10 @@ import (
 type SubscribeOptions struct {
 	// Group is the group's name.
 	Group string
-	// Topics to read. The member waits for topics that do not exist yet. Pattern is a regular
-	// expression: the member also reads all topics with a matching name. It looks for new ones every
-	// 30 s.
-	Topics  []string
+	// Topics names the topics to read. The member waits for topics that do not exist yet.
+	Topics []string
+	// Pattern is a regular expression: the member also reads all topics with a matching name. The
+	// member looks for new ones every 30 s.
 	Pattern string
 	// Instance makes the member a static one (Kafka's group.instance.id): it may restart within its
 	// session without a rebalance. If two clients use the same name, the older one's polls fail with
@@ -81,14 +81,15 @@ type Subscription struct {
 	granted *lease
 
 	mu sync.Mutex
-	// events queues the user's callbacks for the next Poll to run. The news channel is signalled
-	// when one is queued.
+	// events queues the user's callbacks for the next Poll to run.
 	events []func()
-	news   chan struct{}
+	// news is signalled when a callback is queued.
+	news chan struct{}
 	// polled holds the result of the client core's last poll until Poll returns it. If the member
 	// loses a partition meanwhile, that partition's records are removed.
 	polled polled
-	// lease is the member's lease on its partitions at the time it got the last Poll's records.
+	// lease is the lease under which the last Poll's records were received. Context returns it. It
+	// differs from the field granted if the membership has ended since.
 	lease *lease
 }
 

@@ -21,9 +21,9 @@ const maxWindow = 8 << 20
 
 type codec struct {
 	encoder *zstd.Encoder
-	// whole decodes a frame of known size into one buffer. stream decodes all other frames. They
-	// are separate because a decoder that was stopped in the middle of a stream cannot decode a
-	// whole frame next.
+	// There are two decoders: "whole" decodes a frame of known size into one buffer, and "stream"
+	// decodes all other frames. One decoder cannot do both: after it was stopped in the middle of a
+	// stream, it cannot decode a frame in one piece.
 	whole, stream *zstd.Decoder
 }
 
