@@ -15,7 +15,7 @@ import (
 // can start as high as api.FencingEpochs, hence the large multiple.
 const futureEpoch = 1000 * api.FencingEpochs
 
-// neverHad says what is wrong with a commit in epoch 0 or in futureEpoch.
+// neverHad is the remark in a failure message about a commit in epoch 0 or in futureEpoch.
 const neverHad = "the member never had that epoch"
 
 // commitment is an offset commit for one partition, as a rogueMember sends it.

@@ -30,16 +30,16 @@ type rogueMember struct {
 	left      int64
 	// coordinator is the node to ask, until a request there fails.
 	coordinator env.Endpoint
-	// instance is this member's instance name, as in Kafka's static membership; "" for none. If
-	// replaces is set, another member had the name, and this one takes its place.
+	// instance is this member's instance name, as in Kafka's static membership; "" for none.
 	instance string
+	// replaces is true if this member has taken its instance name from another member.
 	replaces bool
 	token    []byte
 	tokens   byte
-	// membership is this client's current membership in the group, nil if there is none. former
-	// holds the member ids of earlier memberships.
+	// membership is this client's current membership in the group, nil if there is none.
 	membership *ownership.Membership
-	former     []uint64
+	// former holds the member ids of this client's earlier memberships.
+	former []uint64
 	// delayed is a heartbeat that gives partitions up, held back to be sent much later.
 	delayed *api.BeatRequest
 	// commits counts the commits of the current membership. acknowledged is the sequence of the

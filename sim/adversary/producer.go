@@ -126,8 +126,8 @@ func (p *rogueProducer) init() {
 	})
 }
 
-// produce sends a batch. wrong is the reason why the partition must refuse it, or "" for a valid
-// batch.
+// produce sends a batch. The argument wrong says why the partition must refuse the batch. It is ""
+// for a valid batch.
 func (p *rogueProducer) produce(producer batch.Producer, wrong string, sequence api.Sequence) {
 	producer.Sequence = sequence
 	data, values := p.batch(producer, 1+p.draw(drawValue, 3))

@@ -13,10 +13,10 @@ import (
 // records are committed, it stops the members.
 type audit struct {
 	clients *Clients
-	// committed has the committed offset of each partition. It is valid only if known is set, which
-	// happens after all producers are done.
+	// committed has the committed offset of each partition.
 	committed []api.Offset
-	known     bool
+	// known is true once committed is valid. That happens only after all producers are done.
+	known bool
 	// lastError is the error of the last read, nil if it succeeded.
 	lastError *api.Error
 	// stopping: all records are committed, and the members are leaving.
@@ -57,8 +57,8 @@ func (a *audit) read() {
 	})
 }
 
-// recordOffsets adds the committed offsets to the history. If final is set, the topic gets no more
-// records.
+// recordOffsets adds the committed offsets to the history. The argument final is true if, when the
+// read began, the faults had ended and all producers were done.
 func (a *audit) recordOffsets(processes []histories.Process, final bool, result core.Result) {
 	run := a.clients.run
 	a.lastError = result.Err

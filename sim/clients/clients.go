@@ -129,8 +129,9 @@ func (c *Clients) exists(topic string, p api.Partition) bool {
 	return c.run.Partition(plan.Target{Topic: topic, Partition: int32(p)}) != nil
 }
 
-// Start starts the clients in All. If the plan needs them, it also starts the onlooker, which reads
-// topics that other clients delete and recreate, and the roamer, which produces to any partition.
+// Start starts the clients in c.All. If the plan needs them, it also starts two extra clients. The
+// onlooker reads topics that other clients delete and recreate. The roamer produces records that
+// may go to any partition.
 func (c *Clients) Start() {
 	for _, one := range c.All {
 		one.start()

@@ -15,8 +15,9 @@ import (
 // WentOver: a client sent requests to two clusters without a restart in between.
 const WentOver oracle.Name = "went-over"
 
-// Homes knows which cluster each client belongs to. A client belongs to the first cluster that
-// answers it with success, or that it names in a request. This lasts until the client restarts.
+// Homes knows which cluster each client belongs to. A client belongs to no cluster until it gets a
+// successful answer from one, or names one in a request. It then belongs to that cluster until the
+// client restarts.
 type Homes struct {
 	run *testbed.Run
 	// clusters maps a client's host to the cluster's id, "" if the client belongs to none yet.

@@ -26,8 +26,8 @@ func (n *Node) newAddress() env.Endpoint {
 	return env.Endpoint(fmt.Sprintf("10.0.%d.%d:9092", n.moves, n.Number))
 }
 
-// Movable returns running members of the cluster, but no more than count. The list begins with
-// first, if first is a running member.
+// Movable returns up to count running members of the cluster, whose addresses a fault may change.
+// If the node passed as first is a running member, the list begins with it.
 func (c *Cluster) Movable(first *Node, count int) []*Node {
 	var list []*Node
 	at := max(slices.Index(c.Nodes, first), 0)
@@ -59,9 +59,10 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 }
 
 // BootJoiners restarts, as an operator would, every node that may be unable to find the cluster
-// after addresses have changed. The restart gives it the current addresses to join at. This affects
-// nodes that have not joined yet, and nodes whose own address changed before they received the meta
-// group's state.
+// after addresses have changed. The restart gives the node the current addresses to join at. Two
+// kinds of nodes are restarted:
+//   - nodes that have not joined yet;
+//   - nodes whose own address has changed, and that have no state of the meta group yet.
 func (c *Cluster) BootJoiners() {
 	for _, n := range c.Nodes {
 		if !n.Host.Up() || n.removed {
@@ -107,8 +108,8 @@ type revision struct {
 	number uint64
 }
 
-// namedBy is a key of addressRevisions.named. It identifies the process that reported an address,
-// by host and start count (life), and the node that the address belongs to.
+// namedBy is a key of addressRevisions.named. The fields host and life identify the process that
+// reported an address. The field node is the owner of that address.
 type namedBy struct {
 	host env.Endpoint
 	life uint64

@@ -27,11 +27,12 @@ type decommission struct {
 	spareAdded bool
 	// blocked is the last reason why the drain could not continue.
 	blocked string
-	// asked describes the latest request. answer is the outcome of the latest one that has ended.
-	asked  string
+	// asked says in words what the latest request was, for failure messages.
+	asked string
+	// answer is the result of the latest request that has ended.
 	answer core.Result
-	// done: the node is out of the cluster. step keeps running, because a delayed join request may
-	// register the node again.
+	// done: the node is out of the cluster. The method step keeps running, because a delayed join
+	// request may register the node again.
 	done bool
 }
 
@@ -155,7 +156,7 @@ func (n *Node) Replace() {
 	}
 }
 
-// LastRetired returns the last node that has left the cluster and whose machine is destroyed, or
+// LastRetired returns the last node that has left the cluster and whose disk Retire has wiped, or
 // nil if there is none.
 func (c *Cluster) LastRetired() (last *Node) {
 	for _, d := range c.decommissions {

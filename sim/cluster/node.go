@@ -43,8 +43,9 @@ type Node struct {
 	// n.neededSpace(). It is then not a bug if the node stops with ErrNoSpace.
 	lowSpace bool
 	// retired: the node does not start again, because its disk is lost or other nodes have taken
-	// over its data. lastDisk is a copy of its disk from that moment.
-	retired  bool
+	// over its data.
+	retired bool
+	// lastDisk holds the disk's contents from just before Retire wiped it.
 	lastDisk disk.Image
 	// decommission is the removal of the node from the cluster, nil if it has not begun.
 	decommission *decommission
@@ -201,9 +202,9 @@ func (n *Node) traced(e trace.Event) {
 	}
 }
 
-// Freeze stops the node's clock. The caller must call Host.Thaw after length, which makes the clock
-// jump forward. The jump lets the node briefly exceed its rate limit for copying segments, so
-// checkCopyRate is more lenient until a second after it.
+// Freeze stops the node's clock. The caller must call Host.Thaw when the duration length has
+// passed. The clock then jumps forward, which lets the node briefly exceed its rate limit for
+// copying segments. So checkCopyRate is more lenient until a second after the jump.
 func (n *Node) Freeze(length env.Time) {
 	n.Host.Freeze()
 	n.reports.leapUntil = n.run.World.Agenda.Now() + length + env.Second

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// firstLevel is the highest cluster level that a new node supports. If the plan begins with an
-// older release, it is 0 for the initial nodes.
+// firstLevel returns the highest cluster level that a newly added node supports. The result is 0
+// for the initial nodes of a plan that begins with an older release.
 func (c *Cluster) firstLevel() api.Level {
 	if c.run.Plan.Config.Older && len(c.Nodes) < c.run.Plan.Nodes {
 		return 0
@@ -16,10 +16,10 @@ func (c *Cluster) firstLevel() api.Level {
 	return api.HighestLevel
 }
 
-// MayInstall reports whether the node may switch to the release whose highest cluster level is
-// level. An upgrade is always allowed. A downgrade is allowed only for a member, and only while
-// another node still runs an old release. That other node keeps the cluster from raising its level
-// above what the old release supports.
+// MayInstall reports whether the node may switch to a release that supports cluster levels up to
+// the given one. An upgrade is always allowed. A downgrade is allowed only for a member of the
+// cluster, and only while another node runs a release that is at least as old. That other node
+// keeps the cluster from raising its level above the given one.
 func (n *Node) MayInstall(level api.Level) bool {
 	return n.level != level && (level > n.level || n.MemberID() != 0 && n.cluster.heldDown(level, n))
 }

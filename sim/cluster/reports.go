@@ -17,8 +17,8 @@ import (
 const (
 	// NotRestored: a node reported that it had restored a file that is still damaged.
 	NotRestored oracle.Name = "not-restored"
-	// OwnDamage: a node found damage on a disk that no fault has touched. So it has written or read
-	// wrongly, and the repair would hide that.
+	// OwnDamage: a node found damage on a disk that no fault has touched. So the node itself has a
+	// bug in writing or reading, which a repair from other replicas would hide.
 	OwnDamage oracle.Name = "own-damage"
 	// CopyWentBack: a node that copies a replica's log reports fewer copied bytes than before.
 	CopyWentBack oracle.Name = "copy-went-back"

@@ -15,8 +15,8 @@ const sector = 512
 // survive while an earlier write to another is lost. The creations and removals in each folder are
 // decided in the same way.
 type Crash struct {
-	// Lose is the chance in percent that all changes are lost, and Mix the chance that only some
-	// are.
+	// Lose is the chance in percent that a file loses all its unsynced changes. Mix is the chance
+	// in percent that each change of the file is kept or lost separately.
 	Lose, Mix int64
 	// Tear is the chance in percent that a write is torn: only some of its sectors survive. It
 	// applies to files that lose some of their changes.
@@ -25,8 +25,11 @@ type Crash struct {
 
 // Loss counts the changes that a crash destroyed.
 type Loss struct {
-	// Bytes counts lost unsynced bytes. Writes counts the writes that were lost entirely, and Torn
-	// counts those lost in part. Names counts files and folders whose creation or removal was lost.
+	// These fields count:
+	//   - Bytes: the unsynced bytes that were lost;
+	//   - Writes: the writes that were lost entirely;
+	//   - Torn: the writes that were lost in part;
+	//   - Names: the files and folders whose creation or removal was lost.
 	Bytes, Writes, Torn, Names int
 }
 

@@ -181,8 +181,8 @@ func (t *tree) Platter(name string) []byte {
 	return nil
 }
 
-// SyncedParts returns the synced bytes of a file that exists, and whether its name in its folder is
-// synced too.
+// SyncedParts returns the synced bytes of a file, and whether the file's directory entry is synced
+// too. The file must exist.
 func (t *tree) SyncedParts(name string) (data []byte, named bool) {
 	f := t.files[name]
 	return f.durable, t.folders[parent(name)].durable[name] == f

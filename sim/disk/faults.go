@@ -12,14 +12,18 @@ import (
 type faults struct {
 	// damaged are the damaged sectors that have not been rewritten.
 	damaged map[sectorID]sectorDamage
-	// These four count the faults that are still to come: writes that will fail, syncs that will
-	// fail, writes to segments that will go to a wrong place, and reads of segments that will miss
-	// an earlier write.
+	// These fields count the faults that are still to come:
+	//   - failWrite: writes that will fail;
+	//   - failSync: syncs that will fail;
+	//   - misdirected: writes to segments that will go to a wrong place;
+	//   - stale: reads of segments that will miss an earlier write.
 	failWrite, failSync, misdirected, stale int
 	// failed: a write or sync has failed since the process started.
 	failed bool
-	// hadFault: a fault of any kind has happened. hadDamage: data on stable storage was damaged.
-	// hadStale: a read may have been stale, which changes no file.
+	// These fields record what has ever happened to the disk:
+	//   - hadFault: data was damaged, or a fault made a write or sync fail;
+	//   - hadDamage: data on stable storage was damaged;
+	//   - hadStale: ReadStale was called. A stale read changes no file.
 	hadFault, hadDamage, hadStale bool
 	// damages counts how often the disk was damaged.
 	damages int
@@ -356,7 +360,8 @@ func (f *file) drop(through uint64) {
 	f.reread()
 }
 
-// reread makes the process see the data on stable storage, with the unsynced changes that are left.
+// reread rebuilds the content that the process sees: the data on stable storage, plus the changes
+// that are still pending.
 func (f *file) reread() {
 	f.seen = slices.Clone(f.durable)
 	for _, c := range f.pending {

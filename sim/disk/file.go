@@ -12,9 +12,9 @@ type file struct {
 	queue
 	name   string
 	number uint64
-	// seen is the content that the process reads, and durable is the synced content. seen is
-	// durable plus the changes in pending.
-	seen    []byte
+	// seen is the content that the process reads: the synced content plus the pending changes.
+	seen []byte
+	// durable is the synced content.
 	durable []byte
 	pending []change
 	settled uint64 // the number of changes before pending[0]
@@ -86,9 +86,10 @@ func resize(image []byte, size int64) []byte {
 type folder struct {
 	queue
 	name string
-	// durable and folders hold the files and the subfolders whose directory entries survive any
-	// crash. What the running process sees is stored separately, in the disk's tree struct.
+	// durable holds the files whose directory entries survive any crash. The entries that the
+	// running process sees are stored separately, in the disk's tree struct.
 	durable map[string]*file
+	// folders holds the subfolders whose directory entries survive any crash.
 	folders map[string]*folder
 	pending []rename
 	settled uint64

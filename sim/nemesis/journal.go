@@ -92,8 +92,8 @@ type batchPlace struct {
 	from, size int64
 }
 
-// journalBatches returns the valid batches of a node's journal. It leaves out leftovers from before
-// a restart: batches whose numbers the restarted node uses anew.
+// journalBatches returns the valid batches of a node's journal. It omits a batch from before a
+// restart if the restarted node resumed numbering at or below that batch's number.
 func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []batchPlace {
 	var batches []batchPlace
 	// Each start of a node writes batches with a new, higher Salt in their headers. starts maps

@@ -43,8 +43,8 @@ func (w *network) disturb(i *injection) bool {
 	return true
 }
 
-// countCuts is called when a network partition has dropped traffic. If a client's operation is in
-// progress, it counts the active network partitions in the run's statistics, each only once.
+// countCuts is called when a network cut has dropped traffic. If a client's operation is in
+// progress, countCuts adds the active cuts to the run's statistics. Each cut counts only once.
 func (w *network) countCuts() {
 	if w.run.Pending() > 0 {
 		w.run.Counts.Cuts += len(w.uncounted)

@@ -22,8 +22,12 @@ const AccessLost oracle.Name = "access-lost"
 // to the user and its ACL were acknowledged.
 type permission struct {
 	user string
-	// Each field is set once a change was acknowledged. For the user: made (created), deleted, and
-	// changed (another password). For the ACL: allowed (created) and revoked (deleted).
+	// Each field is set once its change was acknowledged:
+	//   - made: the user was created;
+	//   - deleted: the user was deleted;
+	//   - changed: the user got another password;
+	//   - allowed: the ACL was created;
+	//   - revoked: the ACL was deleted.
 	made, deleted, changed, allowed, revoked bool
 	// uncertain: a change had an unknown outcome, so it may have happened or may still happen.
 	uncertain bool
@@ -50,9 +54,11 @@ type permissions struct {
 	created []*permission
 }
 
-// create creates a user and its ACL. If the fault's Strength is 1, create then deletes the user. If
-// it is 2, create then changes the password and deletes the ACL. Each step waits for the
-// acknowledgement of the step before.
+// create creates a user and its ACL. Further steps depend on the fault's Strength:
+//   - 1: delete the user;
+//   - 2: change the password, and delete the ACL.
+//
+// Each step waits for the acknowledgement of the step before.
 func (all *permissions) create(f *plan.Fault) bool {
 	p := &permission{user: fmt.Sprint("user", f.Number)}
 	all.created = append(all.created, p)

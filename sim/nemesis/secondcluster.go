@@ -18,9 +18,10 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// Misled: a second cluster served a client that it must not serve. It must not serve clients of the
-// first cluster, and once it knows of the first cluster, it must serve no client at all. A second
-// cluster is a one-node cluster, founded at an address that belonged to the first cluster.
+// Misled: a second cluster served a client that it must refuse. A second cluster is a one-node
+// cluster, founded at a former address of the cluster under test (the "first" cluster). It must
+// refuse the first cluster's clients. Once it has heard from the first cluster, it must refuse all
+// clients.
 const Misled oracle.Name = "misled"
 
 // secondClusters starts unrelated one-node clusters at former addresses of the cluster under test
@@ -38,7 +39,8 @@ type secondNode struct {
 	broker *broker.Node
 	// knowsFirst: a node of the first cluster has sent a message to this node.
 	knowsFirst bool
-	// heardFrom sent the first such message, which arrived at heardAt.
+	// heardFrom is the sender of the earliest such message, and heardAt is when that message
+	// arrived.
 	heardFrom env.Endpoint
 	heardAt   env.Time
 	// isolation is the id of a network cut that lasts until knowsFirst is set. The cut keeps away
@@ -82,9 +84,7 @@ func (c *secondClusters) isAt(address env.Endpoint) bool {
 	return slices.ContainsFunc(c.nodes, func(s *secondNode) bool { return s.host.Address == address })
 }
 
-// onSent checks the responses of nodes started by plan.SecondCluster faults. Such a node must not
-// serve clients of the original cluster and, once it has heard from that cluster, must serve no
-// client at all.
+// onSent checks the responses of second clusters. Misled says which clients they must refuse.
 func (c *secondClusters) onSent(from, to env.Endpoint, m *api.Message) {
 	for _, s := range c.nodes {
 		if q := m.GetRequest(); s.host.Name == to && isClient(from) && q.GetClusterId() != "" {
@@ -115,8 +115,8 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 	}
 }
 
-// onDelivered records that the receiver of a frame has heard from the original cluster. This is
-// tracked for clients, and for nodes started by plan.SecondCluster faults.
+// onDelivered notes that the receiver of a frame has heard from the first cluster. It tracks this
+// for clients, and for the nodes of second clusters.
 func (c *secondClusters) onDelivered(from, to env.Endpoint, frame []byte) {
 	for _, s := range c.nodes {
 		if s.host.Name != to || !s.broker.Serves() {

@@ -7,10 +7,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
-// bound is one value that a topic's max.message.bytes has had. index is the entry of the meta log
-// that set the value, and from is the time at which that entry was committed.
+// bound is one value that a topic's max.message.bytes has had.
 type bound struct {
-	from  env.Time
+	// from is the time at which the value was committed.
+	from env.Time
+	// index is the entry of the meta log that set the value.
 	index api.Index
 	bytes int64
 }

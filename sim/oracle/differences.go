@@ -51,8 +51,10 @@ func stateDifference(id api.GroupID, a, b labelled) string {
 	return strings.Join(shown, "; ")
 }
 
-// incidental matches what differences of one kind do not share: numbers, values, and the single
-// fields of a clock, a retention span or a remembered batch, which change together.
+// incidental matches the parts of a difference's text that do not tell its kind: numbers and
+// values. It also matches the field names within the log's clock, a retention span or a remembered
+// batch, because the fields of each change together. Without these parts, two differences of one
+// kind have the same text.
 var incidental = regexp.MustCompile(`^.*? of (the log's clock|retention span|remembered batch).*|\d+| is .*`)
 
 // oneOfEachKind returns the first difference of each kind, and at most mostDifferences.
@@ -75,7 +77,8 @@ func valueOf(list []field, name string) (string, bool) {
 }
 
 // orderDifference explains how two saved states differ although all their fields are equal: in the
-// order of the fields, or only in the encoding. The strings label x and y in the message.
+// order of the fields, or only in the encoding. In the message, the argument here is the label of
+// x, and the argument there is the label of y.
 func orderDifference(here string, x []field, there string, y []field) string {
 	for i := range min(len(x), len(y)) {
 		if x[i] != y[i] {

@@ -56,9 +56,10 @@ func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 	}
 }
 
-// checkNothingFollows checks a frame that a node appends without its data having been written
-// ahead. If other data was written ahead at its place, that must be durably gone. Otherwise the
-// frame could be followed, after a crash, by bytes that a client has chosen.
+// checkNothingFollows checks a frame that a node appends to a segment whole, and not by a direct
+// write. An earlier direct write may have put the data of a replaced entry at the same place. That
+// data must be gone from stable storage. Otherwise, after a crash, the frame could be followed by
+// bytes that a client has chosen.
 func (o *Oracle) checkNothingFollows(h *host, op disk.Operation) {
 	group, _ := segmentOf(op.Name)
 	if !h.writesAhead || h.disk.HadFault() {

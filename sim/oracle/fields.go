@@ -88,8 +88,8 @@ func (r *fieldReader) count(things string) int {
 	return n
 }
 
-// level reads the format version, and then the cluster level if the version is at least the given
-// one. Older formats imply cluster level 0.
+// level reads the format version of a saved state. From the version in the argument since on, the
+// cluster level follows, and is read too. Older formats imply cluster level 0.
 func (r *fieldReader) level(since byte) {
 	level := uint64(0)
 	if r.hasLevel = r.in.Byte() >= since; r.hasLevel {

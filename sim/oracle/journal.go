@@ -118,8 +118,11 @@ func (t *view) batches() []journal.Batch {
 
 // chain returns those of the given batches that make up the current journal. The input must be
 // sorted by batch number. A batch is skipped if the node later restarted and resumed numbering at
-// or below its number. A gap in the numbers is either a torn write, which ends the journal, or is
-// due to a recycled file, in which case the batches before the gap are obsolete.
+// or below its number.
+//
+// A gap in the numbers has one of two causes:
+//   - A write was torn. Then the journal ends at the gap.
+//   - A file was recycled. Then the batches before the gap are obsolete.
 func chain(all []journal.Batch) []journal.Batch {
 	starts := make(map[uint64]uint64) // first batch number after each node start, keyed by salt
 	for _, b := range all {
@@ -148,7 +151,7 @@ type image struct {
 	replica api.ReplicaID
 	folder  uint64
 	hard    journal.HardState
-	// earlier is the value of hard before its last update.
+	// earlier is the hard state before its last update.
 	earlier journal.HardState
 	// forgot: the last update lowered the term, or changed a vote within its term.
 	forgot     bool
@@ -157,7 +160,7 @@ type image struct {
 	// terms are the terms of the entries, and first is the index of the first entry.
 	first api.Index
 	terms []api.Term
-	// extents are those of the entries above the checkpoint that were written directly.
+	// extents has the extent of each directly written entry above the checkpoint.
 	extents []journal.Extent
 }
 

@@ -142,8 +142,9 @@ func (g *group) find(offset api.Offset) (api.Index, bool) {
 	return g.records[i].index, true
 }
 
-// readSegment checks the frames of a segment file that the oracle has not read yet. live is true if
-// the node has just written them, and false if they were found on disk at a restart.
+// readSegment checks the frames of a segment file that the oracle has not read yet. The argument
+// live is true if the node has just written the frames, and false if they were on disk at a
+// restart.
 func (l *logs) readSegment(h *host, name string, live bool) {
 	id, _ := segmentOf(name)
 	g := l.group(id)

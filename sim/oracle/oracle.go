@@ -133,12 +133,14 @@ type hosts struct {
 
 // Stats counts the oracle's checks and the leader changes. A run with few of them proves little.
 type Stats struct {
-	// Numbers of checks: Promises of raft messages that need durable state, such as votes; Acks of
-	// acknowledgements to clients; Frames of frames in segments; States of replicas' states.
+	// Promises counts the checked raft messages that need durable state, such as votes.
 	Promises int `json:"promises"`
-	Acks     int `json:"acks"`
-	Frames   int `json:"frames"`
-	States   int `json:"states"`
+	// Acks counts the checked acknowledgements to clients.
+	Acks int `json:"acks"`
+	// Frames counts the checked frames of segments.
+	Frames int `json:"frames"`
+	// States counts the checks of a replica's state in memory.
+	States int `json:"states"`
 	// Elections is the number of terms in which a group had a leader.
 	Elections int `json:"elections"`
 	// Suffixes is the number of leader changes in which the old leader had uncommitted entries.
@@ -158,13 +160,14 @@ type host struct {
 	parsed map[string]extent
 	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
-	// started is the time of the node's last start. restarted is true if its disk already had files
-	// at that time.
-	started   env.Time
+	// started is the time of the node's last start.
+	started env.Time
+	// restarted is true if the node's disk already had files at that start.
 	restarted bool
 	// installed is when the node last installed a snapshot of each group, since its last start.
 	installed map[api.GroupID]env.Time
-	// writesAhead: the node's journal takes extents, so its segments may go on after their logs.
+	// writesAhead: the node's journal has the format that allows direct writes. So a segment file
+	// may have data behind its last complete frame.
 	writesAhead bool
 }
 

@@ -38,8 +38,8 @@ type Membership struct {
 	givenIn map[int32]uint64
 	// reading are the partitions that the member reads now, according to the history.
 	reading map[int32]bool
-	// Before ownsUntil, the member's session cannot have expired. Before rebalanceUntil, its
-	// rebalance timeout cannot have passed.
+	// ownsUntil is the earliest time at which the member's session can expire. rebalanceUntil is
+	// the earliest time at which its rebalance timeout can pass.
 	ownsUntil, rebalanceUntil env.Time
 }
 

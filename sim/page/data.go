@@ -41,8 +41,9 @@ type events struct {
 	Kind  []int   `json:"kind"`
 	Host  []int   `json:"host"`
 	Peer  []int   `json:"peer"`
-	// Begun is, for the arrival of a message or the end of an operation, how many events earlier
-	// the message was sent or the operation began. It is 0 for other events, and if unknown.
+	// Begun links an arrival to the sending of its message, and the end of an operation to its
+	// beginning. It is the distance back to that earlier event, counted in events. It is 0 for
+	// other events, and if the earlier event is unknown.
 	Begun []int `json:"begun"`
 	Text  []int `json:"text"`
 	// Parts is the number of per-partition details (recording.Part) of each event. The details

@@ -92,8 +92,8 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	return moved
 }
 
-// noteOperation links the end of a client's operation to its beginning, by setting Events.Begun. e
-// is either of the two events, and n is its index in p.data.Events.
+// noteOperation links the end of a client's operation to its beginning, by setting Events.Begun. It
+// is called for both events. The argument n is the index of the event e in p.data.Events.
 func (p *packer) noteOperation(history *told, e *recording.Event, n int) {
 	if int(e.Index) >= len(history.events) {
 		return
@@ -133,8 +133,9 @@ func (p *packer) addEvent(e *recording.Event, at int64, partition string) {
 	}
 }
 
-// eventsSinceSent returns how many events earlier a message was sent, if e is its arrival. If e is
-// the sending, eventsSinceSent remembers its position n for later.
+// eventsSinceSent returns, for the arrival of a message, how many events earlier the message was
+// sent. For other events it returns 0. If e sends a message, eventsSinceSent remembers n, the index
+// of e, for the arrival.
 func (p *packer) eventsSinceSent(e *recording.Event, n int) int {
 	if e.Kind == recording.Sent {
 		p.sent[e.Message] = n

@@ -57,8 +57,8 @@ var reportKind = func() byte {
 	return head.Kind
 }()
 
-// confReport says in parentheses which configuration a raft group reports in an entry of meta. It
-// returns "" for other entries.
+// confReport describes an entry of meta in which a raft group reports its voters and learners. The
+// text is in parentheses. It is "" for other entries.
 func confReport(e *raftpb.Entry) string {
 	in := codec.NewReader(e.GetData())
 	if head, ok := command.Read(in); !ok || head.Kind != reportKind || e.GetType() != raftpb.EntryNormal {

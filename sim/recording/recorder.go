@@ -33,8 +33,8 @@ type Recorder struct {
 	// homeless holds the indexes of the recorded events whose host is not known yet; see
 	// Recorder.Operation.
 	homeless []int
-	// direct has the produce commands that were written to segments by themselves, by their CRC-32C.
-	// The journal names such a command only by its extent.
+	// direct holds the produce commands of direct writes to segments, keyed by their CRC-32C. The
+	// recorder needs them because the journal has only the extent of such a command.
 	direct map[uint32][]byte
 }
 

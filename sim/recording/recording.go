@@ -60,10 +60,10 @@ type Event struct {
 	// Peer is the host at the other end of a message, and Message is the message's id.
 	Peer    string `json:"peer,omitempty"`
 	Message uint64 `json:"message,omitempty"`
-	// Answers is set for a response: it is the Message id of the request. Stack identifies the call
-	// stack that sent the response; see Recording.CodeOf.
+	// Answers is, for a response, the message id of its request.
 	Answers uint64 `json:"answers,omitempty"`
-	Stack   int    `json:"stack,omitempty"`
+	// Stack identifies the call stack that sent a response; see Recording.CodeOf.
+	Stack int `json:"stack,omitempty"`
 	// Text says what happened, in plain words. Parts adds the details for each partition involved.
 	Text  string `json:"text,omitempty"`
 	Parts []Part `json:"parts,omitempty"`

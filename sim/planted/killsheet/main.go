@@ -60,9 +60,10 @@ type sheet struct {
 	budget      time.Duration
 	keep        string
 	root        string
-	// hunts are the successful seed searches, one per bug, and reduced has the sizes of their plans
-	// after shrinking. The summary prints the medians of both.
-	hunts   []*hunt
+	// hunts are the successful seed searches, one per bug. The summary prints their median number
+	// of seeds.
+	hunts []*hunt
+	// reduced has the size of each shrunk plan. The summary prints the median.
 	reduced []*reduction
 }
 
