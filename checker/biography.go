@@ -83,9 +83,9 @@ type chronicle struct {
 	// The field what is the summary of the latest event. Consecutive events with the same summary
 	// are collapsed, unless the summary is "".
 	what string
-	// The field more counts the consecutive events that repeated the current summary, and last is
-	// the latest of them.
+	// more counts the consecutive events that repeated the current summary.
 	more int
+	// last is the latest of these events.
 	last *histories.Event
 }
 

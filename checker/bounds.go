@@ -52,9 +52,10 @@ func (p *partition) readBounds() []bound {
 	return bounds
 }
 
-// listBound narrows the bounds of the log's end by the answer to a ListOffsets. If a search by time
-// stamp found a record, the end lies above that record. Any other answer, except to EARLIEST, is
-// the end itself.
+// listBound narrows the bounds of the log's end by the answer to a ListOffsets:
+//   - An answer to EARLIEST adds no bound.
+//   - If a search by time stamp found a record, the end lies above that record.
+//   - Any other answer is the end itself.
 func listBound(b *bound) {
 	o := b.Operation
 	switch {
@@ -66,11 +67,11 @@ func listBound(b *bound) {
 	}
 }
 
-// fetchBound narrows b, the range of possible log end offsets, using the answer to a fetch. The
-// high watermark and the records in the answer give a lower bound. If the fetch succeeded without
-// records, the end was at most the requested offset. OFFSET_OUT_OF_RANGE means that the requested
-// offset was above the end or below the log start. If it was below the log start, it was also below
-// the end.
+// fetchBound narrows b, the range of possible log end offsets, using the answer to a fetch:
+//   - The high watermark and the records in the answer give a lower bound.
+//   - After a success without records, the end was at most the requested offset.
+//   - After OFFSET_OUT_OF_RANGE, the requested offset was either above the end, or below the log
+//     start and so below the end. outOfRange tells which, if that can be known.
 func (p *partition) fetchBound(b *bound) {
 	o := b.Operation
 	if o.Answer != nil {
@@ -109,10 +110,9 @@ const (
 	eitherEnd
 )
 
-// outOfRange finds out on which side of the log the requested offset of a fetch lay. The log start
-// and the high watermark in the answer show that. If the answer lacks them, the offset was above
-// the end, unless the log start may have risen above the offset. In that case both sides are
-// possible.
+// outOfRange returns the side of the log on which the requested offset of a fetch lay. Normally the
+// log start and the high watermark in the answer show the side. Without them, the result is
+// eitherEnd if the log start may have risen above the offset, and otherwise aboveEnd.
 func (p *partition) outOfRange(o *histories.Operation) side {
 	asked := o.Call.Offset
 	switch {

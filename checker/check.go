@@ -126,9 +126,9 @@ type run struct {
 // origin is the produce that sent a value.
 type origin struct {
 	partition *partition
-	// The field send is the index of the produce in partition.sends, and the field position is the
-	// index of the value in the produce. Both are int32 to save memory: a long history has many
-	// origins.
+	// send is the index of the produce in partition.sends.
+	// position is the index of the value in that produce.
+	// Both are int32 to save memory, because a long history has many origins.
 	send, position int32
 }
 

@@ -9,17 +9,18 @@ import (
 
 // contents maps offsets to values, and values to offsets.
 type contents struct {
-	// slots[o] is the state of offset o. There are as many slots as values were sent, because a log
-	// cannot be longer. If a client saw a higher offset nevertheless, beyond[o] is its state.
-	slots  []slot
+	// slots[o] is the state of offset o. There are as many slots as values were sent, because a
+	// legal log cannot be longer.
+	slots []slot
+	// beyond has the state of the offsets that a client saw outside the range of slots.
 	beyond map[api.Offset]*slot
 	// places[i] is where the i-th value sent to the partition was first seen.
 	places []place
 	// contrary lists each sighting of a record that contradicts an earlier sighting: a second value
-	// at one offset, or a second offset for one value. known is the set of these records, so that
-	// none is listed twice.
+	// at one offset, or a second offset for one value.
 	contrary []sighting
-	known    map[histories.Record]bool
+	// known is the set of the records in contrary, so that none is listed twice.
+	known map[histories.Record]bool
 	// broken: some offsets and values contradict each other. The linearizability check skips them.
 	broken bool
 }

@@ -21,9 +21,9 @@ type sighting struct {
 // another place.
 type disputes struct {
 	*partition
-	// at[o] has the first observation of each value that was seen at offset o. of[v] has the first
-	// observation of value v at each offset where it was seen.
+	// at[o] has the first observation of each value that was seen at offset o.
 	at map[api.Offset][]sighting
+	// of[v] has the first observation of value v at each offset where it was seen.
 	of map[histories.Value][]sighting
 	// last[o] is the record at offset o in the simulation's final log or, failing that, in the last
 	// fetch that returned this offset.

@@ -20,8 +20,11 @@ type limits struct {
 	//   - alike: of those, how many for each anomaly name and partition
 	//   - listed: further ones, summarized in one line each
 	explained, alike, listed int
-	// The maximum numbers of lines for, in this order: a record's timeline, the results of the
-	// partitions, the reasons for the verdict, and the list of faults and leader changes.
+	// The maximum numbers of lines:
+	//   - life: for a record's timeline
+	//   - partitions: for the results of the partitions
+	//   - reasons: for the reasons for the verdict
+	//   - notes: for the list of faults and leader changes
 	life, partitions, reasons, notes int
 }
 

@@ -102,8 +102,8 @@ func (p finalCheck) readFinal() finalRead {
 }
 
 // listedEnds returns the ListOffsets call that reported the highest end offset during the final
-// read of the log. It also initializes f's range to the log start that ListOffsets reported, in
-// case the log is empty and is never fetched.
+// read. It also sets f.first and f.next to the log start that ListOffsets reported, because an
+// empty log may have no fetch that sets them.
 func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 	for _, o := range p.lists {
 		switch {

@@ -13,11 +13,12 @@ import (
 type progress struct {
 	group string
 	of    *partition
-	// The group's operations on this partition, in order of invocation: offset commits (commits),
-	// reads of the committed offset (reads), and the members' fetches (handed).
+	// commits are the group's offset commits on this partition, in order of invocation.
 	commits []commit
-	reads   []*histories.Operation
-	handed  []*histories.Operation
+	// reads are the reads of the committed offset, in order of invocation.
+	reads []*histories.Operation
+	// handed has the members' fetches, in order of invocation.
+	handed []*histories.Operation
 	// spells are the periods in which members owned the partition, in order of their start.
 	spells []spell
 	// spellsOf maps a member id to that member's periods of ownership, as indexes into spells.
@@ -27,9 +28,9 @@ type progress struct {
 	// The field tells is true if the history has Processed events for this group. Without them, a
 	// record counts as processed when a member receives it.
 	tells bool
-	// The field known has the offsets that were certainly committed. asked[o] is the event that
-	// invoked the first commit of offset o; failed commits do not count.
+	// known has the offsets that were certainly committed.
 	known marks
+	// asked[o] is the event that invoked the first commit of offset o; failed commits do not count.
 	asked map[api.Offset]histories.Index
 	// The field unjudged counts records below the committed offset that no member processed. They
 	// are no anomaly, because a delete of unknown outcome may have deleted them.
@@ -49,8 +50,8 @@ type spell struct {
 	// because the member died or the run was over.
 	began, ended histories.Index
 	lost         bool
-	// The field from is the offset at which the member started to read; the field done is one past
-	// the last record that it processed.
+	// from is the offset at which the member started to read.
+	// done is one past the last record that the member processed.
 	from, done api.Offset
 	// committed: the member started at the group's committed offset.
 	committed bool
@@ -193,10 +194,9 @@ func (p *progress) judge() {
 	p.checkHanded()
 }
 
-// checkOwners checks that a member which gives a partition up does so before the next owner starts,
-// and that a former owner cannot commit after that start. Ownership that ends as lost may overlap
-// with the next owner's, because a member that was frozen, or whose clock is slow, notices the end
-// of its lease late.
+// checkOwners checks that a member gives a partition up before the next owner starts, and commits
+// nothing after that start. Ownership that ends with a Lost event may overlap with the next one,
+// because a frozen member, or one with a slow clock, notices the end of its lease late.
 func (p *progress) checkOwners() {
 	for i := range p.spells {
 		a := &p.spells[i]
@@ -332,10 +332,12 @@ func explainMark(known mark) string {
 	return fmt.Sprintf("%s had told %d", describe(known.by), known.offset)
 }
 
-// checkStarts checks that each new owner of the partition starts at the group's committed offset,
-// which no former owner can change after the assignment. The owner may use its reset policy instead
-// only if nothing is committed, or the record at that offset may have been deleted. Even then it
-// must not start beyond where earlier owners got to, except to skip deleted records.
+// checkStarts checks where each new owner of the partition starts:
+//   - Normally it starts at the group's committed offset. No former owner can change that offset
+//     after the assignment.
+//   - It may use its reset policy instead if nothing is committed, or if the record at the
+//     committed offset may have been deleted. It must then not start beyond the offset that earlier
+//     owners reached, except to skip deleted records.
 func (p *progress) checkStarts() {
 	stood := histories.NoOffset // the highest start or processed offset of earlier members
 	for i := range p.spells {

@@ -16,10 +16,11 @@ type reading struct {
 	h        histories.History
 	recorder *histories.Recorder
 	producer histories.Process
-	// reader[m] is the process in which member m reads. at[m] is the next offset that m reads.
+	// reader[m] is the process in which member m reads.
 	reader map[uint64]histories.Process
-	at     map[uint64]api.Offset
-	end    api.Offset
+	// at[m] is the next offset that member m reads.
+	at  map[uint64]api.Offset
+	end api.Offset
 }
 
 const topicOfGroup = "t"

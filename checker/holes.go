@@ -14,10 +14,12 @@ import (
 const mostTilings = 100_000
 
 // fillHoles explains the holes: offsets below the end of the log whose records no client saw. Each
-// must come from a produce of unknown outcome whose values no client saw either. If all such
-// produces have one record, they are assigned to the holes in order of invocation, which is optimal
-// because lower offsets are written earlier. Otherwise the tile method searches for an assignment.
-// Produces that are left over are assumed not to be in the log.
+// hole must come from a produce of unknown outcome whose values no client saw either.
+//
+// If each such produce has a single record, the produces fill the holes in order of invocation. No
+// other order can fit better, because lower offsets are written earlier. If a produce has several
+// records, the tile method searches for an assignment. Produces that are left over are assumed not
+// to be in the log.
 func (p *partition) fillHoles(bounds []bound) Judgement {
 	holes := p.holes()
 	if len(holes) == 0 {
@@ -115,9 +117,11 @@ type tiler struct {
 	// invocation. The first used[c] batches of queues[c] have been placed.
 	queues [][]int
 	used   []int
-	// below[o] and above[o] are positions in the history between which offset o was written: the
-	// last start of a read that did not find it yet, and the first event that proves that it exists.
+	// above[o] is the first event by which the log's end is known to have been above offset o. So o
+	// was written before this event.
 	above []histories.Index
+	// below[o] is the last invocation of a read whose upper bound on the log's end is o, or -1. So
+	// o was written after this event.
 	below []histories.Index
 	// most[o] limits where a batch that crosses offset o may end. Some read has shown that the log
 	// once ended between o and most[o], and a log never ends inside a batch.

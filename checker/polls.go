@@ -16,11 +16,12 @@ type pollCheck struct{ *partition }
 // checkPolls checks that the records of a fetch are in order and begin at the requested offset. If
 // the flag Continue is set, the fetch must begin where the last fetch of its process ended.
 func (p pollCheck) checkPolls() {
-	// A position says how far a process has read. The field next is the offset after the last
-	// record that the process was given. The field by is the fetch that returned this record.
+	// A position says how far a process has read.
 	type position struct {
+		// next is the offset after the last record that the process was given.
 		next api.Offset
-		by   *histories.Operation
+		// by is the fetch that returned this record.
+		by *histories.Operation
 	}
 	positions := make(map[histories.Process]position)
 	for _, o := range p.fetches {

@@ -265,9 +265,10 @@ const mostOfAName = 3
 // findings collects anomalies.
 type findings struct {
 	list []Anomaly
-	// For each anomaly name and partition, last is the index in list of the latest such anomaly,
-	// and count is how many were found, including those left out of list.
-	last  map[findingKey]int
+	// last is the index in list of the latest anomaly of each name and partition.
+	last map[findingKey]int
+	// count is how many anomalies of each name and partition were found, including those left out
+	// of list.
 	count map[findingKey]int
 }
 

@@ -220,8 +220,8 @@ func pieceLength(list []porcupine.Operation) int {
 	return n
 }
 
-// secondOpinion returns porcupine's judgement of the partition. If the search of the unmodified
-// history was conclusive, it returns that result (raw). Otherwise porcupine searches a simplified
+// secondOpinion returns porcupine's judgement of the partition. The parameter raw is the result of
+// rawSearch, and is returned if it is conclusive. Otherwise porcupine searches a simplified
 // history, in which every produce has an offset (see fillHoles) and operations overlap less (see
 // tighten).
 func (p *partition) secondOpinion(raw Judgement, bounds []bound) Judgement {

@@ -30,11 +30,12 @@ const noUpper rank = math.MaxInt64
 // An item is one operation in the linearizability check. It took effect at a time in [invoke,
 // deadline], and at a log position in [low, high].
 //
-// The fields upper and lower serve to compare two items x and y. If x.upper is below y.lower, x
-// took effect before y. Then y must not have completed before x was invoked. For a read, lower is
-// low, and upper is high. For a batch, lower is high, and upper is low, because its records enter
-// the log together: the batch is before any operation that shows its first record, and after any
-// operation that does not show its last record.
+// Two items x and y are compared by their fields upper and lower. If x.upper < y.lower, x took
+// effect before y, so y must not have completed before x was invoked.
+//   - A read has upper = high and lower = low.
+//   - A batch has them reversed, upper = low and lower = high, because its records enter the log
+//     together. The batch comes before any operation that shows its first record, and after any
+//     operation that does not show its last record.
 type item struct {
 	*histories.Operation
 	class            class

@@ -23,9 +23,9 @@ type window struct {
 	p         *partition
 	low, high api.Offset
 	list      []porcupine.Operation
-	// Of the operations outside the window, only the two that constrain the order most are kept.
-	// The field before is the last to begin among those that saw a log end <= low. The field after
-	// is the first to complete among those that saw a log end >= high.
+	// Of the operations outside the window, only the two that constrain the order most are kept:
+	//   - before: the last to begin among those that saw a log end <= low
+	//   - after: the first to complete among those that saw a log end >= high
 	before, after *porcupine.Operation
 }
 

@@ -36,8 +36,8 @@ func (l *logged) String() string {
 	return l.text.String()
 }
 
-// await waits up to a minute for the log to contain the text "says". On timeout it fails the test,
-// with "what" as the prefix of the error message.
+// await fails the test unless the given text (says) appears in the log within a minute. The failure
+// message begins with the given label (what).
 func (l *logged) await(t *testing.T, what, says string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !strings.Contains(l.String(), says); time.Sleep(time.Millisecond) {

@@ -32,10 +32,11 @@ type stream interface {
 // dialer opens links on demand, and reports broken ones.
 type dialer struct {
 	inbox Inbox
-	// options and credentials are used for every connection. connect opens a connection.
+	// options and credentials are used for every connection.
 	options     []grpc.DialOption
 	credentials credentials.TransportCredentials
-	connect     func(ctx context.Context, address string) (net.Conn, error)
+	// connect opens a network connection to an address.
+	connect func(ctx context.Context, address string) (net.Conn, error)
 	// open opens a stream on an established connection.
 	open func(context.Context, *grpc.ClientConn) (stream, error)
 	// patience is how long the first link to an endpoint may take to open.
@@ -74,9 +75,9 @@ func newDialer(inbox Inbox, c Credentials) dialer {
 type dialState struct {
 	// patience is how long the next link may take to open.
 	patience time.Duration
-	// pause is how long the dialer waits after a failure before it opens a new link. until is when
-	// this pause ends.
+	// pause is how long the dialer waits after a failure before it opens a new link.
 	pause time.Duration
+	// until is the time at which the pause ends.
 	until time.Time
 	// Trouble says why the last link ended; the zero value means that no reason is known.
 	Trouble
@@ -254,13 +255,15 @@ type link struct {
 	used   atomic.Bool // a message was sent since the last periodic idle check
 	// awaited: the link has carried an acks=0 request, so close waits for the queue's delivery.
 	awaited bool
-	// patience is how long the link may take to open. late: the link did not open in time.
+	// patience is how long the link may take to open.
 	patience time.Duration
-	late     bool
+	// late is true if the link did not open in time.
+	late bool
 	// lasted is how long the link was open.
 	lasted time.Duration
-	// The progress of the link's attempt to connect, and the reason why the link ended.
+	// attempt records how far connecting has come.
 	attempt attempt
+	// trouble says why the link ended.
 	trouble Trouble
 	silence silence
 }
@@ -315,9 +318,9 @@ func (l *link) talk() error {
 	return err
 }
 
-// newConnection creates a gRPC connection, which is dialed on first use. The results of the dial
-// and the handshake are recorded in *a. Incoming data is reported to *s, which detects a silent
-// peer.
+// newConnection creates a gRPC connection, which is dialed on first use. The connection records the
+// results of its dial and handshake in a. It tells s whenever data arrives, so that s can detect a
+// silent peer.
 func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 	d := l.dialer
 	return grpc.NewClient(passthrough+string(l.to), append(slices.Clip(d.options),
@@ -333,8 +336,8 @@ func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(handshakeRecorder{d.credentials, a}))...)
 }
 
-// watch periodically checks whether the link is idle, and if so shuts it down gracefully. It
-// cancels the link's stream once the outbox is closed.
+// watch retires the link when it is idle. It also cancels the link's stream once the outbox has
+// ended. If the outbox has sent everything, watch first waits up to idleTime for the answers.
 func (l *link) watch() {
 	tick := time.NewTicker(idleTime)
 	defer tick.Stop()

@@ -18,9 +18,9 @@ import (
 // Guard says which clients and peers a node accepts, and what they may do. The zero value allows
 // everything.
 type Guard struct {
-	// Required: clients have to authenticate by a password or a certificate, and ACLs say what they
-	// may do. Peers have to know PeerSecret. If it is empty, they need the certificate of a super
-	// user.
+	// Required turns authentication on. A client then needs a password or a certificate, and ACLs
+	// say what it may do. A peer has to know PeerSecret or, if PeerSecret is empty, show the
+	// certificate of a super user.
 	Required bool
 	// SuperUsers are principals without restrictions, such as "User:admin".
 	SuperUsers []string
@@ -156,8 +156,8 @@ func (g *gate) isSuperUser(p access.Principal, from string) bool {
 	return name != ""
 }
 
-// reportFormerName warns that an option or ACL still has the old name of a certificate's owner. An
-// earlier release used this name.
+// reportFormerName warns that an option or ACL still names a certificate's owner by p.Former, the
+// name that an earlier release used.
 func (g *gate) reportFormerName(p access.Principal, from, where string) {
 	g.Report("a certificate is let in by the name that an earlier release gave it", from,
 		fmt.Sprintf("it is known as %q; its principal is %q: name that in %s too", p.Former, p.Name, where))
@@ -209,9 +209,9 @@ type clientAccess struct {
 	// refused is the error with which authentication has failed for good. The link will end soon.
 	refused *api.Error
 	login   *conversation
-	// granted caches the client's permissions. The field at is the snapshot of users and ACLs from
-	// which they were derived.
-	at      *indexed
+	// at is the snapshot of users and ACLs from which the cached permissions were derived.
+	at *indexed
+	// granted caches the client's permissions.
 	granted map[access.Need]struct{} // at most maxGranted
 	// told is set once the node has warned that an ACL matches this client only by the legacy name
 	// of its certificate (access.Principal.Former).

@@ -21,10 +21,10 @@ type Network struct {
 	peers   dialer
 	gate    *gate
 	secure  bool // whether the server uses TLS
-	// The field places is the maximum number of open connections. The callback full is called once,
-	// when that limit is first reached.
+	// places is the maximum number of open connections.
 	places int
-	full   func()
+	// full is called once, when that limit is first reached.
+	full func()
 	// observer is called for every answered request; nil for none.
 	observer func(Answered)
 

@@ -111,9 +111,9 @@ func (s *peerService) deliver(from env.Endpoint, frames [][]byte) error {
 // peerLink is a link that a peer has opened.
 type peerLink struct{ replaced chan struct{} }
 
-// replaceLink registers a peer's new link, and immediately reports its old link as lost. Inbox.Lost
-// identifies the peer but not the link, so if it were called later, when the old connection finally
-// ends, the node would take it for the loss of the new link.
+// replaceLink registers a peer's new link, and reports its old link as lost. The report cannot wait
+// until the old connection ends: Inbox.Lost names only the peer, so the node would take a late
+// report for the loss of the new link.
 func (n *Network) replaceLink(from env.Endpoint, h *peerLink) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -36,7 +36,8 @@ import (
 const (
 	// MaxMessage is the largest size of a message, in bytes. A larger message breaks its link.
 	MaxMessage = 32 << 20
-	// One write sends messages of at most maxWrite bytes together, or a single larger message.
+	// maxWrite limits the total bytes of the messages in one write. A message that is larger than
+	// this gets a write of its own.
 	maxWrite = 1 << 20
 	// maxReceive is how many bytes a receiver accepts at once. No write is larger.
 	maxReceive = MaxMessage + maxWrite

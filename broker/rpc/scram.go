@@ -126,9 +126,9 @@ func tooSlow(challenge string) bool {
 // conversation is an authentication, on the side that checks the password.
 type conversation struct {
 	scram *scram.ServerConversation
-	// user is the user that the other side claims to be. If there is no such user, known is false,
-	// and user has a decoy credential.
-	user  access.User
+	// user is the user that the other side claims to be. An unknown user has a decoy credential.
+	user access.User
+	// known is true if the user exists.
 	known bool
 }
 

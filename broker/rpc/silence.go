@@ -31,8 +31,8 @@ const (
 	// whether its connection is still alive.
 	quietTime = 750 * time.Millisecond
 	// headStart is how long a link waits after probing its old connection before it probes a new
-	// one. If the new one answers first, the old one gets the same time again, because a node that
-	// resumes after a freeze answers the two probes in any order.
+	// one. If the new connection answers first, the link waits another headStart for the old one,
+	// because a node that resumes after a freeze answers the two probes in any order.
 	headStart = 250 * time.Millisecond
 	// slowest is the lowest speed that a connection is assumed to have, in bytes per second. If
 	// many bytes were sent before a liveness probe, the link waits longer for the answer.

@@ -22,9 +22,9 @@ type TLS struct {
 	// Cert and Key identify this process. Every node needs them. A client needs them if the nodes
 	// require certificates.
 	Cert, Key string
-	// CA is the file with the authority that has to sign the other side's certificate. If CA is
-	// empty, a client accepts the system's authorities, and a node accepts clients without a
-	// certificate. If CA is set, a node accepts only clients with a certificate (mutual TLS).
+	// CA is the file with the authority that has to sign the other side's certificate. A node with
+	// a CA requires a certificate from every client (mutual TLS), unless Requested is set. Without
+	// a CA, a node requires none, and a client trusts the system's authorities.
 	CA string
 	// Requested: a node with a CA also accepts clients without a certificate. They can authenticate
 	// by a password.

@@ -10,16 +10,16 @@ import (
 
 // Answered describes an answered request of a client.
 type Answered struct {
-	// Client is the name that the node gave to the client. Request is the id that the client gave
-	// to the request.
-	Client  env.Endpoint
+	// Client is the name that the node gave to the client.
+	Client env.Endpoint
+	// Request is the id that the client gave to the request.
 	Request uint64
 	// Kind is the name of the request's field in api.Request, such as "produce".
 	Kind string
 	// Code is the code in the answer.
 	Code api.Code
-	// Took is how long the node took to answer. Patience is how long a fetch allowed the node to
-	// wait for new records. It is 0 for other requests.
+	// Took is how long the node took to answer.
+	// Patience is how long a fetch allowed the node to wait for new records; 0 for other requests.
 	Took, Patience time.Duration
 }
 

@@ -11,8 +11,9 @@ import (
 // Extent says where the data of entry Index was written ahead of the log's end.
 type Extent struct {
 	Index api.Index
-	// The data is Length bytes from Position on in the file of Segment.
-	Segment          api.Index
+	// Segment names the file that has the data.
+	Segment api.Index
+	// Position is where the data begins in that file, and Length is its size, both in bytes.
 	Position, Length int64
 	// Sum is the CRC-32C of the data.
 	Sum uint32

@@ -6,9 +6,10 @@ type Cache struct {
 	// MaxBytes is the limit. Set it before the Cache is used.
 	MaxBytes int
 
-	// turns is the eviction queue: the per-log caches that may hold frames, with the next one to be
-	// emptied first. bytes is their total size.
+	// turns is the eviction queue. It has the tails that may hold frames. The first one is emptied
+	// next.
 	turns []*tail
+	// bytes is the total size of these tails.
 	bytes int
 }
 

@@ -38,7 +38,8 @@ func (s *Store) newCheckpoint(at Position, done func(Position, error)) *checkpoi
 	return &checkpoint{s: s, done: done, nameChanges: s.nameChanges, position: at, waiting: 1}
 }
 
-// syncNames syncs the folder if files were created or removed. No sync may be requested after it.
+// syncNames syncs the folder if files were created or removed. It must come after all other syncs
+// of the checkpoint have been requested, because it allows the checkpoint to end.
 func (c *checkpoint) syncNames() {
 	s := c.s
 	if s.syncedNameChanges < s.nameChanges {

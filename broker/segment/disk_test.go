@@ -34,10 +34,11 @@ type disk struct {
 type file struct {
 	// visible is the contents that loads show, and durable the synced contents.
 	visible, durable []byte
-	// unsynced holds the writes since the last sync. The field calls counts the earlier writes.
+	// unsynced holds the writes since the last sync.
 	unsynced []op
-	calls    int
-	failed   error
+	// calls is the number of writes before those in unsynced.
+	calls  int
+	failed error
 }
 
 // op is a write at a position. If data is nil, it is a truncation to that position.

@@ -36,8 +36,9 @@ type segment struct {
 	// previous is the raft index that names the previous segment, even if retention has dropped
 	// that segment. It is 0 if the log began with this one.
 	previous api.Index
-	// state is the length of the file's first frame, which holds the saved state. length is the
-	// length of the whole file. synced is how many bytes of the file are known to be synced.
+	// state is the length of the file's first frame, which holds the saved state.
+	// length is the length of the whole file.
+	// synced is how many bytes of the file are known to be synced.
 	state, length, synced int64
 	// points are a sparse index, like Kafka's offset index, but only in memory. Two points are
 	// about pointSpacing bytes apart. In an old segment, points are added when the file is read.

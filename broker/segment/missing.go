@@ -33,9 +33,9 @@ func (s *Store) Prepend(file DamagedFile, done func(bool)) {
 	})
 }
 
-// prepend adds a file at the beginning of the log. The arguments older and newer are the first
-// frames (saved states) of this file and of the next one; the latter lists the raft terms that
-// began in the added file. It returns false if the two frames are inconsistent.
+// prepend adds a file at the beginning of the log. It takes two state frames: older is that of the
+// added file, and newer is that of the next file. The newer frame lists the raft terms that began
+// in the added file. prepend returns false if the two frames are inconsistent.
 func (s *Store) prepend(file DamagedFile, older, newer *Frame) bool {
 	begin := termStart{older.Index, older.Term}
 	_, starts, err := decodeState(newer, begin)

@@ -220,8 +220,8 @@ func (r *recovery) readEntries(state *Frame) {
 	w.loadNext(0)
 }
 
-// beyondSynced reports whether a frame ends after the synced position. end is the end of the frame
-// in the present file.
+// beyondSynced reports whether a frame of the current file ends after the synced position. The
+// argument is the byte position at which the frame ends.
 func (r *recovery) beyondSynced(end int64) bool {
 	segment := r.found[r.at].Segment
 	return segment > r.synced.Segment || segment == r.synced.Segment && end > r.synced.Length

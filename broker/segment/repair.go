@@ -29,8 +29,9 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 	return DamagedFile{File: File{index, s.segments[i].length}, Last: s.segments[i+1].index}, true
 }
 
-// Repaired updates a segment's length after a repair, which ends the file at its last entry. It
-// skips a file that was the active segment (Last is 0), because that file may have grown meanwhile.
+// Repaired updates a segment's length, because a repair cuts the file off after its last entry.
+// Repaired does nothing for a file that was the active segment (file.Last is 0), because that file
+// may have grown meanwhile.
 func (s *Store) Repaired(file DamagedFile) {
 	if i, held := s.find(file.Segment); held && file.Last > 0 {
 		g := s.segments[i]
@@ -48,10 +49,10 @@ type Repair struct {
 	file         DamagedFile
 	// size is the size of the file. It is negative if the file is missing.
 	size int64
-	// at is the place of the next frame. partial has the bytes of this frame that were received so
-	// far.
-	at      place
-	term    api.Term
+	// at is the place of the next frame.
+	at   place
+	term api.Term
+	// partial has the bytes of the next frame that were received so far.
 	partial []byte
 	// previous is the raft index that names the preceding segment. It is known once the first frame
 	// of this file has arrived.

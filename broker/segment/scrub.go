@@ -6,10 +6,11 @@ import "github.com/reprise-mq/reprise/broker/api"
 // the search begins again.
 type scrub struct {
 	// segment is the raft index that names the next file to check. If retention has dropped that
-	// file, Scrub checks the one after it. The field at is the position in the file to resume from.
+	// file, Scrub checks the one after it.
 	segment api.Index
-	at      place
-	term    api.Term
+	// at is the place in the file at which the check resumes.
+	at   place
+	term api.Term
 	// left is how many bytes the present call of Scrub still has to check. It is above 0 only
 	// during a call.
 	left int64

@@ -31,8 +31,10 @@ type termStart struct {
 }
 
 // encodeState encodes st as the state frame, the first frame of a segment. The other parameters
-// describe the previous segment: count is the number of its entries, before is the index and term
-// of its state frame, and starts lists the raft terms that began in it.
+// describe the previous segment:
+//   - count: the number of its entries
+//   - before: the index and term of its state frame
+//   - starts: the raft terms that began in it
 func encodeState(st *State, count int32, before termStart, starts []termStart) Frame {
 	b := codec.AppendUvarint(nil, uint64(len(starts)))
 	for _, s := range starts {
@@ -46,8 +48,8 @@ func encodeState(st *State, count int32, before termStart, starts []termStart) F
 }
 
 // decodeState decodes a segment's first frame. It returns the saved State, which shares memory with
-// the frame, and the raft terms that began in the previous segment. The second argument is the
-// index and term of that segment's first frame; if it is zero, no terms are returned.
+// the frame, and the raft terms that began in the previous segment. The second argument has the
+// index and term of the previous segment's first frame. If it is zero, no terms are returned.
 func decodeState(fr *Frame, before termStart) (State, []termStart, error) {
 	r := codec.NewReader(fr.Data)
 	starts, ok := readStarts(r, before)

@@ -63,8 +63,9 @@ type Store struct {
 	// terms lists the index at which each raft term begins, in order. The first element always has
 	// the log's first index, s.First(), even if its term began earlier.
 	terms []termStart
-	// last is the index of the last entry, and next the offset that the next record takes.
+	// last is the index of the last entry.
 	last api.Index
+	// next is the offset that the next record takes.
 	next api.Offset
 	tail *tail
 	// ahead lists the data that was written beyond the end of the active segment, in order. The
@@ -128,7 +129,8 @@ func (s *Store) Append(fr Frame) {
 // must do that at the same entry. So call Full after every Append, and after Open.
 func (s *Store) Full(segmentBytes uint64) bool { return s.FullAfter(0, segmentBytes) }
 
-// FullAfter reports whether the active segment is full once so many more bytes are appended.
+// FullAfter reports whether appending the given number of bytes would leave the active segment
+// full.
 func (s *Store) FullAfter(bytes int64, segmentBytes uint64) bool {
 	a := s.active()
 	return uint64(a.length+bytes-a.state) >= max(segmentBytes, stateFactor*uint64(a.state))
@@ -209,8 +211,7 @@ func (s *Store) noteAppended(fr Frame) {
 	s.used = true
 }
 
-// termStartAt returns the term of entry i as a termStart. Its index is always i, not the index at
-// which that term really began.
+// termStartAt returns the index i with the term of entry i, even if that term began earlier.
 func (s *Store) termStartAt(i api.Index) termStart {
 	n := sort.Search(len(s.terms), func(k int) bool { return s.terms[k].index > i })
 	return termStart{i, s.terms[n-1].term}

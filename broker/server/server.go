@@ -39,8 +39,8 @@ type Config struct {
 	Listen string
 	// Log receives the node's log lines; required.
 	Log *slog.Logger
-	// Slow is how long a request may take before it is logged as slow. A fetch may ask the node to
-	// wait for records. This wait does not count. If Slow is 0, no request is logged.
+	// Slow is how long a request may take before it is logged as slow; 0 means that no request is
+	// logged. The time that a fetch allows for waiting for records does not count.
 	Slow time.Duration
 	// Credentials secure the connections. The zero value means plain text.
 	Credentials rpc.Credentials
@@ -173,8 +173,8 @@ const (
 )
 
 // limitConnections caps incoming connections, so that they cannot use up the file descriptors that
-// data files need. Connections get the remaining descriptors minus otherFiles, but always at least
-// half of them.
+// data files need. Of the descriptors that data files leave spare, otherFiles are held back, but
+// never more than half. Connections get the rest.
 func (s *Server) limitConnections(journalFiles int) {
 	const segmentFiles = math.MaxInt
 	spare := osenv.SpareFiles(journalFiles, segmentFiles)

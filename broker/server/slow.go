@@ -15,15 +15,15 @@ const slowLines = 60
 // slowRequests logs slow requests.
 type slowRequests struct {
 	log *slog.Logger
-	// least is how long a request may take before it counts as slow. A fetch may ask the node to
-	// wait for records. This wait does not count. If least is 0, no request is logged.
+	// least is how long a request may take before it counts as slow; 0 means that no request is
+	// logged. The time that a fetch allows for waiting for records does not count.
 	least time.Duration
 	now   func() time.Time
 
 	mu sync.Mutex
-	// begun is when the current minute began. lines is how many slow requests were logged in this
-	// minute, and omitted is how many were left out.
-	begun          time.Time
+	// begun is when the current minute began.
+	begun time.Time
+	// lines counts this minute's slow requests that were logged, and omitted those that were not.
 	lines, omitted int
 }
 

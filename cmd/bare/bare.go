@@ -48,11 +48,12 @@ type Stream struct {
 	running sync.WaitGroup
 }
 
-// ack is a receiver's reply to one batch. copy is the receiver's index, and err is nil if the batch
-// was written and synced.
+// ack is a receiver's reply to one batch.
 type ack struct {
+	// copy is the receiver's index.
 	copy int
-	err  error
+	// err is nil if the batch was written and synced.
+	err error
 }
 
 // Open returns a Stream that sends batches of the given size. It creates a file for each of the

@@ -50,8 +50,9 @@ var allRows = []row{
 	{idleRow, "3,000 idle partitions on a new cluster of Reprise, and its restart", load.Idle(3000), []system{reprise}},
 }
 
-// chooseRows returns the benchmarks (table rows) that --rows selects. Without --latency-rate, the
-// latency benchmark derives its rate from the throughput of fullLoadRow, so it selects that too.
+// chooseRows returns the benchmarks (table rows) that --rows selects. It adds fullLoadRow if the
+// latency benchmark is selected without --latency-rate, because the rate then comes from that row's
+// throughput.
 func (f *flags) chooseRows() ([]row, error) {
 	chosen := make(map[string]bool)
 	for _, pattern := range f.rows {

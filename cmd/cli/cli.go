@@ -25,8 +25,8 @@ const (
 	// killed is the exit code after a second SIGINT or SIGTERM, if re-raising the signal fails to
 	// kill the program (see end). 130 is the code that shells report for SIGINT.
 	killed = 130
-	// unread: the program that read the output has ended. The value is the one that shells use for
-	// SIGPIPE.
+	// unread is the exit code if the reader of the program's output has ended. 141 is the code that
+	// shells report for SIGPIPE.
 	unread = 141
 )
 
@@ -68,9 +68,9 @@ func stopOnSignals(asked <-chan os.Signal, stop func()) {
 	}
 }
 
-// end kills the program with the signal, so that a shell sees the cause. That has no effect if the
-// program was started with the signal ignored, as shells do for background jobs. Then the program
-// exits with code 130.
+// end kills the program with the signal, so that a shell sees the cause. If the program survives
+// the signal, end exits with code 130. That happens if the program was started with the signal
+// ignored, as a shell's background jobs are.
 func end(s os.Signal) {
 	signal.Reset(s)
 	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(s) == nil {

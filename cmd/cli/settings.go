@@ -108,9 +108,9 @@ func valueOf(n yaml.Node) (value string, ok bool) {
 	return strings.Join(list, ","), ok
 }
 
-// findSimilarFlag returns the flag that the user probably meant by an unknown name, or "". The
-// caller ignores unknown names in a settings file, but treats such a near miss as an error: if a
-// file says "authentication" instead of "auth", the node must not start without authentication.
+// findSimilarFlag returns the flag that the user probably meant by an unknown name, or "". In a
+// settings file, an unknown name is an error if it resembles a flag, and is ignored otherwise. So a
+// file that says "authentication" instead of "auth" cannot start a node without authentication.
 func findSimilarFlag(flags *pflag.FlagSet, name string) (meant string) {
 	// Cobra suggests similar names only for commands, so make a command for each flag.
 	commands := &cobra.Command{SuggestionsMinimumDistance: 2}
