@@ -31,7 +31,7 @@ type Name string
 const (
 	// InconsistentOffsets: two values were seen at one offset.
 	InconsistentOffsets Name = "inconsistent-offsets"
-	// Duplicate: one value stands at two offsets.
+	// Duplicate: the log holds the same value at two offsets.
 	Duplicate Name = "duplicate"
 	// Swapped: two values were seen at each other's offset.
 	Swapped Name = "swapped"

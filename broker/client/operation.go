@@ -46,8 +46,8 @@ func (o *operation) end() {
 // isDone reports whether the result is there.
 func (o *operation) isDone() bool { return o.answered.isSet() }
 
-// verdict is how long before the context's deadline an operation times out in the core. This margin
-// lets the caller still get the core's error, which says whether the operation may have happened.
+// verdict is how long before the context's deadline an operation times out in the core, at most.
+// So the caller still gets the core's error, which says whether the operation may have happened.
 const verdict = 20 * time.Millisecond
 
 // timeout returns the time limit for an operation in the core. It ends slightly before the deadline

@@ -106,8 +106,8 @@ var (
 	ErrIO = errors.New("input/output error")
 )
 
-// Endpoint names the other end of a link: the advertised HOST:PORT of a node, or
-// a name that the world made up for a client's connection.
+// Endpoint names the other end of a link: the advertised HOST:PORT of a node, or a name that the
+// network gives to a client's connection.
 type Endpoint string
 
 // Network carries the messages of package api.

@@ -65,8 +65,9 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 	return more
 }
 
-// persist gives the journal what must be durable. After the sync, it delivers the responses that
-// raft has prepared, to raft itself and to other replicas.
+// persist gives the journal what must be durable. This is where a produce waits for its sync:
+// raft's acknowledgements, to itself and to other replicas, are sent by the callback of
+// Journal.Append, which runs after the sync. Without them nothing is committed.
 func (r *Replica) persist(m *raftpb.Message) {
 	update := journal.Update{Group: r.cfg.Group, Entries: m.GetEntries()}
 	// raft sets the term, the vote and the commit index together, or none of them.

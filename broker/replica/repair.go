@@ -12,7 +12,11 @@ import (
 
 // segmentRepair repairs damaged and lost segments, one at a time, with copies from other replicas.
 // The entries in these segments are committed, so a majority has them. During the repair, the
-// replica still takes part in the group. Only reads of the damaged part fail.
+// replica still takes part in the group. Only reads of the damaged part fail, with LOG_DAMAGED.
+//
+// A read or the scrub finds the damage, such as a bad sector, and repairOnDamage queues the file.
+// repairNext asks the other replicas in turn, until one has a good copy. The node stops only if the
+// disk refuses to write that copy. For a log that does not open at all, see repairLog.
 type segmentRepair struct {
 	cfg    Config
 	folder string // the folder with the log's segment files

@@ -76,7 +76,7 @@ func (r *Replica) dropCaches() {
 }
 
 // runDeferredTicks gives raft the deferred ticks. Call it before anything that depends on raft's
-// election clock, or may change the replica's role.
+// election clock or that may change the replica's role.
 func (r *Replica) runDeferredTicks() {
 	for range r.deferredTicks.ticks {
 		r.raft.Tick()

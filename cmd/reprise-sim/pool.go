@@ -130,12 +130,12 @@ type child struct {
 	cmd    *exec.Cmd
 	in     io.WriteCloser
 	out    *bufio.Reader
-	stderr *tail
+	stderr *head
 	dead   bool
 }
 
 func startChild(ctx context.Context, program string, env []string) (*child, error) {
-	c := &child{cmd: exec.CommandContext(ctx, program, "worker"), stderr: &tail{}}
+	c := &child{cmd: exec.CommandContext(ctx, program, "worker"), stderr: &head{}}
 	c.cmd.Stderr = c.stderr
 	c.cmd.Env = append(os.Environ(), env...)
 	var err error
@@ -192,26 +192,26 @@ func (c *child) end() {
 	_ = c.cmd.Wait()
 }
 
-// tail keeps the start of a child process's stderr, up to tailBytes. The start matters more than
+// head keeps the start of a child process's stderr, up to headBytes. The start matters more than
 // the end, because a panic prints its cause first.
-type tail struct {
+type head struct {
 	lock sync.Mutex
 	kept bytes.Buffer
 }
 
-const tailBytes = 4096
+const headBytes = 4096
 
 // Write implements io.Writer; it never fails.
-func (t *tail) Write(b []byte) (int, error) {
-	t.lock.Lock()
-	defer t.lock.Unlock()
-	t.kept.Write(b[:min(len(b), max(tailBytes-t.kept.Len(), 0))])
+func (h *head) Write(b []byte) (int, error) {
+	h.lock.Lock()
+	defer h.lock.Unlock()
+	h.kept.Write(b[:min(len(b), max(headBytes-h.kept.Len(), 0))])
 	return len(b), nil
 }
 
 // String returns the kept text.
-func (t *tail) String() string {
-	t.lock.Lock()
-	defer t.lock.Unlock()
-	return t.kept.String()
+func (h *head) String() string {
+	h.lock.Lock()
+	defer h.lock.Unlock()
+	return h.kept.String()
 }

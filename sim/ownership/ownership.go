@@ -104,7 +104,8 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 	}
 }
 
-// checkEpoch checks that a new owner of a partition has a higher epoch than the owner before.
+// checkEpoch checks that a new owner of a partition has a higher epoch than the owner before. It
+// checks nothing if the plan changes the rate of clocks; see equalClocks.
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	before := j.owners[p.TopicPartition]
 	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && equalClocks(j.run.Plan) {

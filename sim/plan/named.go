@@ -35,7 +35,7 @@ const (
 	nextStage  Milliseconds = 16_000
 )
 
-// Scenarios are all scenarios, by name.
+// Scenarios returns all scenarios, sorted by name.
 func Scenarios() []Scenario {
 	process, network := Families{Process: true}, Families{Network: true}
 	both := Families{Process: true, Network: true}
