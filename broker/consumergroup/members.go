@@ -369,7 +369,13 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 
 // beginGeneration begins a rebalance. The assignor of the oldest member decides which member is to
 // own each partition. A free partition goes to its new owner immediately. Any other partition stays
-// with its present owner until that owner gives it up.
+// with its present owner until that owner gives it up (State.sync).
+//
+// A member also loses partitions if
+//   - their topic is deleted (removeTopics);
+//   - a static member with the same name joins (replace);
+//   - it leaves (State.leave). Its client leaves when the application stops polling. The coordinator
+//     makes it leave when it is silent, or too slow to give a partition up (Shard.checkSessions).
 func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false
