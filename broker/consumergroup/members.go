@@ -373,7 +373,7 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 //
 // A member also loses partitions if
 //   - their topic is deleted (removeTopics);
-//   - a static member with the same name joins (replace);
+//   - a new client takes over its static name, and with it the partitions (replace);
 //   - it leaves (State.leave). Its client leaves when the application stops polling. The coordinator
 //     makes it leave when it is silent, or too slow to give a partition up (Shard.checkSessions).
 func (g *group) beginGeneration() {
