@@ -42,14 +42,14 @@ func (d damage) damageJournal(n *cluster.Node, f *plan.Fault) bool {
 	return false
 }
 
-// loseJournal deletes a node's journal. If the fault's Strength is newestOnly, and the node can
+// loseJournal deletes a node's journal. If the fault's Strength is NewestFileOnly, and the node can
 // notice the loss of a single file, loseJournal deletes only the newest file. The node must not
 // trust the files that are left.
 func (d damage) loseJournal(n *cluster.Node, f *plan.Fault) {
 	n.JournalDamaged = true
 	d.run.Oracle.Lost(n.Host.Name)
 	files := n.Host.Disk
-	if f.Strength == newestOnly {
+	if f.Strength == plan.NewestFileOnly {
 		if name := newestJournal(files); name != "" {
 			files.Unlink(name)
 			d.run.LogEvent(string(n.Host.Name), "%s of its journal is gone", name)
@@ -59,9 +59,6 @@ func (d damage) loseJournal(n *cluster.Node, f *plan.Fault) {
 	files.Empty(cluster.JournalFolder)
 	d.run.LogEvent(string(n.Host.Name), "its journal is gone")
 }
-
-// newestOnly is the Strength of a fault that deletes only the newest file of a journal.
-const newestOnly = 2
 
 // newestJournal returns the name of the newest journal file. It returns "" if no batch in this file
 // is known to be synced, because then the node could not notice that the file is gone.

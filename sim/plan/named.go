@@ -72,6 +72,8 @@ func Scenarios() []Scenario {
 			Says: "A node is down while the others go on, perhaps beyond the log's start."},
 		{Name: "lost-disk", families: Families{Disk: true, Membership: true}, play: script.losesDisk,
 			Says: "A node is lost with all that it has, and a new one takes its place."},
+		{Name: "lost-journal-file", families: Families{Process: true, Disk: true, Membership: true}, play: script.losesJournalFile,
+			Says: "A node starts again and begins a new file of its journal. Soon after that, only this file is lost."},
 		{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 			Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 		{Name: "minority-behind", families: both, play: script.minorityBehind,
@@ -219,6 +221,20 @@ func (g script) losesDisk(s *prng.Stream, at Milliseconds) {
 	if !g.hasFault(LostDisk) {
 		g.schedule(Fault{Kind: LostDisk, At: at, Length: between(s, 0, 8_000), Target: g.anyLeader(s)})
 	}
+}
+
+// losesJournalFile restarts a node, which begins a new file of its journal, and soon deletes that
+// file. A power failure first takes what the segments got meanwhile, so that only the journal can
+// reveal the loss. This happens only once in a plan, because a majority must remain.
+func (g script) losesJournalFile(s *prng.Stream, at Milliseconds) {
+	if g.hasFault(LostJournal) {
+		return
+	}
+	node, down := Target{Node: int(s.Between(1, int64(g.plan.Nodes)))}, between(s, 10, 300)
+	g.schedule(Fault{Kind: Kill, At: at, Length: down, Target: node})
+	at += down + between(s, 200, 1_500)
+	g.schedule(Fault{Kind: Crash, At: at, Length: 1, Target: node, Lose: 100})
+	g.schedule(Fault{Kind: LostJournal, At: at + 2, Target: node, Strength: NewestFileOnly})
 }
 
 // removedReturns makes a lost node come back on its old disk, after another node has replaced it.

@@ -249,6 +249,9 @@ const (
 	Permit Kind = "permit"
 )
 
+// NewestFileOnly is the Strength of a LostJournal that deletes only the journal's newest file.
+const NewestFileOnly = 2
+
 // Kinds lists all kinds of faults and operator actions.
 var Kinds = []Kind{
 	Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, SlowDisk, StallDisk, FullDisk,
