@@ -43,15 +43,17 @@ func TestScenariosOfRarePaths(t *testing.T) {
 	}
 }
 
-// In this seed a segment that nobody reads is cut short, in one of 40 partitions. The scrub must
-// reach it within the time for recovery.
+// Just before the heal, old segments of a node with 40 partitions are damaged. Nobody reads most of
+// them, so the scrub must reach them within the time for recovery.
 func TestIdleWorkload(t *testing.T) {
 	p, err := plan.GenerateWorkload("idle", 133)
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.Faults = []plan.Fault{{Kind: plan.BitFlip, At: p.Safety - 100, Target: plan.Target{Node: 1}, Strength: 40}}
+	p.Scenario = &plan.Staged{Name: "late damage", Kinds: []plan.Kind{plan.BitFlip}}
 	r := Run(p, Options{})
-	if r.Verdict != checker.Pass || r.Counts.Faults[string(plan.LostSegment)] == 0 || r.Counts.Marks["group quiesced"] < p.Workload.Partitions {
+	if r.Verdict != checker.Pass || r.Counts.Marks["group quiesced"] < p.Workload.Partitions {
 		t.Errorf("%s, %+v; faults %v, marks %v", r.Verdict, r.Violation, r.Counts.Faults, r.Counts.Marks)
 	}
 }
