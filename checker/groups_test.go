@@ -16,11 +16,9 @@ type reading struct {
 	h        histories.History
 	recorder *histories.Recorder
 	producer histories.Process
-	// reader[m] is the process in which member m reads.
-	reader map[uint64]histories.Process
-	// at[m] is the next offset that member m reads.
-	at  map[uint64]api.Offset
-	end api.Offset
+	reader   map[uint64]histories.Process // by member: the process in which it reads
+	at       map[uint64]api.Offset        // by member: the next offset that it reads
+	end      api.Offset
 }
 
 const topicOfGroup = "t"
