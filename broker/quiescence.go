@@ -148,9 +148,9 @@ func (q *quiescence) follow(sender api.NodeID, groups []uint64) {
 	}
 }
 
-// sessionEnded wakes the replicas here that depend on the given node: leaders with a follower on
-// it, and followers whose leader is on it. Other followers stay quiescent. If they woke up, they
-// would time out, because their leaders still send heartbeats slowly.
+// sessionEnded wakes each local replica whose leader is on the given node, and each local leader
+// with a follower there. Other followers stay quiescent. Awake, they would time out, because their
+// leaders still send heartbeats slowly.
 func (q *quiescence) sessionEnded(node api.NodeID) {
 	for _, g := range q.local.order {
 		if g.pace.phase == awake {

@@ -56,8 +56,8 @@ type field struct {
 }
 
 // cut splits b, an encoded message of type m, at its first large field: a byte string or a nested
-// message of at least d.large bytes. It returns that field and the bytes before and after it. If it
-// reaches the end of b or malformed data first, it returns all of b and a zero f.
+// message of at least d.large bytes. The results are the large field and the bytes on both sides.
+// If the end of b or malformed data comes first, cut returns all of b and a zero f.
 func (d decoder) cut(b []byte, m protoreflect.MessageDescriptor) (before []byte, f field, after []byte) {
 	for at := 0; at < len(b); {
 		number, kind, size := protowire.ConsumeField(b[at:])

@@ -5,8 +5,8 @@
 // The journal also keeps an image of each group in memory: the state that the group's updates add
 // up to.
 //
-// The journal never interprets entries, applies none, and touches no segment file. Checkpoints tell
-// it which entries are in the segments and need not be kept here. A replica may write a large entry
+// The journal never interprets entries, applies none, and touches no segment file. A checkpoint
+// lets the journal forget the entries that are synced in segments. A replica may write a large entry
 // directly to its segment. The journal then stores only the entry's position there, an Extent.
 //
 // # Files

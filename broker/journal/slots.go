@@ -118,7 +118,7 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 
 // writeSyncMark appends a sync mark to the previous file, to record that the current file has a
 // synced batch. Without the mark, recovery could not notice the loss of the current file. The
-// callback runs when the mark is durable. If j.previous is nil, there is no mark and no callback.
+// callback runs when the mark is durable. Without a previous file, writeSyncMark does nothing.
 func (j *Journal) writeSyncMark(synced func()) {
 	f := j.previous
 	if f == nil {

@@ -15,8 +15,8 @@ import (
 // MaxUnknown is the maximum number of unknown field names that are returned for a file.
 const MaxUnknown = 20
 
-// DecodeJSON reads a file with one JSON object, and validates the object with check(). It ignores
-// fields that T does not have, and returns their names. An error in the text is reported with its
+// DecodeJSON reads a file with one JSON object, and validates the object with check(). Fields
+// unknown to T are ignored, and their names returned. An error in the text is reported with its
 // line number.
 //
 // If check() requires a field, give the field the tag `needed:"true"`. Then the error names the

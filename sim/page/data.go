@@ -42,7 +42,7 @@ type events struct {
 	Host  []int   `json:"host"`
 	Peer  []int   `json:"peer"`
 	// Begun links an arrival to the sending of its message, and the end of an operation to its
-	// beginning. It is the distance back to that earlier event, counted in events. It is 0 for
+	// beginning. The value is the distance back to that event, in events. Begun is 0 for
 	// other events, and if the earlier event is unknown.
 	Begun []int `json:"begun"`
 	Text  []int `json:"text"`

@@ -155,8 +155,8 @@ type kind struct {
 }
 
 // reduce removes the plan's elements of kind k in chunks. It begins with one chunk of all elements,
-// and halves the chunk size down to the parameter least. At size 1 it continues until no element
-// can be removed. Later elements are tried first, because they may depend on earlier ones.
+// and halves the chunk size down to the parameter least. Passes with chunks of one element repeat
+// while they remove something. Later elements go first, because they may depend on earlier ones.
 func (s *shrinker) reduce(k kind, least int) {
 	s.stage = k.name
 	least = max(least, 1)

@@ -19,9 +19,9 @@ func newPartitionLog(f *facts, r *replicas) *partitionLog {
 	return &partitionLog{facts: f, replicas: r, told: tally{}}
 }
 
-// background describes an event in the failure's partition, and returns its relevance score. It is
-// for failures that are not about one record. The event may be an acknowledgement, a segment copy,
-// a deletion, a new level, a change of leader or voters, a checkpoint or a vote.
+// background describes an event in the failure's partition, and returns its relevance score. Only
+// failures without a single record use background. The event may be an acknowledgement, a segment
+// copy, a deletion, a new level, a change of leader or voters, a checkpoint or a vote.
 func (l *partitionLog) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
 	case e.Text == "produce answered" && p.Offset >= 0 && !l.about.replicas && !l.about.balance:
