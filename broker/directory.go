@@ -293,7 +293,7 @@ type sighting struct {
 // the meta group.
 const silentTicks = 30
 
-// namingSink returns a sink that adds the partition's name to every event about a raft group.
+// namingSink returns a sink that adds the partition's name to the events of its raft group.
 func (d *directory) namingSink(sink trace.Sink) trace.Sink {
 	return func(e trace.Event) {
 		if e.Group != api.MetaGroup {

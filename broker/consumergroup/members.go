@@ -229,8 +229,8 @@ func (g *group) replace(m *member, id MemberID) {
 	}
 }
 
-// sync frees the partitions that a member has given up, and answers with the partitions that the
-// member owns now.
+// sync applies a member's heartbeat: it frees the partitions that the member has given up, and
+// answers with those that the member owns now. The name is from Kafka's SyncGroup, not from disks.
 func (s *State) sync(c *decoded, out *Outcome) {
 	g := s.groups[c.group]
 	if g == nil || g.members[c.member] == nil {
@@ -369,7 +369,7 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 
 // beginGeneration begins a rebalance. The assignor of the oldest member decides which member is to
 // own each partition. A free partition goes to its new owner immediately. Any other partition stays
-// with its present owner until that owner gives it up (State.sync).
+// with its present owner until that owner gives it up in a heartbeat.
 //
 // A member also loses partitions if
 //   - their topic is deleted (removeTopics);

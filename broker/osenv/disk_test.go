@@ -338,7 +338,8 @@ func TestListingOrdersAllLevelsBelow(t *testing.T) {
 	}
 }
 
-// Calls in a subfolder that exists cannot change the listing of a folder, so they do not wait for it.
+// Work on files in an existing subfolder cannot change the listing of the parent folder. So it does
+// not wait for a List of the parent.
 func TestCallsInSubfoldersOvertakeAListing(t *testing.T) {
 	r := newRig(t)
 	r.callDisk(func(d *Disk) { d.Create("x/a/b/f", 0) })

@@ -67,7 +67,11 @@ func (r *Replica) handleReady(ready raft.Ready) (more bool) {
 
 // persist gives the journal what must be durable. This is where a produce waits for its sync:
 // raft's acknowledgements, to itself and to other replicas, are sent by the callback of
-// Journal.Append, which runs after the sync. Without them nothing is committed.
+// Journal.Append, which runs after the sync. Without them nothing is committed, and the node answers
+// the client only when the entry is committed and applied.
+//
+// The data of a large entry bypasses the journal: r.direct writes it to the segment. The callback
+// then runs after the syncs of both files.
 func (r *Replica) persist(m *raftpb.Message) {
 	update := journal.Update{Group: r.cfg.Group, Entries: m.GetEntries()}
 	// raft sets the term, the vote and the commit index together, or none of them.

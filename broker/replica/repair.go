@@ -15,8 +15,8 @@ import (
 // replica still takes part in the group. Only reads of the damaged part fail, with LOG_DAMAGED.
 //
 // A read or the scrub finds the damage, such as a bad sector, and repairOnDamage queues the file.
-// repairNext asks the other replicas in turn, until one has a good copy. The node stops only if the
-// disk refuses to write that copy. For a log that does not open at all, see repairLog.
+// repairNext asks the other replicas in turn, until one has a good copy. If the disk refuses to
+// write that copy, the node stops. For a log that does not open at all, see repairLog.
 type segmentRepair struct {
 	cfg    Config
 	folder string // the folder with the log's segment files

@@ -17,7 +17,7 @@ const (
 	// limit protects the node's memory: an unknown client could open many streams, and gRPC buffers
 	// data for each.
 	strangerBytes = 64 << 10
-	// strangerTime is how long a connection may stay without an authenticated link or call.
+	// strangerTime is how long a connection may stay before a gRPC stream or call on it authenticates.
 	strangerTime = 2 * handshakeTime
 )
 
@@ -27,7 +27,7 @@ var errTooMuch = errors.New("rpc: a stranger has sent more than it takes to say 
 // listener limits how many connections are open. Further connections wait in the operating system.
 type listener struct {
 	net.Listener
-	// patience is how long a connection may stay open without an authenticated link or call.
+	// patience is how long a connection may stay before a gRPC stream or call on it authenticates.
 	patience time.Duration
 	// places is a semaphore: each open connection holds a token, and so does a pending Accept.
 	places chan struct{}

@@ -104,7 +104,8 @@ func newTrial(t *testing.T, reserve int64) *trial {
 	return r
 }
 
-// fill waits until the node serves, and then makes its disk refuse writes.
+// fill waits until the node serves, and then makes its disk refuse writes. It returns when the node
+// has reported the full disk.
 func (r *trial) fill(t *testing.T) {
 	t.Helper()
 	r.starts.await(t)
