@@ -126,8 +126,8 @@ func TestNodesMeetThroughOneThatKnowsNeither(t *testing.T) {
 }
 
 // Node 2 is down while node 3 moves to another address. Then node 2 moves, too. It still finds node
-// 3, because node 1 tells it node 3's new address. At cluster level 0, node 1 can learn that
-// address only from the meta group.
+// 3, because node 1 tells it node 3's new address. Node 1 restarts in between, so it has that
+// address from the metadata alone. At cluster level 0 the metadata has no revisions of addresses.
 func TestNodesThatMoveInTurnAtLevelZero(t *testing.T) {
 	for seed := range uint64(8) { // either of the other two nodes may lead the meta group
 		movesInTurn(t, seed)

@@ -20,8 +20,8 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 		return
 	}
 	if !h.meta.hasState() || h.directory.joinedLater(api.NodeID(r.GetNodeId())) {
-		// The token cannot be verified. The sender still gets the addresses, because this may be the
-		// only node that it can reach.
+		// The local metadata does not have the sender yet, so its token cannot be verified. The sender
+		// still gets the addresses of the nodes, because this may be the only node that it can reach.
 		h.announcer.introduce(env.Endpoint(r.GetAddress()))
 		h.reply(c, api.NewResponse(&api.UpdateNodeResponse{Addresses: h.directory.addresses()}))
 		return

@@ -76,7 +76,7 @@ func fetched(r core.Result) Fetched {
 
 // Start positions of a Consumer, besides an offset.
 const (
-	// Latest starts with the first record produced from now on.
+	// Latest starts with the first record produced after the first call of Next.
 	Latest int64 = -1
 	// Earliest starts with the first record that is not deleted.
 	Earliest int64 = -2

@@ -230,7 +230,8 @@ func (d *Disk) remove(l *fileQueue) error {
 }
 
 // sync answers a call of Sync. If a call on the file has failed since the last sync, the answer is
-// the first such error. Otherwise it is the result of this sync.
+// the first such error (l.failed). Once a sync has failed, later syncs of the file fail untried
+// (l.broken). Otherwise the answer is the result of this sync.
 func (d *Disk) sync(l *fileQueue, c *call, err error) {
 	if err == nil && l.broken == nil {
 		err = d.syncNow(l)

@@ -88,6 +88,7 @@ func (n *Nemesis) inject(i *injection) {
 	}
 }
 
+// injectKind carries a fault out, and reports whether that was possible.
 func (n *Nemesis) injectKind(i *injection) bool {
 	switch f := i.fault; f.Kind {
 	case plan.Join:

@@ -178,7 +178,7 @@ func (r *replicas) handOvers(host string, last *recording.State) string {
 	return fmt.Sprintf("; in this term it tells another replica to take over %d times", count)
 }
 
-// voterList matches the voters in a failure message, such as "voters [n1 (replica 1)]".
+// voterList matches the voters in a failure message, such as "has voters [n1 (replica 1)]".
 var voterList = regexp.MustCompile(`has voters \[[^]]*`)
 
 // stillVoter returns a remark if the failure message lists the replica on the host of e as a voter,
