@@ -406,8 +406,10 @@ func (d *Disk) misplace(f *file, c change) {
 	// Count this as damage even if no byte differs: an unreadable sector that the write should have
 	// repaired stays unreadable.
 	d.damages++
+	// A later change of the same sync may have truncated the file.
+	c.data = c.data[:max(0, min(int64(len(c.data)), int64(len(f.durable))-c.position))]
 	d.markDifferences(f, c.position, c.data)
-	if before := c.position / sector; before > 0 {
+	if before := c.position / sector; before > 0 && len(c.data) > 0 {
 		d.operations++
 		at := c.position - sector*(1+prng.Scale(prng.Hash(d.seed, d.operations, drawElsewhere), before))
 		was := slices.Clone(f.durable[at : at+int64(len(c.data))])

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 
@@ -142,6 +143,28 @@ func TestFailWrite(t *testing.T) {
 	}
 	if err := s.sync("f"); err != nil {
 		t.Errorf("the next sync answers %v", err)
+	}
+}
+
+// If a file is truncated before the sync, only the rest of a misdirected write goes astray.
+func TestMisdirectBeforeTruncation(t *testing.T) {
+	for size, want := range map[int]int{sector: 0, 4 * sector: 0, 4*sector + 100: 100} {
+		s := newSick(t)
+		s.handle.Create("g.seg", 0)
+		s.handle.Append("g.seg", bytesOf('a', 4*sector))
+		if err := errors.Join(s.sync("g.seg"), s.sync("")); err != nil {
+			t.Fatal(err)
+		}
+		s.Misdirect()
+		s.handle.Append("g.seg", bytesOf('b', sector))
+		s.handle.Truncate("g.seg", int64(size))
+		if err := s.sync("g.seg"); err != nil {
+			t.Fatal(err)
+		}
+		stored := s.Platter("g.seg")
+		if astray := bytes.Count(stored[:min(size, 4*sector)], []byte("b")); len(stored) != size || astray != want {
+			t.Errorf("truncated to %d bytes: the file has %d, and %d went astray, want %d", size, len(stored), astray, want)
+		}
 	}
 }
 
