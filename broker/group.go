@@ -47,7 +47,8 @@ type group struct {
 	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
 	// yet.
 	levelProposed bool
-	// retentionProposed: an entry for the partition's retention is proposed and not applied yet.
+	// retentionProposed: an entry that changes the partition's retention limits, or advances its
+	// age, is proposed and not applied yet; see proposeRetention.
 	retentionProposed bool
 	// campaigns is how many more elections this replica starts without waiting for raft's election
 	// timeout. It drops to 0 once there is a leader.

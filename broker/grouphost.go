@@ -90,7 +90,8 @@ func (h *groupHost) LogLost(id api.GroupID) {
 	}))
 }
 
-// NeedsLog implements replica.Copier.
+// NeedsLog implements replica.Copier. It is true while the node waits for the repair of the raft
+// group's log, and false once the node has failed or has dropped its replica of the group.
 func (h *groupHost) NeedsLog(id api.GroupID) bool {
 	return h.failed == nil && h.local.groups[id] != nil && h.local.groups[id].restoring
 }

@@ -30,9 +30,11 @@ func TestMemory(t *testing.T) {
 }
 
 // The checker cuts a long history into pieces for porcupine's linearizability search. That must
-// work even if there is no idle moment at which to cut. The four legal histories here have none.
-// In one, a fetch spans the whole run. In the other three, each read overlaps the next, while the
-// log grows, the log stays the same, or a produce stays unanswered.
+// work even if some operation is under way at every moment. The test checks four legal histories:
+//   - a single fetch spans the whole run;
+//   - each read overlaps the next, and the log grows;
+//   - each read overlaps the next, and the log stays the same;
+//   - each read overlaps the next, and a produce stays unanswered.
 func TestSearchOfWhatIsNeverQuiet(t *testing.T) {
 	const n = 50_000
 	ends := func(r *reading) histories.Process {

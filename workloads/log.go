@@ -33,7 +33,8 @@ type Config struct {
 	// 0 for no limit.
 	RetentionTime  int64 `json:"retention_ms,omitempty"`
 	RetentionBytes int64 `json:"retention_bytes,omitempty"`
-	// Members is the number of members of a consumer group. Clients does not include them.
+	// Members is the number of members of a consumer group. They run in addition to the
+	// Config.Clients other clients.
 	Members int `json:"members,omitempty"`
 	// Failing: some members fail while they process records. Then they close their consumer, and
 	// start a new one.

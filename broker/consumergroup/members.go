@@ -375,7 +375,9 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 //   - their topic is deleted (removeTopics);
 //   - a new client takes over its static name, and with it the partitions (replace);
 //   - it leaves (State.leave). Its client leaves when the application stops polling. The coordinator
-//     makes it leave when it is silent, or too slow to give a partition up (Shard.checkSessions).
+//     makes it leave when it is silent, or too slow to give a partition up (Shard.checkSessions);
+//   - its heartbeats stay unanswered. Then its client gives all partitions up by itself
+//     (membership.endIfExpired in package client/core).
 func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false

@@ -82,7 +82,7 @@ func (s *State) End() api.Offset { return api.Offset(s.commands) }
 // LogStart is the offset of the first command that retention must keep.
 func (s *State) LogStart() api.Offset { return api.Offset(max(s.start, s.commands-keptCommands)) }
 
-// group is one consumer group.
+// group is one consumer group. This package always says "raft group" for the other kind.
 type group struct {
 	generation Generation
 	// due: a new generation has to begin, because members have joined, left or changed their

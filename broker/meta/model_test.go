@@ -131,8 +131,8 @@ func (m *clusterMachine) createRaftGroups(t *rapid.T, partitions []*Partition) {
 	}
 }
 
-// AddPartitions asks for a random number of partitions. The request must fail if the topic already
-// has so many.
+// AddPartitions asks for a random total number of partitions. The request must fail unless that
+// total is more than the topic has.
 func (m *clusterMachine) AddPartitions(t *rapid.T) {
 	topic := m.partition(t).Topic
 	had := slices.Clone(topic.Partitions)

@@ -88,8 +88,8 @@ func twoNodes() *recording.Recording {
 }
 
 // The page stores a recording compactly, as one array for each field of the events. Times are
-// delta-encoded, a message's arrival refers to the event that sent it, and records are ranges in a
-// table of record names.
+// delta-encoded, and a message's arrival refers to the event that sent it. The value of each record
+// is stored once, in a table; a message lists its records as ranges of indexes into that table.
 func TestColumns(t *testing.T) {
 	_, d := writePage(t, Page{Recording: twoNodes()})
 	e := &d.Events

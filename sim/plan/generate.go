@@ -79,7 +79,7 @@ func (g *generator) drawThresholds() {
 	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)
 }
 
-// drawFaults draws the faults of all families that are on.
+// drawFaults draws the settings of the cluster, and then the faults of all families that are on.
 func (g *generator) drawFaults() {
 	g.drawConfig()
 	g.addProcessFaults()
