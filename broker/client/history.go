@@ -94,8 +94,8 @@ func (e *event) end(r core.Result) {
 	h := e.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// Records sent without acknowledgement have no error, but their outcome is unknown, as after a
-	// time-out.
+	// A produce in mode Unacknowledged ends without an error, but its outcome is unknown. So it is
+	// recorded as a time-out.
 	code := api.Code_TIMED_OUT
 	if r.Err != nil {
 		code = r.Err.Code

@@ -374,10 +374,10 @@ func (g *group) removeTopics(list []api.TopicID) bool {
 // A member also loses partitions if
 //   - their topic is deleted (removeTopics);
 //   - a new client takes over its static name, and with it the partitions (replace);
-//   - it leaves (State.leave). Its client leaves when the application stops polling. The coordinator
-//     makes it leave when it is silent, or too slow to give a partition up (Shard.checkSessions);
-//   - its heartbeats stay unanswered. Then its client gives all partitions up by itself
-//     (membership.endIfExpired in package client/core).
+//   - it leaves (State.leave). The coordinator makes it leave when it is silent, or too slow to give
+//     a partition up (Shard.checkSessions);
+//   - its client drops them by itself, because the application stops polling or the heartbeats stay
+//     unanswered (endIfNotPolled and endIfExpired in package client/core).
 func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false

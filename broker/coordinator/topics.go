@@ -18,7 +18,8 @@ type topicNews struct {
 	seen bool
 	// changes is the value of meta's TopicChanges at the last comparison.
 	changes uint64
-	// level is the cluster level of the shard's log at the last comparison.
+	// level is the cluster level that the shard had adopted at the last comparison. When it rises,
+	// all groups are checked again.
 	level api.Level
 	// stale is the set of groups to check again.
 	stale map[string]bool

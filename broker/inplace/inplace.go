@@ -31,7 +31,8 @@ type decoder struct{ large, depth int }
 
 var library = proto.UnmarshalOptions{Merge: true}
 
-// merge decodes the fields in their order, because a later field may replace an earlier one.
+// merge decodes b into m. It handles the large fields itself, and passes the bytes around them to
+// the protobuf library. It keeps their order, because a later field may replace an earlier one.
 func (d decoder) merge(b []byte, m proto.Message) error {
 	for len(b) >= d.large && d.depth < maxDepth {
 		before, f, after := d.cut(b, m.ProtoReflect().Descriptor())

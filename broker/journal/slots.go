@@ -66,7 +66,8 @@ type slots struct {
 // waits for checkpoints to shrink them.
 const cheapShare = 4
 
-// needsRoll reports whether a batch of this size does not fit into the current file.
+// needsRoll reports whether a batch of this size needs another file. An empty file takes a batch of
+// any size.
 func (j *Journal) needsRoll(size int64) bool {
 	// The extra sector is for writeSyncMark, which appends one after the file's last batch.
 	return !j.hasCurrent || j.position > 0 && j.position+size+sector > j.opts.FileBytes

@@ -76,7 +76,8 @@ func (x *extentRecovery) load() {
 	})
 }
 
-// copy requests the rest of the next extent from another replica.
+// copy fetches the data of x.extents[0] from another replica, in pieces of at most CopyBytes. The
+// parameter have holds the bytes received so far.
 func (x *extentRecovery) copy(have []byte) {
 	extent := segment.Extent(x.extents[0])
 	length := int(min(extent.Length-int64(len(have)), int64(x.cfg.CopyBytes)))

@@ -14,7 +14,7 @@ import (
 // The entries in these segments are committed, so a majority has them. During the repair, the
 // replica still takes part in the group. Only reads of the damaged part fail, with LOG_DAMAGED.
 //
-// A read or the scrub finds the damage, such as a bad sector (reportDamage in package segment).
+// A read or the scrub finds the damage, such as a bad sector (reportDamage in segment/scrub.go).
 // The callback that repairOnDamage has registered queues the file.
 // repairNext asks the other replicas in turn, until one has a good copy. If the disk refuses to
 // write that copy, the node stops. For a log that does not open at all, see repairLog.

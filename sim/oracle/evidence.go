@@ -39,8 +39,8 @@ func batchName(data []byte) string {
 	}
 }
 
-// clockReadings describes the wall clock readings in the last entry and in the command before it,
-// and the log's age before the last entry.
+// clockReadings returns the evidence for a leap of the log's age: the leader's wall clock in the
+// last entry, the age before that entry, and the wall clock in the previous command.
 func (g *group) clockReadings() string {
 	wall := func(index api.Index) (api.Milliseconds, bool) {
 		f := &g.at(index).frame
