@@ -14,10 +14,9 @@ import (
 // room. It also knows which other nodes are short of room. Free space has two limits:
 //
 //	below ReserveBytes       low: as a leader, the node refuses new records and hands leadership over.
-//	                         The first half of the reserve serves requests under way, and the entries
-//	                         of groups that other nodes lead.
-//	below half of it         critical: the node accepts no more entries of partitions, as if it were
-//	                         cut off, and creates no replicas. The rest is for the node itself.
+//	                         It still finishes requests under way, and takes entries as a follower.
+//	below half of it         critical: the node also drops new entries of partitions, and creates no
+//	                         replicas. What is left is for meta, and for entries already accepted.
 type diskSpace struct {
 	*self
 	disk          env.Disk

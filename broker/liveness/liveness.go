@@ -22,7 +22,8 @@ const (
 	beatTicks = 2
 	// SilentTicks is how long a node may send no batch before the session with it ends.
 	SilentTicks = 6
-	// RelyTicks is how long a group may rely on a session after a call of Rely.
+	// RelyTicks is how long this node keeps watching a session after a call of Rely: it sends beats
+	// to the other node, and reports the session's end.
 	RelyTicks = 200
 )
 

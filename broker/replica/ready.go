@@ -126,8 +126,9 @@ func (r *Replica) transmit(m *raftpb.Message) {
 	}
 }
 
-// apply runs committed entries through the state machine and appends them to the segments. The
-// segments need no sync, because the journal keeps the entries until a checkpoint.
+// apply runs committed entries through the state machine and appends them to the segments. It does
+// not sync the segments: the journal keeps a small entry until a checkpoint, and the data of a
+// large one is synced already (see persist).
 func (r *Replica) apply(m *raftpb.Message) {
 	for _, entry := range m.GetEntries() {
 		r.applyEntry(entry)

@@ -42,6 +42,8 @@ type segmentRepair struct {
 // maxRefusals limits the attempts to repair a log that cannot be opened. A peer refuses to supply
 // the log's files if retention has deleted all of them on its disk. After this many refusals in a
 // row, the log is considered lost, and the replica must be replaced.
+//
+// After as many failures of any kind, another damaged file gets its turn (see retryLater).
 const maxRefusals = 8
 
 func (s *segmentRepair) log() segment.Log {

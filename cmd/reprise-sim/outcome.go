@@ -37,8 +37,8 @@ type outcome struct {
 	Marks     map[string]int `json:"marks"`
 	VirtualMs int64          `json:"virtual_ms"`
 	WallMs    int64          `json:"wall_ms"`
-	// FailedMs is the time in the plan when the problem became visible. It is 0 if there was no
-	// problem, or if the time is unknown.
+	// FailedMs is when the problem became visible, in simulated milliseconds since the cluster was
+	// ready. It is 0 if there was no problem, or if the time is unknown.
 	FailedMs int64           `json:"failed_ms,omitempty"`
 	Counts   *testbed.Counts `json:"counts,omitempty"`
 }

@@ -70,8 +70,8 @@ func (d damage) damageSegments(f *plan.Fault) bool {
 		if size == 0 {
 			continue
 		}
-		at := draw(drawReplica, size)
-		if f.Kind == plan.BitFlip && n.Host.Disk.Flip(name, at, uint(draw(drawPeer, 8))) || f.Kind == plan.BadSector && n.Host.Disk.BreakSector(name, at) {
+		at := draw(drawPosition, size)
+		if f.Kind == plan.BitFlip && n.Host.Disk.Flip(name, at, uint(draw(drawDetail, 8))) || f.Kind == plan.BadSector && n.Host.Disk.BreakSector(name, at) {
 			hit = true
 			d.run.LogEvent(string(n.Host.Name), "%s at byte %d of %s", f.Kind, at, name)
 		}
@@ -105,9 +105,9 @@ func (d damage) loseSegments(i *injection) bool {
 		}
 		draw := d.randomSource("lost segment", uint64(f.Number), uint64(i))
 		name := segments[draw(drawTarget, int64(len(segments)))]
-		left := draw(drawReplica, 2*int64(len(n.Host.Disk.Platter(name)))+1)
+		left := draw(drawPosition, 2*int64(len(n.Host.Disk.Platter(name)))+1)
 		if cuts := cutsBetweenEntries(f, n.Host.Disk); len(cuts) > 0 {
-			c := cuts[draw(drawPeer, int64(len(cuts)))]
+			c := cuts[draw(drawDetail, int64(len(cuts)))]
 			name, left = c.segment, c.size
 		}
 		if left < int64(len(n.Host.Disk.Platter(name))) {

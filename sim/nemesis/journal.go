@@ -32,7 +32,7 @@ func (d damage) damageJournal(n *cluster.Node, f *plan.Fault) bool {
 	b := needed[draw(drawTarget, int64(len(needed)))]
 	for try := range uint64(flipTries) {
 		at := d.randomSource("rotten byte", uint64(f.Number))(try, b.size)
-		n.Host.Disk.Flip(b.name, b.from+at, uint(draw(drawPeer, 8)))
+		n.Host.Disk.Flip(b.name, b.from+at, uint(draw(drawDetail, 8)))
 		if _, _, err := journal.DecodeBatch(n.Host.Disk.Contents(b.name)[b.from:]); err != nil {
 			n.JournalDamaged = true
 			d.run.LogEvent(string(n.Host.Name), "a bit of batch %d of its journal has changed", b.Number)

@@ -96,6 +96,13 @@ const (
 	drawPeer
 )
 
+// A fault that damages a file chooses no replica and no peer, so it uses their draws for its own
+// choices: the position in the file, and the bit or the cut there.
+const (
+	drawPosition = drawReplica
+	drawDetail   = drawPeer
+)
+
 // draw returns a pseudo-random number in [0, n) that depends only on the seed, the fault, and a
 // label such as drawTarget.
 func draw(run *testbed.Run, f *plan.Fault, purpose uint64, n int64) int64 {

@@ -167,8 +167,8 @@ func (g *generator) maybeAddFaults(kind Kind, low, high int64, each func(*prng.S
 	}
 }
 
-// quiet is the time without new faults at the beginning and at the end of the fault phase, whose
-// length is Plan.Safety.
+// quiet is the margin in which no fault starts, at each end of the fault phase (Plan.Safety).
+// addFaults leaves twice this margin at the end.
 const quiet Milliseconds = 1_000
 
 func (g *generator) addFaults(s *prng.Stream, kind Kind, count int64, each func(*prng.Stream, *Fault)) {

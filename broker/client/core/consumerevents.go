@@ -32,9 +32,9 @@ type ConsumerEvents struct {
 	// Assigned: the member owns the partitions, and starts at these offsets.
 	Assigned func([]AssignedPartition)
 	// Revoked: the member is about to give up the partitions. It still owns them, and may commit,
-	// until the application calls release. The application has processed all records that it
-	// received, unless it is closing the consumer. With AutoCommit, the processed records are
-	// already committed.
+	// until the application calls release. Revoked is called only after the application has
+	// processed all records that it received, or when the consumer closes. With AutoCommit, the
+	// client commits first; if that fails for good, Revoked is still called.
 	Revoked func(partitions []TopicPartition, release func())
 	// Lost: the member no longer owns the partitions; another member may own them already. The
 	// records processed since the last commit will be handed out again.

@@ -47,7 +47,7 @@ type known struct {
 	base     api.Offset
 }
 
-// replicas is the highest number of replicas of a partition.
+// replicas is how many nodes are listed as the replicas of a partition; fewer in a smaller cluster.
 const replicas = 3
 
 // CreateTopic creates a topic, and spreads its leaders round-robin over the nodes.
