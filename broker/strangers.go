@@ -114,8 +114,8 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 }
 
 // isUnused reports whether the node has founded a cluster that is still empty: without other nodes,
-// and without records. It may have topics, because clients of another cluster may have created them
-// here by mistake.
+// and without records. Topics do not count. If the node has lost its disk and founded this cluster
+// by mistake, the clients of its old cluster still call here, and may have created their topics.
 func (x *strangers) isUnused() bool {
 	records := func(g *group) bool { return g.partition != nil && g.partition.state.End() > 0 }
 	return x.identity.Founded != "" && x.meta.hasState() && len(x.meta.state.Nodes()) == 1 && !slices.ContainsFunc(x.local.order, records)

@@ -89,7 +89,7 @@ func Remedy(folder string, err error) string {
 	case errors.Is(err, syscall.EDQUOT):
 		return "the disk quota is used up; raise it, or delete files that count towards it"
 	case errors.Is(err, env.ErrNoSpace), errors.Is(err, syscall.ENOSPC):
-		return makeRoom(folder)
+		return roomAdvice(folder)
 	case errors.Is(err, syscall.EROFS):
 		return "the file system is read-only, perhaps since an error of the device, which the system's log names (dmesg); mount it for writing"
 	case errors.Is(err, fs.ErrPermission):
@@ -102,8 +102,8 @@ func Remedy(folder string, err error) string {
 // free, the cause must be another limit, such as a quota.
 const plenty = 64 << 20
 
-// makeRoom says what to do about a full file system.
-func makeRoom(folder string) string {
+// roomAdvice says what to do about a full file system.
+func roomAdvice(folder string) string {
 	room, err := RoomAt(folder)
 	if errors.Is(err, fs.ErrNotExist) {
 		room, err = RoomAt(filepath.Dir(folder))

@@ -95,12 +95,12 @@ func (s *State) Due(age api.Milliseconds) bool {
 	if keep == NoLimit || len(s.spans.list) == 0 {
 		return false
 	}
-	return s.exceedsTime(&s.spans.list[0], age) || age-s.age >= max(keep/spansPerRetention, minWritten)
+	return s.exceedsTime(&s.spans.list[0], age) || age-s.age >= max(keep/spansPerRetention, minAgeInterval)
 }
 
-// minWritten is the shortest interval between two periodic commands that record the elapsed time
-// for retention (see EncodeAge).
-const minWritten api.Milliseconds = 1000
+// minAgeInterval is the shortest interval between two periodic commands that record the elapsed
+// time for retention (see EncodeAge).
+const minAgeInterval api.Milliseconds = 1000
 
 // Seek narrows down a search by time stamp. Starting at the offset from, it skips the spans (pieces
 // of the log) whose records are all older than time. It returns the offset at which to start

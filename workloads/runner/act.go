@@ -112,8 +112,8 @@ const (
 	// giveUpOneIn says how often a client cancels an operation that changes the cluster's state:
 	// one of every giveUpOneIn, unless the operation has already ended.
 	giveUpOneIn = 16
-	// longestWish bounds the random time after which the client cancels.
-	longestWish = 2 * env.Second
+	// maxGiveUpDelay bounds the random time after which the client cancels.
+	maxGiveUpDelay = 2 * env.Second
 )
 
 // GivesUp reports whether op is among the operations that the client cancels after a random time.
@@ -130,7 +130,7 @@ func (r *Runner) mayGiveUp(op *workloads.Op) {
 		return
 	}
 	life := r.life
-	r.client.After(env.Time(prng.Scale(prng.Hash(giveUpHash(op)), int64(longestWish))), func() {
+	r.client.After(env.Time(prng.Scale(prng.Hash(giveUpHash(op)), int64(maxGiveUpDelay))), func() {
 		if r.life == life {
 			o.GiveUp()
 		}
