@@ -65,12 +65,12 @@ func (d *directory) locationOf(node *meta.Node) location {
 // metadata changes to a third address: neither the announced one nor told.before.
 func (d *directory) isNewer(told location, node *meta.Node) bool {
 	switch {
-	case node.Revision > 0:
+	case node.Revision > 0, node.Address == string(told.at):
 		return true
 	case told.before == "": // this node had no metadata yet when the announcement came
 		return d.meta.state.Level() > 0
 	}
-	return node.Address == told.before || node.Address == string(told.at)
+	return node.Address == told.before
 }
 
 // addresses returns the latest known addresses of all nodes, including the nodes that are not in

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // StaleAddress: a node reverted to an outdated address of another node, or announced two different
@@ -80,14 +81,6 @@ func (n *Node) hasState() bool {
 	return len(all) > 0 && all[0].Group == api.MetaGroup && all[0].Applied > 0
 }
 
-// hasStateAtLevel0 reports whether a running node's metadata is still at cluster level 0, as it is
-// while the node catches up with an upgraded cluster. Such metadata has no revisions, so the node
-// cannot tell which of two addresses is newer; see directory.isNewer in package broker.
-func (n *Node) hasStateAtLevel0() bool {
-	_, level := n.broker.Meta()
-	return level == 0 && n.hasState()
-}
-
 // Misplaced describes a node whose address in the meta group's state is wrong, "" if there is none.
 func (c *Cluster) Misplaced() string {
 	for _, n := range c.Nodes {
@@ -130,11 +123,10 @@ func newAddressRevisions(run *testbed.Run) addressRevisions {
 // check verifies the revisions (version numbers) of the addresses in an UpdateNode request or
 // response that a node sends. It does nothing at cluster level 0, where the meta group records no
 // revisions.
-func (a *addressRevisions) check(n *Node, m *api.Message) {
+func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 	if a.run.Oracle.Level(api.MetaGroup) == 0 {
 		return
 	}
-	from := n.Host
 	if q := m.GetRequest().GetUpdateNode(); q.GetRevision() > 0 {
 		own := revision{api.NodeID(q.GetNodeId()), q.GetRevision()}
 		if a.addresses[own] == "" {
@@ -145,11 +137,7 @@ func (a *addressRevisions) check(n *Node, m *api.Message) {
 				from.Name, own.number, q.GetAddress(), before)
 		}
 	}
-	addresses := m.GetResponse().GetUpdateNode().GetAddresses()
-	if len(addresses) == 0 || n.hasStateAtLevel0() {
-		return
-	}
-	for _, named := range addresses {
+	for _, named := range m.GetResponse().GetUpdateNode().GetAddresses() {
 		by := namedBy{from.Name, from.Life(), api.NodeID(named.GetNodeId())}
 		if named.GetRevision() < a.named[by] {
 			a.run.Fail(StaleAddress, "%s takes revision %d of the address of node %d, %s, for the latest, although it already knew revision %d",

@@ -184,7 +184,7 @@ func (c *Cluster) Sent(from env.Endpoint, m *api.Message) {
 	if n == nil {
 		return
 	}
-	c.revisions.check(n, m)
+	c.revisions.check(n.Host, m)
 	if q := m.GetRequest().GetCopySegment(); q != nil {
 		n.reports.checkCopyRate(int64(q.GetLength()), int64(n.Config().CopyBytes))
 	}
