@@ -37,14 +37,7 @@ func (r *run) heal() {
 // longer than the plan allows, the run fails.
 func (r *run) awaitRecovery(from string) {
 	began := r.World.Agenda.Now()
-	isRecovered := func() bool { return r.clients.Answered() && r.convergence.Converged() }
-	recovered := r.Until(r.Liveness(), isRecovered)
-	allowed := r.Liveness()
-	if !recovered && !r.Over() && !r.Plan.Unrestricted && r.convergence.Damage() != "" {
-		delay := r.scrubDelay()
-		recovered = r.Until(delay, isRecovered)
-		allowed += delay
-	}
+	recovered := r.Until(r.Liveness(), func() bool { return r.clients.Answered() && r.convergence.Converged() })
 	switch {
 	case r.Plan.Unrestricted:
 		r.clients.GiveUp() // without a majority, the pending operations may never finish
@@ -53,25 +46,12 @@ func (r *run) awaitRecovery(from string) {
 		if r.convergence.Damage() != "" {
 			name = DamageLeft
 		}
-		r.Fail(name, "%d ms after %s: %s", allowed/env.Millisecond, from, r.missing())
+		r.Fail(name, "%d ms after %s: %s", r.Plan.Liveness, from, r.missing())
 	default:
 		took := (r.World.Agenda.Now() - began) / env.Millisecond
 		r.Counts.HealMillis = max(r.Counts.HealMillis, int64(took))
 		r.LogEvent("", "all is well again %d ms after %s", took, from)
 	}
-}
-
-// scrubDelay is the additional time that nodes get to find damage. The scrub takes a node's logs in
-// turn, and Plan.ScrubBytes is chosen for the logs of meta and of the workload's partitions. Other
-// logs, such as the shards of consumer groups, make its round longer in proportion.
-func (r *run) scrubDelay() env.Time {
-	planned, others := 1+r.Plan.Workload.Partitions, 0
-	for _, n := range r.cluster.Nodes {
-		if n.Host.Up() {
-			others = max(others, len(n.Broker().Replicas())-planned)
-		}
-	}
-	return r.Liveness() * env.Time(others) / env.Time(planned)
 }
 
 // quietTime is the time for which a recovered cluster must not change leaders.

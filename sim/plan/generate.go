@@ -27,9 +27,14 @@ const ReserveBytes = 1024 * kibi
 
 // ScrubBytes is how much a node reads in a tick to look for damage; see broker.Config. The logs are
 // small, so a small value is enough. The value grows with the number of partitions, because the
-// scrub reads one log after another and must cover all within Plan.Liveness.
+// scrub reads one log after another and must cover all within Plan.Liveness. The shards of consumer
+// groups count as partitions.
 func (p *Plan) ScrubBytes() int {
-	return 8 * kibi * max(1, p.Workload.Partitions/workloads.Standard.Partitions)
+	partitions := p.Workload.Partitions
+	if p.Workload.Members > 0 {
+		partitions += GroupShards
+	}
+	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)
 }
 
 // generator makes the plan of one seed. Each kind of fault has its own random numbers, so a new

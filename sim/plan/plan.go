@@ -25,7 +25,7 @@ type Plan struct {
 	Nodes  int    `json:"nodes" needed:"true"`
 	Config Config `json:"config" needed:"true"`
 	// Safety is the length of the phase with faults. Then all faults end, and the cluster must
-	// recover within Liveness. A node with many logs gets more time to find damage in them.
+	// recover within Liveness.
 	Safety   Milliseconds `json:"safety_ms"`
 	Liveness Milliseconds `json:"liveness_ms"`
 	// Blackout: once the cluster has recovered, all nodes lose power at the same time, and all
