@@ -114,8 +114,8 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 }
 
 // isUnused reports whether the node has founded a cluster that is still empty: without other nodes,
-// and without records. Topics do not count. If the node has lost its disk and founded this cluster
-// by mistake, the clients of its old cluster still call here, and may have created their topics.
+// and without records. Empty topics do not count, because they may be accidental: a node that has
+// lost its disk may found a new cluster, and its old clients then create their topics there.
 func (x *strangers) isUnused() bool {
 	records := func(g *group) bool { return g.partition != nil && g.partition.state.End() > 0 }
 	return x.identity.Founded != "" && x.meta.hasState() && len(x.meta.state.Nodes()) == 1 && !slices.ContainsFunc(x.local.order, records)

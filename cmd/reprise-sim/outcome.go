@@ -38,7 +38,7 @@ type outcome struct {
 	VirtualMs int64          `json:"virtual_ms"`
 	WallMs    int64          `json:"wall_ms"`
 	// FailedMs is when the problem became visible, in simulated milliseconds since the cluster was
-	// ready. It is 0 if there was no problem, or if the time is unknown.
+	// ready. A run without a problem has 0. So has a problem whose time is unknown.
 	FailedMs int64           `json:"failed_ms,omitempty"`
 	Counts   *testbed.Counts `json:"counts,omitempty"`
 }

@@ -146,16 +146,24 @@ func TestFailWrite(t *testing.T) {
 	}
 }
 
+// newMisdirecting returns a disk that misdirects its next write to a segment. The segment g.seg has
+// four durable sectors.
+func newMisdirecting(t *testing.T) *sick {
+	t.Helper()
+	s := newSick(t)
+	s.handle.Create("g.seg", 0)
+	s.handle.Append("g.seg", bytesOf('a', 4*sector))
+	if err := errors.Join(s.sync("g.seg"), s.sync("")); err != nil {
+		t.Fatal(err)
+	}
+	s.Misdirect()
+	return s
+}
+
 // If a file is truncated before the sync, only the rest of a misdirected write goes astray.
 func TestMisdirectBeforeTruncation(t *testing.T) {
 	for size, want := range map[int]int{sector: 0, 4 * sector: 0, 4*sector + 100: 100} {
-		s := newSick(t)
-		s.handle.Create("g.seg", 0)
-		s.handle.Append("g.seg", bytesOf('a', 4*sector))
-		if err := errors.Join(s.sync("g.seg"), s.sync("")); err != nil {
-			t.Fatal(err)
-		}
-		s.Misdirect()
+		s := newMisdirecting(t)
 		s.handle.Append("g.seg", bytesOf('b', sector))
 		s.handle.Truncate("g.seg", int64(size))
 		if err := s.sync("g.seg"); err != nil {
@@ -171,13 +179,7 @@ func TestMisdirectBeforeTruncation(t *testing.T) {
 // A misdirected write damages two places of a file: the right place keeps its old data, and the
 // wrong place gets the new data. Both stay damaged until they are written again.
 func TestMisdirect(t *testing.T) {
-	s := newSick(t)
-	s.handle.Create("g.seg", 0)
-	s.handle.Append("g.seg", bytesOf('a', 4*sector))
-	if err := errors.Join(s.sync("g.seg"), s.sync("")); err != nil {
-		t.Fatal(err)
-	}
-	s.Misdirect()
+	s := newMisdirecting(t)
 	s.handle.Append("f", bytesOf('b', 100)) // not a segment, so not misdirected
 	if err := s.sync("f"); err != nil || s.DamagedFile() != "" {
 		t.Fatalf("%v, and %q is spoilt", err, s.DamagedFile())

@@ -82,8 +82,8 @@ func lastSizeRefusal(f *facts) []candidate {
 	return nil
 }
 
-// laterCommit explains a failure in which a client was told that its record was not written. It
-// returns the event in which that record is committed after all, if that follows the failure.
+// laterCommit returns the event in which a refused record is committed after all. It returns
+// nothing if the commit comes before the event at which the run failed.
 func laterCommit(f *facts) []candidate {
 	s := &f.about
 	if s.record < 0 || s.offset < 0 || !slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail }) {
