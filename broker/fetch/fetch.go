@@ -283,7 +283,7 @@ func (f *fetch) finish(response *api.Response) {
 
 // damaged is the error for an offset that belongs to the log but cannot be read from the disk.
 func (p *Partition) damaged(offset api.Offset) *api.Error {
-	return api.Errorf(api.Code_LOG_DAMAGED, "node %d cannot read its log at offset %d, and restores it from another replica; retry after a pause",
+	return api.Errorf(api.Code_LOG_DAMAGED, "node %d cannot read its log at offset %d; retry after a pause: the node repairs the log if another replica has this part",
 		p.reader.Node, offset)
 }
 
