@@ -45,9 +45,12 @@ func (c *copyLimiter) refill(now api.Milliseconds) {
 	c.dispatch()
 }
 
+// hasRoom reports whether the rate limit allows another request now.
+func (c *copyLimiter) hasRoom() bool { return c.left > 0 || c.rate == 0 }
+
 // dispatch sends as many of the queued requests for segment data as the rate limit allows.
 func (c *copyLimiter) dispatch() {
-	for len(c.queue) > 0 && (c.left > 0 || c.rate == 0) {
+	for len(c.queue) > 0 && c.hasRoom() {
 		next := c.queue[0]
 		c.queue = c.queue[1:]
 		if c.rate > 0 {

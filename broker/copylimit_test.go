@@ -111,10 +111,7 @@ func TestCopyGoesOnFromAnotherLeader(t *testing.T) {
 	whole, _ := joinsAtRate(t, 46, 64<<10, nil)
 	for name, others := range map[string][]env.Endpoint{"the source is killed": nil, "all are killed": three} {
 		bytes, _ := joinsAtRate(t, 46, 64<<10, func(c *cluster) {
-			c.waitFor("half of the copy", func() bool {
-				done, _ := c.copied()
-				return done > whole/2
-			})
+			c.waitForCopied(whole / 2)
 			killed := others
 			if killed == nil {
 				killed = []env.Endpoint{three[c.partition(three...).GetLeader()-1]}

@@ -16,7 +16,6 @@ import (
 // replica.Copier.
 type groupHost struct {
 	*self
-	calls      *calls
 	directory  *directory
 	local      *localGroups
 	meta       *metaGroup
@@ -24,7 +23,7 @@ type groupHost struct {
 	stall      *diskStall
 	quiescence *quiescence
 	reader     *fetch.Reader
-	copies     copyLimiter
+	pieces     *pieceRequests
 	// dirty are the replicas with raft work to do at the next flush, each once, in the order in
 	// which they asked for it.
 	dirty []*replica.Replica
@@ -169,18 +168,9 @@ func (h *groupHost) CopyFrom(group api.GroupID, from api.ReplicaID, file api.Ind
 }
 
 func (h *groupHost) copyFrom(to env.Endpoint, group api.GroupID, file api.Index, position int64, length int, done func([]byte, error)) {
-	q := api.NewRequest(&api.CopySegmentRequest{
+	h.pieces.request(to, &api.CopySegmentRequest{
 		Group: uint64(group), Segment: uint64(file), Position: position, Length: int32(length),
-	})
-	h.copies.queuePiece(length, func() {
-		h.calls.send(to, q, func(response *api.Response) {
-			if response.GetError() != nil {
-				done(nil, response.GetError())
-				return
-			}
-			done(response.GetCopySegment().GetData(), nil)
-		})
-	})
+	}, done)
 }
 
 // A replica gets damaged pieces of its log from other replicas. After a failure it waits for

@@ -59,7 +59,7 @@ func assemble(me *self, world World) *Node {
 		disk:      files.New(world.Disk),
 		local:     &localGroups{groups: make(map[api.GroupID]*group)},
 		meta:      &metaGroup{self: me, state: meta.New()},
-		host:      &groupHost{self: me, copies: copyLimiter{rate: me.cfg.CopyRate}, nonce: world.Random.Uint64()},
+		host:      &groupHost{self: me, nonce: world.Random.Uint64()},
 		directory: newDirectory(me),
 		calls:     newCalls(me, world.Network, world.Random),
 		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches},
@@ -83,7 +83,8 @@ func assemble(me *self, world World) *Node {
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
 	}
 	h := n.host
-	h.calls, h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = calls, directory, local, meta, n.outbox, n.reader, n.stall
+	h.pieces = &pieceRequests{self: me, calls: calls, limit: copyLimiter{rate: me.cfg.CopyRate}}
+	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
@@ -192,7 +193,7 @@ func (n *Node) afterPump(id api.GroupID) {
 
 // tick advances the groups' clocks and does the regular work.
 func (n *Node) tick() {
-	n.host.copies.refill(n.clock.uptime())
+	n.host.pieces.tick()
 	if !n.serving || n.failed != nil {
 		return
 	}
