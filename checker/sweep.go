@@ -109,8 +109,8 @@ func (p *partition) rankItems(bounds []bound) (items []item, legal bool) {
 	return items, legal
 }
 
-// deadline returns the latest time at which a batch can have entered the log. A batch may be in the
-// log although its produce failed. Then there is no latest time, and deadline returns Never.
+// deadline returns the latest time at which a batch can have entered the log. The batch of a failed
+// produce must not be in the log at all, which checkFailed reports. Here it gets no limit: Never.
 func (s *send) deadline() histories.Index {
 	if s.Outcome == histories.Fail {
 		return histories.Never

@@ -29,15 +29,15 @@ const assignors = 3
 
 // candidate is a member as an assignor sees it.
 type candidate struct {
-	id    MemberID
-	wants []bool // wants[i]: the member subscribes to the i-th topic
-	owned map[Partition]bool
-	given []Partition
-	load  int // number of partitions that it has got so far
+	id       MemberID
+	wants    []bool // wants[i]: the member subscribes to the i-th topic
+	owned    map[Partition]bool
+	assigned []Partition
+	load     int // number of partitions that it has got so far
 }
 
 // assign spreads the partitions of topics over members, and stores each member's share in
-// candidate.given. Both members and topics must be sorted by id.
+// candidate.assigned. Both members and topics must be sorted by id.
 func assign(rule Assignor, members []*candidate, topics []Topic) {
 	switch rule {
 	case Range:
@@ -70,7 +70,7 @@ func assignRange(members []*candidate, topics []Topic) {
 				share++
 			}
 			for range share {
-				members[at].given = append(members[at].given, Partition{t.ID, api.Partition(next)})
+				members[at].assigned = append(members[at].assigned, Partition{t.ID, api.Partition(next)})
 				next++
 			}
 		}
@@ -87,7 +87,7 @@ func assignRoundRobin(members []*candidate, topics []Topic) {
 		rank, _ := slices.BinarySearch(all, turn)
 		for n := range t.Partitions {
 			at := all[rank%len(all)]
-			members[at].given = append(members[at].given, Partition{t.ID, api.Partition(n)})
+			members[at].assigned = append(members[at].assigned, Partition{t.ID, api.Partition(n)})
 			rank, turn = rank+1, at+1
 		}
 	}
@@ -119,11 +119,11 @@ func assignSticky(members []*candidate, topics []Topic) {
 	}
 	for _, k := range classes {
 		for _, c := range k.among {
-			c.given = append(c.given, k.held[c.id]...)
+			c.assigned = append(c.assigned, k.held[c.id]...)
 		}
 	}
 	for _, c := range members {
-		slices.SortFunc(c.given, comparePartitions)
+		slices.SortFunc(c.assigned, comparePartitions)
 	}
 }
 

@@ -37,7 +37,7 @@ func spreadOver(rule Assignor, topics []Topic, members ...string) string {
 	var out []string
 	for _, c := range list {
 		var given []string
-		for _, p := range c.given {
+		for _, p := range c.assigned {
 			given = append(given, fmt.Sprintf("%d/%d", p.Topic, p.Number))
 		}
 		out = append(out, strings.Join(given, " "))
@@ -95,15 +95,15 @@ func TestStickyMovesAsLittleAsItCan(t *testing.T) {
 		floor, given := all/len(members), 0
 		above := 0
 		for _, c := range members {
-			given += len(c.given)
-			kept := len(slices.DeleteFunc(slices.Clone(c.given), func(p Partition) bool { return !c.owned[p] }))
-			if len(c.given) < floor || len(c.given) > floor+1 {
-				t.Fatalf("%d partitions over %d members: one has %d", all, len(members), len(c.given))
+			given += len(c.assigned)
+			kept := len(slices.DeleteFunc(slices.Clone(c.assigned), func(p Partition) bool { return !c.owned[p] }))
+			if len(c.assigned) < floor || len(c.assigned) > floor+1 {
+				t.Fatalf("%d partitions over %d members: one has %d", all, len(members), len(c.assigned))
 			}
-			if kept < min(len(c.owned), len(c.given)) || kept < len(c.owned) && len(c.owned) <= floor {
-				t.Fatalf("member %d had %d, has %d and kept %d", c.id, len(c.owned), len(c.given), kept)
+			if kept < min(len(c.owned), len(c.assigned)) || kept < len(c.owned) && len(c.owned) <= floor {
+				t.Fatalf("member %d had %d, has %d and kept %d", c.id, len(c.owned), len(c.assigned), kept)
 			}
-			if len(c.owned) > floor && len(c.given) > floor {
+			if len(c.owned) > floor && len(c.assigned) > floor {
 				above++
 			}
 		}
@@ -137,7 +137,7 @@ func TestStickyIsEvenWhoeverWantsWhat(t *testing.T) {
 		}
 		given := spreadEvenly(t, members, topics)
 		for _, c := range members {
-			c.given, c.load, c.owned = nil, 0, make(map[Partition]bool)
+			c.assigned, c.load, c.owned = nil, 0, make(map[Partition]bool)
 		}
 		for p, c := range given {
 			c.owned[p] = true
@@ -154,7 +154,7 @@ func spreadEvenly(t *rapid.T, members []*candidate, topics []Topic) map[Partitio
 	assign(Sticky, members, topics)
 	given := make(map[Partition]*candidate)
 	for _, c := range members {
-		for _, p := range c.given {
+		for _, p := range c.assigned {
 			if given[p] != nil || !c.wants[p.Topic-1] {
 				t.Fatalf("%v is given to %d, who wants %v; given is %v", p, c.id, c.wants, given)
 			}
@@ -169,8 +169,8 @@ func spreadEvenly(t *rapid.T, members []*candidate, topics []Topic) map[Partitio
 				t.Fatalf("partition %d of topic %d is given to nobody", n, topic.ID)
 			}
 			for _, to := range all {
-				if len(from.given) >= len(members[to].given)+2 {
-					t.Fatalf("member %d has %d, and %d could have one of topic %d, and has %d", from.id, len(from.given), members[to].id, topic.ID, len(members[to].given))
+				if len(from.assigned) >= len(members[to].assigned)+2 {
+					t.Fatalf("member %d has %d, and %d could have one of topic %d, and has %d", from.id, len(from.assigned), members[to].id, topic.ID, len(members[to].assigned))
 				}
 			}
 		}

@@ -389,7 +389,7 @@ func (g *group) beginGeneration() {
 	before := g.targets
 	g.targets = make(map[Partition]*member, len(before))
 	for i, m := range members {
-		g.setTarget(m, candidates[i].given, before)
+		g.setTarget(m, candidates[i].assigned, before)
 	}
 }
 
@@ -420,9 +420,9 @@ func (g *group) candidates(members []*member) []*candidate {
 // setTarget sets the partitions that a member is to own, and grants it the free ones immediately.
 // The new assignment may let the member keep a partition that it was told to give up. The member
 // then gets a new epoch, so that a delayed Sync of the old epoch cannot free that partition.
-func (g *group) setTarget(m *member, given []Partition, before map[Partition]*member) {
+func (g *group) setTarget(m *member, assigned []Partition, before map[Partition]*member) {
 	var kept []Partition
-	for _, p := range given {
+	for _, p := range assigned {
 		g.targets[p] = m
 		if g.owners[p].member == m.id && before[p] != m {
 			kept = append(kept, p)
@@ -434,7 +434,7 @@ func (g *group) setTarget(m *member, given []Partition, before map[Partition]*me
 			g.setOwner(p, m, g.owners[p].since, m.epoch)
 		}
 	}
-	g.grant(m, given)
+	g.grant(m, assigned)
 }
 
 // grantFreed grants freed partitions to the members that are to own them.

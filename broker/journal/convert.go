@@ -41,7 +41,8 @@ func (j *Journal) convert() {
 	case old >= 0:
 		// The conversion goes on after a later batch, when there is space.
 	case slices.ContainsFunc(j.live, func(f *file) bool { return f.slot.hasVersion2 }):
-		j.rewriteDue = !j.inFlight // a batch in flight may free them
+		// Step 2 is due. But a batch in flight may free the old files, so wait for its end.
+		j.rewriteDue = !j.inFlight
 	default:
 		j.conversion = converted
 		j.traceMark("journal: converted")

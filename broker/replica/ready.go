@@ -91,8 +91,10 @@ func (r *Replica) persist(m *raftpb.Message) {
 			removeFolder(r.cfg, replaced)
 		})
 	case r.direct.replacedBy(update.Entries):
+		// A new leader's entries replace entries whose data is in the segment already.
 		persistAndCut(r, update, responses)
 	case len(responses) > 0:
+		// The usual case, and that of a produce.
 		r.direct.write(&update)
 		r.cfg.Journal.Append(update, func() { r.sendResponses(responses) })
 	default:
@@ -100,6 +102,8 @@ func (r *Replica) persist(m *raftpb.Message) {
 	}
 }
 
+// sendResponses sends raft's acknowledgements of an update that is durable now. While persistAndCut
+// removes replaced data from a segment, the acknowledgements wait for that, too.
 func (r *Replica) sendResponses(responses []*raftpb.Message) {
 	if r.closed {
 		return

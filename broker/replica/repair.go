@@ -184,8 +184,8 @@ func (s *segmentRepair) retryLater() {
 }
 
 // retry continues the repair after a failed attempt. Sometimes it first checks the file on this
-// disk again: after 1, 2, 4, 8 and so on attempts. The file may be intact after all, because a disk
-// may return wrong data on one read and the right data on the next.
+// disk again: when s.attempt is 1, 2, 4, 8 and so on. The file may be intact after all, because a
+// disk may return wrong data on one read and the right data on the next.
 func (s *segmentRepair) retry() {
 	if len(s.queue) == 0 || s.cancelled() || s.attempt&(s.attempt-1) != 0 {
 		s.repairNext()

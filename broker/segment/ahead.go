@@ -11,7 +11,7 @@ import (
 // Extent says where the data of entry Index was written ahead of the log's end.
 type Extent struct {
 	Index api.Index
-	// Segment names the file that has the data.
+	// Segment identifies the file that has the data: it is the raft index in the file's name.
 	Segment api.Index
 	// Position is where the data begins in that file, and Length is its size, both in bytes.
 	Position, Length int64

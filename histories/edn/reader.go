@@ -41,7 +41,7 @@ func NewReader(from io.Reader) *Reader {
 	return &Reader{from: bufio.NewReaderSize(from, 1<<16), line: 1}
 }
 
-// Line returns the number of the line on which the last form begins. The first line is 1.
+// Line returns the line on which the form most recently read by Next begins. The first line is 1.
 func (r *Reader) Line() int { return r.begun }
 
 // Next reads the next form, or returns io.EOF after the last one. The form is valid until the next

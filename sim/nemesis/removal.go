@@ -47,8 +47,9 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	return true
 }
 
-// postpone tries a fault again later, because another node is leaving the cluster now. It does so
-// only in workloads where nodes come and go all the time.
+// postpone handles a fault that would remove a node while another node is leaving. In workloads
+// where nodes come and go all the time, the fault is tried again later, unless it is a Leave.
+// Otherwise the fault is skipped.
 func (n *Nemesis) postpone(i *injection) {
 	if n.run.Plan.Workload.Moves() && i.fault.Kind != plan.Leave {
 		i.node = nil
