@@ -83,7 +83,7 @@ func assemble(me *self, world World) *Node {
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
 	}
 	h := n.host
-	h.pieces = &pieceRequests{self: me, calls: calls, limit: copyLimiter{rate: me.cfg.CopyRate}}
+	h.pieces = newPieceRequests(me, calls)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails

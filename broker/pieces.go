@@ -11,16 +11,17 @@ import (
 // pieceRequests requests pieces of segments from other nodes, for snapshots and repairs.
 //
 // A copy waits for each piece before it requests the next. One lost message would therefore stop
-// the copy for the whole of callPatience. To shorten that pause, an overdue request is sent a
-// second time, and the first answer counts.
+// the copy until the call times out (callPatience). To shorten that pause, an overdue request is
+// sent a second time if the rate limit has room. The first answer counts, even if it is an error.
 type pieceRequests struct {
 	*self
 	calls *calls
 	limit copyLimiter
 	// sentOnce holds the unanswered requests that were not repeated, oldest first.
 	sentOnce []*pieceRequest
-	// roundTrip is how long the latest answer took.
-	roundTrip api.Milliseconds
+	// roundTrips holds how long the latest answer of each node took. A timeout counts as an answer,
+	// because a link that is too slow for the pieces must not get more of them.
+	roundTrips map[env.Endpoint]api.Milliseconds
 }
 
 type pieceRequest struct {
@@ -38,6 +39,13 @@ const (
 	minOverdue        api.Milliseconds = 200
 )
 
+func newPieceRequests(me *self, calls *calls) *pieceRequests {
+	return &pieceRequests{
+		self: me, calls: calls, limit: copyLimiter{rate: me.cfg.CopyRate},
+		roundTrips: make(map[env.Endpoint]api.Milliseconds),
+	}
+}
+
 // request asks a node for a piece as soon as the rate limit allows. It calls done exactly once.
 func (p *pieceRequests) request(to env.Endpoint, piece *api.CopySegmentRequest, done func([]byte, error)) {
 	r := &pieceRequest{to: to, piece: piece, done: done}
@@ -48,18 +56,23 @@ func (p *pieceRequests) request(to env.Endpoint, piece *api.CopySegmentRequest, 
 	})
 }
 
-// tick sends the requests that the rate limit has delayed. If the limit allows more, tick repeats
-// the overdue requests.
+// tick sends the requests that the rate limit has delayed. If the limit still has room after that,
+// tick repeats the overdue requests.
 func (p *pieceRequests) tick() {
 	now := p.clock.uptime()
 	p.limit.refill(now)
-	patience := max(overdueRoundTrips*p.roundTrip, minOverdue)
-	for len(p.sentOnce) > 0 && now-p.sentOnce[0].sentAt >= patience && p.limit.hasRoom() {
-		r := p.sentOnce[0]
-		p.sentOnce = slices.Delete(p.sentOnce, 0, 1)
-		p.trace(trace.Event{Level: trace.Mark, Name: "piece requested again", Group: api.GroupID(r.piece.GetGroup())})
-		p.limit.queuePiece(int(r.piece.GetLength()), func() { p.send(r) })
+	for _, r := range slices.Clone(p.sentOnce) {
+		if now-r.sentAt >= max(overdueRoundTrips*p.roundTrips[r.to], minOverdue) && p.limit.hasRoom() {
+			p.forget(r)
+			p.trace(trace.Event{Level: trace.Mark, Name: "piece requested again", Group: api.GroupID(r.piece.GetGroup())})
+			p.limit.queuePiece(int(r.piece.GetLength()), func() { p.send(r) })
+		}
 	}
+}
+
+// forget takes a request out of sentOnce, so that it is not repeated later.
+func (p *pieceRequests) forget(r *pieceRequest) {
+	p.sentOnce = slices.DeleteFunc(p.sentOnce, func(other *pieceRequest) bool { return other == r })
 }
 
 func (p *pieceRequests) send(r *pieceRequest) {
@@ -69,8 +82,8 @@ func (p *pieceRequests) send(r *pieceRequest) {
 			return
 		}
 		r.answered = true
-		p.sentOnce = slices.DeleteFunc(p.sentOnce, func(other *pieceRequest) bool { return other == r })
-		p.roundTrip = p.clock.uptime() - began
+		p.forget(r)
+		p.roundTrips[r.to] = p.clock.uptime() - began
 		if response.GetError() != nil {
 			r.done(nil, response.GetError())
 			return
