@@ -11,8 +11,8 @@ type copyLimiter struct {
 	rate int64
 	// left is how many bytes may be requested now. A large request may make it negative.
 	left int64
-	// thousandths is the fraction of a byte that the last refill could not add to left. Without it, a
-	// rate below one byte a tick would allow nothing at all.
+	// thousandths is the fraction of a byte that the last refill could not add to left. Without it,
+	// a rate below one byte a tick would allow nothing at all.
 	thousandths int64
 	// filledAt is the uptime at which the bucket was last filled.
 	filledAt api.Milliseconds

@@ -132,7 +132,8 @@ func (k *Consumer) Next(ctx context.Context) (Message, error) {
 	return m, nil
 }
 
-// Offset returns the offset of the next message, or Earliest or Latest before the first Next.
+// Offset returns the offset of the next message. After a start at Earliest or Latest, or a seek
+// there, it returns that constant until Next has found the offset.
 func (k *Consumer) Offset() int64 { return k.next }
 
 // Position returns the position of the next message, for SeekToPosition after a restart.

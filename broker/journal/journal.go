@@ -117,7 +117,7 @@ func (j *Journal) Append(u Update, done func()) {
 
 // add encodes an update into the next batch and applies it to the raft group's Image. It returns
 // false if the update needs no sync, because it holds only a commit index.
-func (j *Journal) add(u *Update) (promise bool) {
+func (j *Journal) add(u *Update) (needsSync bool) {
 	i := j.images[u.Group]
 	if u.fields() == 0 || i == nil && u.Forget {
 		return false
@@ -130,7 +130,7 @@ func (j *Journal) add(u *Update) (promise bool) {
 	if err := i.check(u); err != nil {
 		panic(fmt.Sprintf("journal: group %d: %v: %s", u.Group, err, i.describeMisfit(u)))
 	}
-	promise = i.mustSync(u)
+	needsSync = i.mustSync(u)
 	j.gathering.add(u)
 	if u.Holder != nil && !slices.Contains(j.holders, u.Holder) {
 		j.holders = append(j.holders, u.Holder)
@@ -148,7 +148,7 @@ func (j *Journal) add(u *Update) (promise bool) {
 		i.detach()
 		delete(j.images, u.Group)
 	}
-	return promise
+	return needsSync
 }
 
 // Flush writes and syncs the next batch, unless the disk is still writing the one before. The node

@@ -16,8 +16,9 @@ import (
 //
 // A read or the scrub finds the damage, such as a bad sector (reportDamage in segment/scrub.go).
 // The callback that repairOnDamage has registered queues the file.
-// repairNext asks the other replicas in turn, until one has a good copy. If the disk refuses to
-// write that copy, the node stops. For a log that does not open at all, see repairLog.
+// repairNext asks the other replicas in turn, until one has a good copy. After a failed request,
+// the copy of the file starts over. If the disk refuses to write the good copy, the node stops. For
+// a log that does not open at all, see repairLog.
 type segmentRepair struct {
 	cfg    Config
 	folder string // the folder with the log's segment files
@@ -281,6 +282,7 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		if done {
 			again()
 		} else {
+			// Pause for as long as after many failures.
 			r.cfg.Copier.RetryLater(maxRefusals, again)
 		}
 	})

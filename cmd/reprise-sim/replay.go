@@ -183,7 +183,8 @@ func (l *nodeLogs) write(out io.Writer, ready env.Time) {
 
 func inMillis(t env.Time) float64 { return float64(t/env.Microsecond) / 1000 }
 
-// writeStates says what each node was doing at the end of the run, and who waited for an answer.
+// writeStates says what each node was doing when the run was stopped or ended, and who waited for
+// an answer.
 func writeStates(out io.Writer, until env.Time, r *sim.Result) {
 	record := r.Recording
 	if end := env.Time(r.VirtualMillis)*env.Millisecond - record.Ready; end < until-env.Millisecond {

@@ -44,7 +44,8 @@ type task struct {
 	Received bool `json:"received,omitempty"`
 }
 
-// newWorker returns the command of the child processes, which run one simulation at a time.
+// newWorker returns the hidden subcommand that each child process runs. A child runs one simulation
+// at a time.
 func newWorker() *cobra.Command {
 	return &cobra.Command{
 		Use: "worker", Hidden: true, Args: cli.NoArguments,

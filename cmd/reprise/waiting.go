@@ -12,9 +12,8 @@ import (
 // explainAfter is how long a command waits before it looks for an outage to tell the user about.
 const explainAfter = 2 * time.Second
 
-// explanation holds the cluster's state, which is fetched in the background when a command is slow.
-// Its field view is set only if some raft group has no majority or no leader. Methods may be called
-// on a nil *explanation.
+// explanation holds the result of the background check that a slow command starts. view stays nil
+// unless a raft group has no majority or no leader. Methods may be called on a nil *explanation.
 type explanation struct {
 	known chan struct{} // closed when view is set
 	view  *clusterView

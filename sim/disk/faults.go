@@ -403,8 +403,8 @@ func (d *Disk) divert(f *file, through uint64) (astray change, ok bool) {
 // earlier place, the data is lost. The process then reads what is on stable storage, as if the
 // written data had left the page cache.
 func (d *Disk) misplace(f *file, c change) {
-	// Count this as damage even if no byte differs: an unreadable sector that the write should have
-	// repaired stays unreadable.
+	// A write heals an unreadable sector, but this write misses its place. So count it as damage
+	// even if that place already holds the same bytes.
 	d.damages++
 	// A later change of the same sync may have truncated the file.
 	c.data = c.data[:max(0, min(int64(len(c.data)), int64(len(f.durable))-c.position))]

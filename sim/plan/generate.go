@@ -306,6 +306,9 @@ func (g *generator) addDiskFaults() {
 		f.Strength = s.Below([]int64{4, ReserveBytes / kibi, 2 * ReserveBytes / kibi}[s.Below(3)])
 	})
 	g.addSegmentDamage()
+	g.addStaleReads()
+	g.addLostNode()
+	g.addWriteErrors()
 }
 
 // damagedNode returns the index, from 0, of the only node whose segments may be damaged.
@@ -326,6 +329,9 @@ func (g *generator) addSegmentDamage() {
 		f.Target, f.Length, f.Strength = victim, between(s, 10, 5_000), s.Between(1, 3)
 		f.BetweenEntries = cuts.Chance(1, 2)
 	})
+}
+
+func (g *generator) addStaleReads() {
 	g.maybeAddFaults(StaleRead, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Strength = g.target(s), s.Between(1, 5)
 		// Sometimes restart the node too, so that the stale reads happen during its recovery.
@@ -334,8 +340,12 @@ func (g *generator) addSegmentDamage() {
 			g.schedule(Fault{Kind: Kill, At: f.At + 1, Length: between(s, 10, 1_000), Target: f.Target})
 		}
 	})
-	// The node with the damaged segments also loses its disk or its journal. A cluster can afford
-	// to lose one node.
+}
+
+// addLostNode makes the node with the damaged segments lose its disk or its journal, too. A cluster
+// can afford to lose one node.
+func (g *generator) addLostNode() {
+	victim := Target{Node: int(g.damagedNode()) + 1}
 	s := g.seed.Split("lost node")
 	g.addFaults(s, []Kind{g.lostDisk(), JournalRot, LostJournal}[s.Below(3)], 1, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length = victim, between(s, 0, 5_000)
@@ -348,6 +358,9 @@ func (g *generator) addSegmentDamage() {
 		// The removed node may be started again by mistake.
 		g.schedule(Fault{Kind: OldImage, At: min(f.At+f.Length+between(s, 4_000, 20_000), g.plan.Safety-quiet)})
 	})
+}
+
+func (g *generator) addWriteErrors() {
 	for _, kind := range []Kind{FailWrite, FailSync} {
 		g.maybeAddFaults(kind, 1, 2, func(s *prng.Stream, f *Fault) {
 			f.Target, f.Length = g.target(s), between(s, 500, 4_000)

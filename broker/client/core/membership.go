@@ -230,7 +230,7 @@ func (m *membership) heartbeatEarly(answer *api.MembershipResponse) {
 	m.sendAt = min(m.sendAt, m.retryTime(maxEarlyHeartbeats-m.earlyHeartbeats))
 }
 
-// resubscribe tells the coordinator about changed topics.
+// resubscribe asks for an early heartbeat, which tells the coordinator about changed topics.
 func (m *membership) resubscribe() {
 	m.subscriptionChanged = true
 	m.heartbeatSoon()

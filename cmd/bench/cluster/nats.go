@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/bench/machine"
 )
 
-// StartNATS starts a JetStream cluster of the given nats-server in an empty folder.
+// StartNATS starts a JetStream cluster in an empty folder. binary is the path of nats-server.
 func StartNATS(ctx context.Context, binary, folder string) (*Cluster, error) {
 	addresses, err := machine.FreeAddresses(2 * Size)
 	if err != nil {
