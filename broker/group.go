@@ -175,7 +175,11 @@ func (g *group) propose(encode encoder, done func(*api.Response)) {
 		fail(n.directory.notLeaderError(g.id))
 		return
 	}
-	if len(g.waiting) >= maxWaiting || n.stall.frozen[g.id] {
+	if n.stall.frozen[g.id] {
+		fail(api.Errorf(api.Code_OVERLOADED, "%s waits for the disk of node %d; retry after a pause", n.directory.groupName(g.id), n.identity.Node))
+		return
+	}
+	if len(g.waiting) >= maxWaiting {
 		fail(api.Errorf(api.Code_OVERLOADED, "%s has %d proposals under way; retry after a pause", n.directory.groupName(g.id), len(g.waiting)))
 		return
 	}
