@@ -2,8 +2,8 @@ package client
 
 import "github.com/reprise-mq/reprise/broker/api"
 
-// Code says why an operation failed. Its methods Retriable and Definite say what a program may
-// conclude.
+// Code says why an operation failed. Its method Retriable reports whether the request may succeed
+// later. Its method Definite reports whether the request was certainly not carried out.
 type Code = api.Code
 
 // The codes of errors. The manual says what each means, on the page Errors.

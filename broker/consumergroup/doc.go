@@ -14,7 +14,7 @@
 // A rebalance becomes due when a member joins, leaves, changes its subscription or is removed. The
 // leader then proposes a command with the group's topics. It also does so when one of these topics
 // is created, extended or deleted. The command begins a new generation: beginGeneration, in
-// members.go, decides which member is to own each partition. That member is the partition's target.
+// rebalance.go, decides which member is to own each partition. That member is called the target.
 // Members that join or leave together share one generation. From there a partition moves like this:
 //
 //	a member owns a partition whose target is another member

@@ -98,12 +98,13 @@ func (s *Shard) inheritRevocation(name string, former, heir consumergroup.Member
 }
 
 // overdue reports whether a member has taken too long to give up partitions. Its lease is then no
-// longer extended, so it stops reading when its session ends.
+// longer extended, so it stops reading when its session ends. If the member has given them up in
+// the meantime, overdue clears its rebalanceTimedOut.
 func (s *Shard) overdue(name string, id consumergroup.MemberID) bool {
 	m := s.sessions[memberKey{name, id}]
 	if m != nil && m.rebalanceTimedOut {
-		now, _ := s.state.View(name, id)
-		m.rebalanceTimedOut = now.Epoch == m.epoch && len(now.Gives) > 0
+		view, _ := s.state.View(name, id)
+		m.rebalanceTimedOut = view.Epoch == m.epoch && len(view.Gives) > 0
 	}
 	return m != nil && m.rebalanceTimedOut
 }

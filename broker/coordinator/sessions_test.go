@@ -62,7 +62,7 @@ func TestSlowMemberIsOverdue(t *testing.T) {
 }
 
 // A member gives up its partitions in time, but the entry for that is applied after the timeout.
-// The member is not overdue then, even if the coordinator has checked in between.
+// The member is not overdue then, even if the coordinator has noticed the timeout.
 func TestGivenUpInTimeIsNotOverdue(t *testing.T) {
 	for _, looks := range []bool{false, true} {
 		s, member, apply := newRebalancingShard(t)

@@ -23,9 +23,9 @@ const (
 
 // convert takes the next step of the conversion, if there is one:
 //
-//  1. Replace each free file that has batches of version 2.
+//  1. Replace each free file that has batches of version 2 by an empty one.
 //  2. Write all images again, in version 3, into the next file. That frees all other files.
-//  3. Replace these, too.
+//  3. Repeat step 1 for the files that are free now.
 //
 // The journal is whole after each step, so a crash only interrupts the conversion.
 func (j *Journal) convert() {

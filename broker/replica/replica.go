@@ -226,8 +226,8 @@ func (r *state) Store() *segment.Store { return r.store }
 // changed it last. The caller must not modify the configuration.
 func (r *state) Conf() (*raftpb.ConfState, api.Index) { return r.conf, r.confIndex }
 
-// Step takes a message from another replica. It drops a message that is meant for an earlier or
-// later replica of the raft group on this node.
+// Step takes a message from another replica. It drops a message for a different replica id: a
+// replica that is removed from this node and added again gets a new id.
 func (r *Replica) Step(m *raftpb.Message) {
 	if r.closed || m.GetTo() != uint64(r.cfg.ID) || raft.IsLocalMsg(m.GetType()) {
 		return

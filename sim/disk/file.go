@@ -17,7 +17,7 @@ type file struct {
 	// durable is the synced content.
 	durable []byte
 	pending []change
-	settled uint64 // the number of changes before pending[0]
+	settled uint64 // how many changes have left pending
 }
 
 // change is a write of data at a position. Without data, it is a truncation to that position.

@@ -99,7 +99,8 @@ type Config struct {
 	Network    netsim.Profile `json:"network"`
 }
 
-// Families says which families of faults are on.
+// Families says which families of faults are on. The families "topics" and "groups" have no field,
+// because the workload decides about them.
 type Families struct {
 	Process    bool `json:"process"`
 	Disk       bool `json:"disk"`
@@ -252,7 +253,7 @@ const (
 // NewestFileOnly is the Strength of a LostJournal that deletes only the journal's newest file.
 const NewestFileOnly = 2
 
-// Kinds lists all kinds of faults and operator actions.
+// Kinds lists all kinds of faults and operator actions, including those declared in other files.
 var Kinds = []Kind{
 	Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, SlowDisk, StallDisk, FullDisk,
 	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, JournalRot, LostJournal, OldImage, FailWrite, FailSync,

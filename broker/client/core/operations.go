@@ -60,8 +60,8 @@ func (o *operations) finish(bytes int, done func(Result), result Result) {
 	o.finished = append(o.finished, completion{done, result})
 }
 
-// deliver passes the collected results to their callbacks. Results that these callbacks cause wait
-// for the next call of deliver.
+// deliver passes the collected results to their callbacks. If a callback ends another operation,
+// that result waits for the next call of deliver.
 func (o *operations) deliver() {
 	finished := o.finished
 	o.finished, o.spare = o.spare, nil
