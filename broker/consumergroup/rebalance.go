@@ -14,8 +14,8 @@ import (
 //   - a new client takes over its static name, and with it the partitions (replace);
 //   - it leaves (State.leave). The coordinator makes it leave when it is silent, or too slow to give
 //     a partition up (Shard.checkSessions);
-//   - its client drops them by itself, because the application stops polling or the heartbeats stay
-//     unanswered (endIfNotPolled and endIfExpired in package client/core).
+//   - its client drops them by itself, because the application stops polling, a release is overdue,
+//     or the heartbeats stay unanswered (endIfNotPolled and endIfExpired in package client/core).
 func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false

@@ -12,7 +12,8 @@ import (
 
 // segmentRepair repairs damaged and lost segments, one at a time, with copies from other replicas.
 // The entries in these segments are committed, so a majority has them. During the repair, the
-// replica still takes part in the group. Only reads of the damaged part fail, with LOG_DAMAGED.
+// replica still takes part in the group. Fetches of the damaged part fail with LOG_DAMAGED, and a
+// follower that needs this part from its leader waits for the repair.
 //
 // A read or the scrub finds the damage, such as a bad sector (reportDamage in segment/scrub.go).
 // The callback that repairOnDamage has registered queues the file.
@@ -43,9 +44,10 @@ type segmentRepair struct {
 // maxRefusals limits the attempts to repair a log that cannot be opened. A peer refuses to supply
 // the log's files if retention has deleted all of them on its disk. After this many refusals in a
 // row, the log is considered lost, and the replica must be replaced.
-//
-// After as many failures of any kind, another damaged file gets its turn (see retryLater).
 const maxRefusals = 8
+
+// failuresPerTurn is the number of failed attempts after which another damaged file gets its turn.
+const failuresPerTurn = 8
 
 func (s *segmentRepair) log() segment.Log {
 	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache}
@@ -177,7 +179,7 @@ func (s *segmentRepair) countRefusal() {
 
 func (s *segmentRepair) retryLater() {
 	s.attempt++
-	if s.failures++; s.failures%maxRefusals == 0 {
+	if s.failures++; s.failures%failuresPerTurn == 0 {
 		// Perhaps no reachable replica has this file, so another file gets its turn.
 		s.queue = append(s.queue[1:], s.queue[0])
 	}
@@ -282,8 +284,8 @@ func (r *Replica) addOldest(repair *segmentRepair, store *segment.Store, file se
 		if done {
 			again()
 		} else {
-			// Pause for as long as after many failures.
-			r.cfg.Copier.RetryLater(maxRefusals, again)
+			// Pause for as long as after a whole turn of failures.
+			r.cfg.Copier.RetryLater(failuresPerTurn, again)
 		}
 	})
 }

@@ -38,7 +38,7 @@ func (p *Plan) ScrubBytes() int {
 }
 
 // generator makes the plan of one seed. Each kind of fault has its own random numbers, so a new
-// kind does not change the others.
+// kind does not change the times and targets of the others.
 type generator struct {
 	plan *Plan
 	seed *prng.Stream

@@ -99,8 +99,8 @@ type Config struct {
 	Network    netsim.Profile `json:"network"`
 }
 
-// Families says which families of faults are on. The families "topics" and "groups" have no field,
-// because the workload decides about them.
+// Families says which families of faults are on. Two families have no field: "topics" comes with
+// workloads that use retention, and "groups" with workloads that have a consumer group.
 type Families struct {
 	Process    bool `json:"process"`
 	Disk       bool `json:"disk"`

@@ -15,8 +15,8 @@ type members struct {
 	*facts
 	// reading maps each host that now reads the partition to the id of its member.
 	reading map[string]int64
-	// assigned has the last text about the partition on each link between a member and its
-	// coordinator.
+	// assigned has what a member and its coordinator last told each other about the partition, for
+	// each direction. Heartbeats repeat this, and only a change gets a line in the story.
 	assigned map[link]string
 	// lastSessions has the session of each member at the end of the run.
 	lastSessions map[int64]session

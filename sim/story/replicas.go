@@ -87,8 +87,10 @@ func (r *replicas) noteWrite(host string, p *recording.Part) {
 		return
 	}
 	r.written[host] = slices.DeleteFunc(r.written[host], func(old *recording.Part) bool { return old.Last >= p.First })
-	// A follower that catches up writes many entries at once, and any of them may hold the record
-	// that the failure is about. So a follower's write is tracked only if it has a single entry.
+	// A write lists its records, but not which entry holds which. The story assumes that the last
+	// entry holds the failure's record. That is close for a leader, which writes few entries at a
+	// time, but far off for a follower that catches up. So a follower's write counts only if it has
+	// a single entry.
 	leads := r.states[host] != nil && r.states[host].Role == leader
 	if slices.Contains(p.Values, r.about.record) && (leads || p.First == p.Last) {
 		r.written[host] = append(r.written[host], p)
@@ -110,9 +112,11 @@ func (r *replicas) lastStates() (found []candidate) {
 	return found
 }
 
-// change records the new state of a replica. It returns a line of text and its relevance score if
-// the replica is the first to apply an entry with the record that the failure is about. That is
-// when the record gets its offset, or is recognized as a retry.
+// change records the new state of a replica. It returns a line for the story, with its score, in
+// two cases:
+//   - the replica's role has changed;
+//   - the replica is the first to apply the failure's record. The record then gets its offset, or
+//     is recognized as a retry.
 func (r *replicas) change(e *recording.Event) (string, int) {
 	before, now := r.states[e.Host], e.State
 	if r.recording.Partition(now.Group) != r.about.partition {
