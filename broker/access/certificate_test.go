@@ -90,9 +90,9 @@ func owner(t *testing.T, subject pkix.RDNSequence) Principal {
 
 const cn, organization, unit = 3, 10, 11
 
-// Certificates with different subjects are different principals. An ACL for the name that a
-// principal had in former releases can always deny access. It can allow access only if no other
-// certificate could have that name.
+// Certificates with different subjects are different principals. Former releases derived the name
+// differently (Principal.Former), and could drop a part of the subject. An ACL for the former name
+// can always deny access. It can allow access only if nothing was dropped.
 func TestOwnersOfCertificates(t *testing.T) {
 	app := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "app")})
 	root := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "root"), part(cn, "app")})

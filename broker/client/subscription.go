@@ -88,8 +88,8 @@ type Subscription struct {
 	// polled holds the result of the client core's last poll until Poll returns it. If the member
 	// loses a partition meanwhile, that partition's records are removed.
 	polled polled
-	// lease is the lease under which the last Poll's records were received. Context returns it. It
-	// differs from the field granted if the membership has ended since.
+	// lease is the lease under which the last Poll's records were received. Subscription.Context
+	// returns it. When the membership ends, s.granted is replaced, but s.lease stays.
 	lease *lease
 }
 

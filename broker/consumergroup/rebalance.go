@@ -10,10 +10,10 @@ import (
 // with its present owner until that owner gives it up in a heartbeat.
 //
 // A member also loses partitions if
-//   - their topic is deleted (removeTopics);
-//   - a new client takes over its static name, and with it the partitions (replace);
-//   - it leaves (State.leave). The coordinator makes it leave when it is silent, or too slow to give
-//     a partition up (Shard.checkSessions);
+//   - their topic is deleted (removeTopics in topics.go);
+//   - a new client takes over its static name, and with it the partitions (replace in members.go);
+//   - it leaves (State.leave in members.go). The coordinator makes it leave when it is silent, or
+//     too slow to give a partition up (Shard.checkSessions in package coordinator);
 //   - its client drops them by itself, because the application stops polling, a release is overdue,
 //     or the heartbeats stay unanswered (endIfNotPolled and endIfExpired in package client/core).
 func (g *group) beginGeneration() {

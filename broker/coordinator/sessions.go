@@ -56,11 +56,14 @@ func (s *Shard) checkSessions() {
 //
 // A new member epoch restarts the timeout and clears the flag, because the member's partitions have
 // changed. The member may have released them in time, with a log entry that was applied late.
-func (m *memberSession) checkRebalance(is consumergroup.Session, now api.Milliseconds) {
-	if !is.Owes || !m.revoking || m.epoch != is.Epoch {
-		m.revoking, m.revokingSince, m.epoch, m.rebalanceTimedOut = is.Owes, now, is.Epoch, false
+func (m *memberSession) checkRebalance(member consumergroup.Session, now api.Milliseconds) {
+	if !member.Owes || !m.revoking || m.epoch != member.Epoch {
+		m.revoking, m.revokingSince = member.Owes, now
+		m.epoch, m.rebalanceTimedOut = member.Epoch, false
 	}
-	m.rebalanceTimedOut = m.rebalanceTimedOut || m.revoking && now-m.revokingSince > is.Rebalance
+	if m.revoking && now-m.revokingSince > member.Rebalance {
+		m.rebalanceTimedOut = true
+	}
 }
 
 func (s *Shard) expire(key memberKey, beats uint64, done func()) {

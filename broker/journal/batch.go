@@ -48,7 +48,7 @@ const (
 	tagRest     = 'j' // first byte of a batch's other sectors; an unwritten sector has 0 there
 	tagSyncMark = 'W' // of a sync mark, which records that a batch in another file was synced
 
-	// A batch begins with magic, or with magicWithExtents if it is of version 3.
+	// A batch's header begins with its version: 2, or 3, which may have extents.
 	magic, magicWithExtents = "rpj2", "rpj3"
 
 	// headerBytes is the size of a batch's header. The CRC covers the batch from checkedFrom on.

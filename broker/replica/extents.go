@@ -34,8 +34,9 @@ type extentRecovery struct {
 	onRepair, done              func()
 }
 
-// recoverExtents calls done when the journal has synced the data of all of a log's entries. It calls
-// onRepair whenever it has to ask other replicas.
+// recoverExtents reads the data of directly written entries back from the segments, and appends it
+// to the journal. It calls done once that is synced, or at once if there are no such entries. It
+// calls onRepair whenever it has to ask other replicas for the data.
 func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 	extents := image.Extents()
 	if len(extents) == 0 {

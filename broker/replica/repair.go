@@ -27,14 +27,16 @@ type segmentRepair struct {
 	queue []segment.DamagedFile
 	// attempt selects the replica to ask. It grows after each failure, so replicas take turns.
 	// refusals counts the replicas in a row that had none of the log's files.
-	// failures counts the failed attempts since a file was last repaired.
+	// failures counts the failed attempts since a file was last repaired, and sets the length of the
+	// next pause. countRefusal lowers it.
 	attempt, refusals, failures int
 	// cancelled() reports whether the repair is no longer needed. dropped(i) reports whether the
 	// segment with index i has been removed from the log.
 	cancelled func() bool
 	dropped   func(api.Index) bool
-	// newest is a recent segment that every replica should have, 0 if none is known. A peer that
-	// has this segment but lacks an older one has deleted the older one by retention.
+	// newest is a recent segment that every replica should have. A peer that has this segment but
+	// lacks an older one has deleted the older one by retention. Only repairLog sets newest. For a
+	// running replica it is 0, and checkRetention and countRefusal are never reached.
 	newest api.Index
 	// repaired is called for each file that was repaired or dropped by retention. Its second
 	// argument is the index of the preceding segment in the log, or 0 if there is none.

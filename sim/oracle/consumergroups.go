@@ -38,7 +38,7 @@ func (l *logs) CommittedOffsets(name string) []consumergroup.Offset {
 }
 
 // Assignee returns the member that the coordinator has chosen for a partition, or 0. The member
-// need not own the partition yet. Assignee is slow, because only the saved state has the answer.
+// need not own the partition yet. Assignee is slow, because it encodes the shard's whole state.
 func (l *logs) Assignee(name string, p consumergroup.Partition) consumergroup.MemberID {
 	g := l.shardOf(name)
 	if g == nil {

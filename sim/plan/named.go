@@ -190,10 +190,10 @@ func (g script) cutSegment(s *prng.Stream, at Milliseconds) {
 	g.schedule(Fault{Kind: LostSegment, At: at + 12_000, Length: between(s, 10, 2_000), Target: node, Strength: 1, BetweenEntries: true})
 }
 
-// lostSource isolates a new replica during its copy, and kills the leader meanwhile. The replica
-// abandons the node that it copies from after eight timeouts of 2 s, so the isolation lasts longer
-// than 16 s. The scenario runs only once in a plan, because a second isolation would overlap the
-// first.
+// lostSource isolates a new replica while it copies a snapshot, and kills the leader meanwhile. The
+// isolation lasts longer than 16 s, to make the replica give up its source: that takes eight
+// timeouts of 2 s. The scenario is skipped if the plan has a Move already, so that two of its
+// isolations never overlap.
 func (g script) lostSource(s *prng.Stream, at Milliseconds) {
 	if g.hasFault(Move) {
 		return
