@@ -38,11 +38,16 @@ const announcePause = env.Second
 const checkEvery = 10
 
 // watch checks regularly whether the cluster knows the node's address, and announces it if not.
+// It also asks at each disputed address, because a node there answers with its latest revision.
 func (a *announcer) watch() {
 	a.clock.callAfter(announcePause, a.watch)
-	me := a.meta.state.Node(a.identity.Node)
-	switch {
-	case a.failed != nil || a.storing:
+	if a.failed != nil || a.storing {
+		return
+	}
+	for _, at := range a.directory.disputedAddresses() {
+		a.announceTo(at)
+	}
+	switch me := a.meta.state.Node(a.identity.Node); {
 	case me != nil && env.Endpoint(me.Address) != a.cfg.Address && me.Revision >= a.directory.revision:
 		a.store(me.Revision+1, a.announce)
 	case me == nil || !a.isRecorded(me, a.cfg.Address, a.directory.revision) || !a.directory.reachesMetaLeader():
@@ -151,7 +156,7 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 		if a.directory.locationOf(node).at != at {
 			a.trace(trace.Event{Level: trace.Info, Name: "node has another address", Detail: string(at)})
 		}
-		a.directory.newer[id] = location{at: at, revision: revision, before: node.Address}
+		a.directory.newer[id] = location{at: at, revision: revision}
 	case revision == a.directory.locationOf(node).revision:
 		// Two different addresses can have the same revision (version number), because the meta
 		// group stores no revisions at cluster level 0. If the reported address differs from the

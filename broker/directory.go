@@ -52,25 +52,36 @@ func (d *directory) locationOf(node *meta.Node) location {
 		return location{at: d.cfg.Address, revision: d.revision}
 	}
 	told, ok := d.newer[node.ID]
-	if ok && told.revision > node.Revision && d.isNewer(told, node) {
+	if ok && told.revision > node.Revision {
 		return told
 	}
 	return location{at: env.Endpoint(node.Address), revision: node.Revision}
 }
 
-// isNewer reports whether the address that a node has announced is newer than its address in the
-// metadata. The caller has compared the revisions, which is enough unless the cluster level is 0.
+// noteSighting records a message from another node.
 //
-// At level 0 the metadata has no revisions. There the announcement counts as newer until the
-// metadata changes to a third address: neither the announced one nor told.before.
-func (d *directory) isNewer(told location, node *meta.Node) bool {
-	switch {
-	case node.Revision > 0, node.Address == string(told.at):
-		return true
-	case told.before == "": // this node had no metadata yet when the announcement came
-		return d.meta.state.Level() > 0
+// A node may go back to a release of level 0, which can move without a new revision. So if such a
+// node is heard away from the address that it once announced, that address no longer counts.
+func (d *directory) noteSighting(id api.NodeID, from env.Endpoint, level api.Level) {
+	d.sightings[id] = sighting{from, d.clock.ticks, level}
+	if level == 0 && d.newer[id].at != from {
+		delete(d.newer, id)
 	}
-	return node.Address == told.before
+}
+
+// disputedAddresses lists the addresses in the metadata that differ from what their node has
+// announced. At cluster level 0 the metadata has no revisions, so either address may be the newer
+// one. At higher levels the revisions decide, and the list is empty.
+func (d *directory) disputedAddresses() (list []env.Endpoint) {
+	if d.meta.state.Level() > 0 {
+		return nil
+	}
+	for _, node := range d.meta.state.Nodes() {
+		if at := env.Endpoint(node.Address); at != d.locationOf(node).at && at != d.cfg.Address && node.ID != d.identity.Node {
+			list = append(list, at)
+		}
+	}
+	return list
 }
 
 // addresses returns the latest known addresses of all nodes, including the nodes that are not in
@@ -274,10 +285,6 @@ func (d *directory) groupName(id api.GroupID) string {
 type location struct {
 	at       env.Endpoint
 	revision uint64
-	// before is the address that the metadata had when the node announced its new address. If the
-	// metadata has a third address by now, the third one is the newest. Only cluster level 0 needs
-	// this field, because its metadata has no revisions.
-	before string
 }
 
 // sighting says when and where a node was last heard, and the highest cluster level that the node

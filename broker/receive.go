@@ -25,7 +25,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	sender := api.NodeID(in.GetFrom())
-	n.directory.sightings[sender] = sighting{from, n.clock.ticks, api.Level(in.GetLevel())}
+	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
 	n.space.heard(sender, in.GetLowSpace())
 	n.announcer.checkSender(sender, from)
 	if !n.serving {
