@@ -91,8 +91,9 @@ func owner(t *testing.T, subject pkix.RDNSequence) Principal {
 const cn, organization, unit = 3, 10, 11
 
 // Certificates with different subjects are different principals. Former releases derived the name
-// differently (Principal.Former), and could drop a part of the subject. An ACL for the former name
-// can always deny access. It can allow access only if nothing was dropped.
+// differently (Principal.Former), and could drop a part of the subject. An ACL that denies the
+// former name always applies. An ACL that allows it applies only if the former name has the whole
+// subject.
 func TestOwnersOfCertificates(t *testing.T) {
 	app := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "app")})
 	root := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "root"), part(cn, "app")})

@@ -34,9 +34,9 @@ type extentRecovery struct {
 	onRepair, done              func()
 }
 
-// recoverExtents reads the data of directly written entries back from the segments, and appends it
-// to the journal. It calls done once that is synced, or at once if there are no such entries. It
-// calls onRepair whenever it has to ask other replicas for the data.
+// recoverExtents copies the data of directly written entries from the segments into the journal.
+// It calls done when the journal has synced the copies. Without such entries, it calls done at
+// once. Before each request to another replica for damaged data, it calls onRepair.
 func recoverExtents(cfg Config, image *journal.Image, onRepair, done func()) {
 	extents := image.Extents()
 	if len(extents) == 0 {
