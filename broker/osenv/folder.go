@@ -24,6 +24,8 @@ const (
 // folder, not even through a symbolic link.
 type Folder struct {
 	root *os.Root
+	// top is the same folder as root, for openBeneath.
+	top  *os.File
 	lock *os.File
 }
 
@@ -47,12 +49,27 @@ func OpenFolder(path string) (*Folder, error) {
 		root.Close()
 		return nil, unusableFolderError(path, err)
 	}
-	return &Folder{root: root, lock: lock}, nil
+	top, err := root.Open(".")
+	if err != nil {
+		lock.Close()
+		root.Close()
+		return nil, unusableFolderError(path, err)
+	}
+	return &Folder{root: root, top: top, lock: lock}, nil
 }
 
 // Close unlocks the folder. Close the Disk that uses the folder first.
 func (f *Folder) Close() error {
-	return errors.Join(f.lock.Close(), f.root.Close())
+	return errors.Join(f.lock.Close(), f.top.Close(), f.root.Close())
+}
+
+// open opens a file or folder. os.Root takes two system calls for each element of a path, which
+// slows down the start of a node with thousands of logs. So it is only the second choice.
+func (f *Folder) open(name string, flags int) (*os.File, error) {
+	if file := openBeneath(f.top, name, flags, fileMode); file != nil {
+		return file, nil
+	}
+	return f.root.OpenFile(name, flags, fileMode)
 }
 
 // Open opens a file; see FS.
@@ -61,7 +78,7 @@ func (f *Folder) Open(name string, create bool) (File, int64, error) {
 	if create {
 		flags |= os.O_CREATE | os.O_EXCL
 	}
-	file, err := f.root.OpenFile(name, flags, fileMode)
+	file, err := f.open(name, flags)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -90,35 +107,25 @@ func (f *Folder) Remove(name string) error {
 // List lists a folder; see FS. It leaves out names that no Disk can have made, such as the lock
 // file and the file system's lost+found.
 func (f *Folder) List(folder string) ([]env.FileInfo, error) {
-	d, err := f.root.Open(rootName(folder))
+	d, err := f.open(rootName(folder), os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	names, err := d.Readdirnames(-1)
+	// Readdir looks each name up in the open folder, which is much cheaper than following its whole
+	// path. It skips a name that was removed meanwhile.
+	infos, err := d.Readdir(-1)
 	if err != nil {
 		return nil, err
 	}
-	return f.describe(folder, names)
-}
-
-// describe finds out which names in a folder are files and which are folders. It skips a name that
-// was removed meanwhile.
-func (f *Folder) describe(folder string, names []string) ([]env.FileInfo, error) {
-	entries := make([]env.FileInfo, 0, len(names))
-	for _, name := range names {
-		if env.CheckFile(folder+name) != nil {
-			continue
-		}
-		info, err := f.root.Lstat(folder + name)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
-			return nil, err
+	entries := make([]env.FileInfo, 0, len(infos))
+	for _, info := range infos {
+		switch name := folder + info.Name(); {
+		case env.CheckFile(name) != nil:
 		case info.IsDir():
-			entries = append(entries, env.FileInfo{Name: folder + name + "/"})
+			entries = append(entries, env.FileInfo{Name: name + "/"})
 		case info.Mode().IsRegular():
-			entries = append(entries, env.FileInfo{Name: folder + name, Size: info.Size()})
+			entries = append(entries, env.FileInfo{Name: name, Size: info.Size()})
 		}
 	}
 	return entries, nil
@@ -126,7 +133,7 @@ func (f *Folder) describe(folder string, names []string) ([]env.FileInfo, error)
 
 // SyncFolder syncs a folder; see FS.
 func (f *Folder) SyncFolder(name string) error {
-	d, err := f.root.Open(rootName(name))
+	d, err := f.open(rootName(name), os.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -76,9 +78,25 @@ func TestListWhileFilesGo(t *testing.T) {
 	f := mustOpen(t, path)
 	os.Mkdir(filepath.Join(path, "journal"), 0o700)
 	os.WriteFile(filepath.Join(path, "journal", "00"), []byte("123"), 0o600)
-	entries, err := f.describe("journal/", []string{".Foreign.swp", "gone", "00"})
-	if want := []env.FileInfo{{Name: "journal/00", Size: 3}}; err != nil || !slices.Equal(entries, want) {
-		t.Fatalf("listed %v, %v", entries, err)
+	os.WriteFile(filepath.Join(path, "journal", ".Foreign.swp"), nil, 0o600)
+	for range 20 {
+		var doomed []string
+		for n := range 50 {
+			doomed = append(doomed, filepath.Join(path, "journal", "gone-"+strconv.Itoa(n)))
+			os.WriteFile(doomed[n], nil, 0o600)
+		}
+		var remover sync.WaitGroup
+		remover.Go(func() {
+			for _, name := range doomed {
+				os.Remove(name)
+			}
+		})
+		entries, err := f.List("journal/")
+		remover.Wait()
+		entries = slices.DeleteFunc(entries, func(e env.FileInfo) bool { return strings.HasPrefix(e.Name, "journal/gone-") })
+		if want := []env.FileInfo{{Name: "journal/00", Size: 3}}; err != nil || !slices.Equal(entries, want) {
+			t.Fatalf("listed %v, %v", entries, err)
+		}
 	}
 	if entries, err := f.List("nowhere/"); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("of no folder: %v, %v", entries, err)
