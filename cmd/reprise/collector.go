@@ -2,20 +2,22 @@ package main
 
 import (
 	"context"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 )
 
-// Bounds of the collector's percentage (GOGC). The upper one is Go's default.
+// Bounds of the collector's percentage (GOGC). Go's default is 100.
 const (
 	leastGCPercent = 20
-	mostGCPercent  = 100
+	mostGCPercent  = 400
 )
 
 // paceCollector adjusts GOGC so that a garbage collection starts after about spareBytes of records
-// have become garbage; see gcPercent. It keeps adjusting until ctx ends. It does nothing if the
+// have become garbage; see pace. It keeps adjusting until ctx ends. It does nothing if the
 // operator has set GOGC or GOMEMLIMIT.
 //
 // By default Go lets the heap double, because the cost of a collection usually grows with the heap.
@@ -26,21 +28,38 @@ func paceCollector(ctx context.Context, spareBytes int) {
 		return
 	}
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	p := pace{spare: uint64(spareBytes), goal: 2 * uint64(spareBytes), at: time.Now()}
 	afterEachCollection(ctx, func() {
 		metrics.Read(samples)
-		debug.SetGCPercent(gcPercent(samples[0].Value.Uint64(), samples[1].Value.Uint64(), uint64(spareBytes)))
+		debug.SetGCPercent(p.percent(samples[0].Value.Uint64(), samples[1].Value.Uint64(), time.Now()))
 	})
 }
 
-// gcPercent returns the percentage by which the heap may grow until the next collection, from
+// pace decides at which size of the heap, its goal, the next collection ends.
+type pace struct {
+	spare uint64
+	// goal is the latest goal in bytes, and at is when it was set.
+	goal uint64
+	at   time.Time
+}
+
+// goalHalfLife is the time in which a goal that is no longer needed falls to a half.
+const goalHalfLife = 10 * time.Second
+
+// percent returns the percentage by which the heap may grow until the next collection, from
 // leastGCPercent to mostGCPercent. The allowed growth is the sum of two parts:
 //   - The size of the memory without pointers (live-scanned), clamped to spare/4..spare.
 //   - Half of the memory that a collection must scan. This part keeps the collector's share of the
 //     CPU bounded, however many partitions there are.
-func gcPercent(live, scanned, spare uint64) int {
+//
+// The goal falls only slowly, because the live heap swings with every checkpoint. If the goal swung
+// with it, Go would return pages to the kernel and ask for them again a moment later.
+func (p *pace) percent(live, scanned uint64, now time.Time) int {
 	records := live - min(live, scanned)
-	growth := min(max(records, spare/4), spare) + scanned/2
-	return int(min(max(100*growth/max(live, 1), leastGCPercent), mostGCPercent))
+	needed := live + min(max(records, p.spare/4), p.spare) + scanned/2
+	kept := float64(p.goal) * math.Exp2(-float64(now.Sub(p.at))/float64(goalHalfLife))
+	p.goal, p.at = max(needed, uint64(kept)), now
+	return int(min(max(100*(p.goal-live)/max(live, 1), leastGCPercent), mostGCPercent))
 }
 
 // afterEachCollection calls f after each garbage collection, until ctx ends. It makes an object
