@@ -127,8 +127,8 @@ func (m *partitionMachine) noteAge() {
 	}
 }
 
-func (m *partitionMachine) apply(data []byte) int32 {
-	out := m.state.Apply(data)
+func (m *partitionMachine) apply(data []byte, sum uint32) int32 {
+	out := m.state.ApplySummed(data, sum)
 	m.noteAge()
 	if out.Count > 0 {
 		m.readers.Appended(len(data))

@@ -14,7 +14,7 @@ import (
 type groupMachine struct{ group *group }
 
 // Apply implements replica.Machine.
-func (m groupMachine) Apply(_ api.Index, data []byte) int32 {
+func (m groupMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
 	defer m.checkLevel()
 	if shard := m.group.shard; shard != nil {
 		tag, answer, count := shard.Apply(data)
@@ -24,7 +24,7 @@ func (m groupMachine) Apply(_ api.Index, data []byte) int32 {
 		m.group.finish(tag, answer)
 		return count
 	}
-	return m.group.partition.apply(data)
+	return m.group.partition.apply(data, sum)
 }
 
 func (m groupMachine) checkLevel() { m.group.host.checkLevel(m.group.id, m.group.level()) }

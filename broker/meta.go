@@ -41,7 +41,7 @@ type tombstone struct {
 const maxTombstones = 64
 
 // Apply implements replica.Machine.
-func (m *metaGroup) Apply(_ api.Index, data []byte) int32 {
+func (m *metaGroup) Apply(_ api.Index, data []byte, _ uint32) int32 {
 	out := m.state.Apply(data)
 	m.group.host.checkLevel(api.MetaGroup, m.state.Level())
 	if out.Response != nil {

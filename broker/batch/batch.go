@@ -129,7 +129,10 @@ func Next(data []byte) (first, rest []byte, err error) {
 
 // Parse reads the header of exactly one batch, and checks its length, CRC and count. It does not
 // look at the records.
-func Parse(data []byte) (Info, error) {
+func Parse(data []byte) (Info, error) { return parse(data, checksum) }
+
+// parse is Parse with a function that finds the CRC which the batch should have.
+func parse(data []byte, checksum func([]byte) uint32) (Info, error) {
 	if len(data) > MaxBytes {
 		return Info{}, ErrTooLarge
 	}
@@ -201,6 +204,6 @@ func (info *Info) readProducer(data []byte) error {
 }
 
 // checksum returns the CRC that a batch should have in its CRC field.
-func checksum(data []byte) uint32 { return crc32.Checksum(data[atAttributes:], castagnoli) }
+func checksum(data []byte) uint32 { return Sum(data[atAttributes:]) }
 
 func corruptError(what string) error { return fmt.Errorf("%w: %s", ErrCorrupt, what) }

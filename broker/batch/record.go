@@ -40,6 +40,11 @@ const minRecordSize = 7
 // Encode returns a batch of the records, in their order, with base offset 0. At least one record is
 // needed. The only error is ErrTooLarge.
 func Encode(records []Record, producer Producer, codec Codec) ([]byte, error) {
+	return EncodeInto(nil, records, producer, codec)
+}
+
+// EncodeInto is like Encode, but overwrites the memory of buffer if that is large enough.
+func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec) ([]byte, error) {
 	if len(records) == 0 {
 		panic("batch: no records to encode")
 	}
@@ -52,7 +57,7 @@ func Encode(records []Record, producer Producer, codec Codec) ([]byte, error) {
 			return nil, ErrTooLarge
 		}
 	}
-	data := make([]byte, headerSize, size)
+	data := append(slices.Grow(buffer[:0], size), make([]byte, headerSize)...)
 	most := base
 	for i := range records {
 		data = records[i].append(data, base, i)

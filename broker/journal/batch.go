@@ -165,22 +165,33 @@ func DecodeBatch(data []byte) (Batch, []byte, error) {
 	if size == 0 {
 		return Batch{}, data, codec.ErrMalformed
 	}
-	plain := make([]byte, 0, size/sector*chunk)
-	for at := int64(0); at < size; at += sector {
-		plain = append(plain, data[at+1:at+sector]...)
+	updates, err := decodeUpdates(appendUntagged(nil, data[:size]))
+	if err != nil {
+		return Batch{}, data, err
 	}
+	return Batch{Header: h, Updates: updates}, data[size:], nil
+}
+
+// appendUntagged appends the sectors of a batch to plain, without their tags.
+func appendUntagged(plain, data []byte) []byte {
+	plain = slices.Grow(plain, len(data)/sector*chunk)
+	for s := range slices.Chunk(data, sector) {
+		plain = append(plain, s[1:]...)
+	}
+	return plain
+}
+
+// decodeUpdates decodes the records of a batch that readHeader has accepted. plain is the batch
+// without its tags. The data of the entries points into plain.
+func decodeUpdates(plain []byte) (updates []Update, err error) {
 	records := binary.LittleEndian.Uint64(plain[checkedFrom:])
 	r := codec.NewReader(plain[headerBytes : headerBytes+records])
-	b := Batch{Header: h}
 	for r.Len() > 0 {
 		u, ok := decodeUpdate(r)
 		if !ok {
-			return Batch{}, data, codec.ErrMalformed
+			return nil, codec.ErrMalformed
 		}
-		b.Updates = append(b.Updates, u)
+		updates = append(updates, u)
 	}
-	if r.Err() != nil {
-		return Batch{}, data, r.Err()
-	}
-	return b, data[size:], nil
+	return updates, r.Err()
 }

@@ -71,6 +71,9 @@
 //   - looks for damage: it goes down from the end to the oldest batch that matters. If one is
 //     missing, it was synced: the journal is damaged, and the node cannot keep its promises.
 //
+// Recovery reads each file once, and replays the batches on its way. It reads the valid ones again
+// only if the first batches of the files have misled it, for example because one of them is torn.
+//
 // Batches below the oldest are leftovers in reused files, and may be missing. When the journal has
 // been quiet for a while it writes an empty batch, because only a later batch records that the last
 // one with updates was synced.

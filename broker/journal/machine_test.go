@@ -377,7 +377,7 @@ func TestMachine(t *testing.T) {
 		t.Repeat(newMachine(t, marks).actions())
 	})
 	for _, name := range []string{
-		"journal: file recycled", "journal: images written again", "journal: torn end cut",
+		"journal: file recycled", "journal: images written again", "journal: torn end cut", "journal: read again",
 	} {
 		if marks[name] < 3 {
 			t.Errorf("%s: %d times", name, marks[name])

@@ -39,9 +39,9 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 	f.List(opts.Folder, r.listed)
 }
 
-// recovery opens a journal in two steps. It first reads every file, to find out which batches are
-// valid. Then it reads the valid batches again, in order, and rebuilds each raft group's state from
-// them.
+// recovery opens a journal. It reads every file, to find out which batches are valid. Meanwhile it
+// replays the batches that it expects to be valid; see replayer. If it has expected others, it
+// reads the valid batches again.
 type recovery struct {
 	disk    *files.Files
 	opts    Options
@@ -58,7 +58,8 @@ type recovery struct {
 	// torn holds the headers of batches that are not whole.
 	torn []Header
 	// chain holds the valid batches that are still needed, in order of sequence number.
-	chain []location
+	chain  []location
+	replay replayer
 }
 
 // location is the header of an intact batch, with its file (slot), position and size.
@@ -87,6 +88,34 @@ func (r *recovery) listed(entries []env.FileInfo, err error) {
 		r.slots = append(r.slots, &slot{name: e.Name, size: e.Size})
 		r.journal.nextName = max(r.journal.nextName, n+1)
 	}
+	r.readFirstHeaders(nil)
+}
+
+// firstHeader is the unchecked header at the beginning of a file, or zero if there is none.
+type firstHeader struct {
+	Header
+	slot *slot
+}
+
+// readFirstHeaders reads the first sector of each file, and then starts the scan. The headers
+// there suggest the order of the files, and the oldest batch that is needed. They only decide
+// where the replay begins, so a wrong header costs no more than a second reading.
+func (r *recovery) readFirstHeaders(headers []firstHeader) {
+	if n := len(headers); n < len(r.slots) {
+		r.load(r.slots[n], 0, min(sector, r.slots[n].size), func(data []byte) {
+			h, _ := readHeader(data)
+			r.readFirstHeaders(append(headers, firstHeader{h, r.slots[n]}))
+		})
+		return
+	}
+	slices.SortStableFunc(headers, func(a, b firstHeader) int {
+		return cmp.Or(cmp.Compare(a.Salt, b.Salt), cmp.Compare(a.Number, b.Number))
+	})
+	var oldest uint64
+	for n, h := range headers {
+		r.slots[n], oldest = h.slot, h.Oldest
+	}
+	r.replay = newReplayer(oldest)
 	r.scan(0, 0, 0)
 }
 
@@ -125,7 +154,9 @@ func (r *recovery) scanPiece(n int, position int64, data []byte) (at, need int64
 		seen, marked := decodeSyncMark(rest)
 		switch {
 		case size > 0:
-			r.found = append(r.found, location{Header: h, slot: n, at: at, size: size})
+			l := location{Header: h, slot: n, at: at, size: size}
+			r.found = append(r.found, l)
+			r.replay.offer(l, r.slots[n], rest[:size])
 		case h.Number > 0:
 			r.torn = append(r.torn, h)
 		case marked:
@@ -180,7 +211,16 @@ func (r *recovery) checkBatches() {
 	if slices.ContainsFunc(r.torn, func(h Header) bool { return h.Number == j.next }) {
 		j.traceMark("journal: torn end cut")
 	}
-	r.replay(0)
+	switch {
+	case len(r.chain) == 0:
+		r.findFreeSlots()
+	case slices.Equal(r.replay.applied, r.chain):
+		r.replayed()
+	default:
+		j.traceMark("journal: read again")
+		r.replay = newReplayer(r.chain[0].Number)
+		r.readAgain(0)
+	}
 }
 
 // fileTruncated reports whether a file has lost its end. Each batch records how long its file was.
@@ -251,11 +291,11 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 	return chain, true
 }
 
-// replay applies the valid batches r.chain[n:] to the raft groups' states. It loads consecutive
-// batches of one file together, up to pieceBytes.
-func (r *recovery) replay(n int) {
+// readAgain replays the valid batches r.chain[n:]. It loads consecutive batches of one file
+// together, up to pieceBytes.
+func (r *recovery) readAgain(n int) {
 	if n == len(r.chain) {
-		r.findFreeSlots()
+		r.replayed()
 		return
 	}
 	first := r.chain[n]
@@ -263,68 +303,26 @@ func (r *recovery) replay(n int) {
 	for end < len(r.chain) && r.chain[end].slot == first.slot && r.chain[end].end()-first.at <= r.pieceBytes() {
 		end++
 	}
-	last := r.chain[end-1]
 	s := r.slots[first.slot]
-	r.load(s, first.at, last.end()-first.at, func(data []byte) {
-		j := r.journal
-		if n == 0 || r.chain[n-1].slot != first.slot {
-			j.live = append(j.live, &file{slot: s, first: first.Number})
-		}
-		f := j.live[len(j.live)-1]
-		f.last, f.end = last.Number, last.end()
+	r.load(s, first.at, r.chain[end-1].end()-first.at, func(data []byte) {
 		for _, l := range r.chain[n:end] {
-			if !r.apply(l, f, data[l.at-first.at:]) {
-				r.fail(ErrDamaged)
-				return
+			batch := data[l.at-first.at : l.end()-first.at]
+			if h, size := readHeader(batch); h == l.Header && size == l.size {
+				r.replay.offer(l, s, batch)
 			}
 		}
-		if end == len(r.chain) {
-			r.resyncLastBatch(last, data[last.at-first.at:])
+		if len(r.replay.applied) < end {
+			r.fail(ErrDamaged)
 			return
 		}
-		r.replay(end)
+		r.readAgain(end)
 	})
 }
 
-// apply applies the updates of a batch to the raft groups' states, and returns false if the batch
-// is invalid. It skips the updates of a group that has no state yet: a later batch either holds a
-// full copy of that state, or deletes the group.
-func (r *recovery) apply(l location, f *file, data []byte) bool {
-	b, _, err := DecodeBatch(data)
-	if err != nil || b.Header != l.Header {
-		return false
-	}
-	images := r.journal.images
-	for k := range b.Updates {
-		u := &b.Updates[k]
-		i := images[u.Group]
-		if u.reset {
-			if i != nil {
-				i.detach()
-			}
-			i = &Image{Group: u.Group}
-			i.attach(f)
-			images[u.Group] = i
-		}
-		if i == nil {
-			continue
-		}
-		if i.check(u) != nil {
-			return false
-		}
-		for _, e := range u.Entries {
-			e.Data = slices.Clone(e.Data) // or one small entry would keep its whole batch in memory
-		}
-		home := i.firstFile
-		i.detach()
-		i.apply(u)
-		if u.Forget {
-			delete(images, u.Group)
-			continue
-		}
-		i.attach(home)
-	}
-	return true
+// replayed gives the journal the result of the replay, once all valid batches are applied.
+func (r *recovery) replayed() {
+	r.journal.images, r.journal.live = r.replay.images, r.replay.live
+	r.resyncLastBatch(r.chain[len(r.chain)-1], r.replay.last)
 }
 
 // resyncLastBatch writes the last batch again, and syncs it. Perhaps its first sync failed: then

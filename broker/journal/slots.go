@@ -44,6 +44,8 @@ type slots struct {
 	count, limit int
 	// creating is set while a journal file is being created.
 	creating bool
+	// spareDue is set if few files were free when the current one was opened; see growIfDue.
+	spareDue bool
 	// noSpace is set while the disk has no space for another file.
 	noSpace bool
 	// nextName is the number in the name of the next file to create.
@@ -99,9 +101,7 @@ func (j *Journal) roll() {
 	j.hasCurrent, j.position = true, 0
 	j.rolls++
 	j.noSpace = !j.opts.HasSpace(j.opts.FileBytes)
-	if len(j.free) < 2 && j.count < j.limit && !j.creating && !j.noSpace {
-		j.addSlot()
-	}
+	j.spareDue = len(j.free) < 2
 }
 
 // writeAndSync writes a batch at the current position and syncs it.
@@ -115,6 +115,7 @@ func (j *Journal) writeAndSync(data []byte, done func(error)) {
 	j.position += int64(len(data))
 	f.end = j.position
 	j.disk.Sync(f.slot.name, done)
+	j.growIfDue()
 }
 
 // writeSyncMark appends a sync mark to the previous file, to record that the current file has a
@@ -197,9 +198,20 @@ func (j *Journal) releaseFiles(oldest uint64) {
 	}
 }
 
-// addSlot creates a spare journal file in the background. If that fails, the journal stops growing
-// and makes do with the files that it has.
-func (j *Journal) addSlot() {
+// A spare file is made only when 1/spareShare of the current file is written. Every start opens
+// another file, and a node that writes little should not fill a new one with zeros each time.
+const spareShare = 8
+
+// growIfDue creates a spare journal file in the background, if one is due. If that fails, the
+// journal stops growing and makes do with the files that it has.
+func (j *Journal) growIfDue() {
+	if !j.spareDue || j.position < j.opts.FileBytes/spareShare || j.count >= j.limit || j.creating {
+		return
+	}
+	j.spareDue = false
+	if j.noSpace = !j.opts.HasSpace(j.opts.FileBytes); j.noSpace {
+		return
+	}
 	j.createSlot(func(err error) {
 		if err == nil {
 			return

@@ -122,16 +122,19 @@ type Outcome struct {
 
 // Apply carries out one entry of the log. raft's own empty entries change nothing. If data is not a
 // valid command, the outcome's code is INVALID_REQUEST.
-func (s *State) Apply(data []byte) Outcome {
+func (s *State) Apply(data []byte) Outcome { return s.ApplySummed(data, batch.Sum(data)) }
+
+// ApplySummed is Apply for a caller that has the CRC-32C of data. That saves a pass over a batch.
+func (s *State) ApplySummed(data []byte, sum uint32) Outcome {
 	out := Outcome{Base: NoOffset}
 	if len(data) > 0 {
-		s.apply(data, &out)
+		s.apply(data, sum, &out)
 	}
 	out.LogStart = s.start
 	return out
 }
 
-func (s *State) apply(data []byte, out *Outcome) {
+func (s *State) apply(data []byte, sum uint32, out *Outcome) {
 	c, ok := decode(data)
 	out.Tag = c.head.Tag
 	if !ok {
@@ -145,7 +148,7 @@ func (s *State) apply(data []byte, out *Outcome) {
 	case kindTrim:
 		s.trim(c.before, out)
 	case kindProduce:
-		s.produce(c.batch, out)
+		s.produce(data, len(data)-len(c.batch), sum, out)
 	case command.KindLevel:
 		s.level = max(s.level, c.level)
 	case kindSettings:
@@ -168,8 +171,9 @@ func (s *State) trim(before api.Offset, out *Outcome) {
 	s.start = max(s.start, before)
 }
 
-func (s *State) produce(data []byte, out *Outcome) {
-	info, err := batch.Parse(data)
+// produce appends the batch data[start:], with which a command ends. sum is the CRC-32C of data.
+func (s *State) produce(data []byte, start int, sum uint32, out *Outcome) {
+	info, err := batch.ParseSummed(data, start, sum)
 	if err != nil {
 		out.refuse(codeOf(err), "the record batch was refused when it was applied; encode it again")
 		return

@@ -111,7 +111,7 @@ const keepFrom = "keep from "
 
 // Apply implements replica.Machine. If the client that sent the record waits on this node, Apply
 // answers the client.
-func (m *machine) Apply(index api.Index, data []byte) int32 {
+func (m *machine) Apply(index api.Index, data []byte, _ uint32) int32 {
 	record := string(data)
 	if _, err := fmt.Sscanf(record, keepFrom+"%d", &m.start); err == nil {
 		if m.node.replica != nil {

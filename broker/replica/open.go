@@ -215,7 +215,7 @@ func (p replayer) ApplyFrame(frame segment.Frame) error {
 	r := p.r
 	r.appliedTerm = frame.Term
 	if frame.Type == raftpb.EntryNormal {
-		if n := r.machine.Apply(frame.Index, frame.Data); n != frame.Count {
+		if n := r.machine.Apply(frame.Index, frame.Data, frame.Sum()); n != frame.Count {
 			return fmt.Errorf("entry %d gives %d records, its frame has %d", frame.Index, n, frame.Count)
 		}
 		return nil

@@ -153,7 +153,7 @@ func (r *Replica) applyEntry(entry *raftpb.Entry) {
 		Data:  entry.GetData(),
 	}
 	if frame.Type == raftpb.EntryNormal {
-		frame.Count = r.machine.Apply(frame.Index, frame.Data)
+		frame.Count = r.machine.Apply(frame.Index, frame.Data, r.store.Sum(&frame))
 		if frame.Count > 0 {
 			frame.Kind = segment.KindRecords
 		}

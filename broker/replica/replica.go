@@ -30,8 +30,8 @@ import (
 type Machine interface {
 	// Apply applies a committed entry, which may be empty. It returns the number of records that
 	// the entry appends, by which the log's end offset advances. Apply cannot fail: refusing a
-	// command is a valid result.
-	Apply(index api.Index, data []byte) (records int32)
+	// command is a valid result. sum is the CRC-32C of data.
+	Apply(index api.Index, data []byte, sum uint32) (records int32)
 	// Save encodes the state.
 	Save() []byte
 	// Restore replaces the state with a saved one.

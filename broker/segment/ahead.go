@@ -57,6 +57,15 @@ func (s *Store) WriteAhead(index api.Index, gap int64, data []byte) Extent {
 	return x
 }
 
+// Sum is Frame.Sum for the frame that is appended next. If its data was written ahead, the store
+// knows the sum already.
+func (s *Store) Sum(fr *Frame) uint32 {
+	if len(s.ahead) > 0 && s.ahead[0].Index == fr.Index {
+		return s.ahead[0].Sum
+	}
+	return fr.Sum()
+}
+
 // appendBeforeEnd is Append for a file that has data written ahead.
 func (s *Store) appendBeforeEnd(fr *Frame) {
 	a, x := s.active(), s.ahead[0]

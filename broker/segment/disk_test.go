@@ -27,8 +27,9 @@ type disk struct {
 	failLoad int
 	// failed[name] is the error of a failed call, such as the removal of a missing file. The next
 	// sync of this name returns the error.
-	failed map[string]error
-	loads  int
+	failed      map[string]error
+	loads       int
+	loadedBytes int
 }
 
 type file struct {
@@ -262,6 +263,7 @@ func (d *disk) syncFolder(folder string, seen map[string]*file) error {
 
 func (d *disk) Load(t env.Ticket, name string, position int64, length int) {
 	d.loads++
+	d.loadedBytes += length
 	var data []byte
 	err := env.ErrNotExist
 	if f := d.visible[name]; f != nil {

@@ -41,8 +41,10 @@ type Frame struct {
 	// Count is the number of records. In a segment's first frame (KindState), it is the number of
 	// entries in the previous segment.
 	Count int32
-	// Data is the data of the entry. Do not change it, because the store uses the same memory.
+	// Data is the data of the entry. Do not change it, because the store may use the same memory.
 	Data []byte
+	// sum is the CRC-32C of Data, or 0 if that is not computed yet.
+	sum uint32
 }
 
 // ErrFrame means that bytes do not begin with a valid frame. Either the log is damaged, or it ends
@@ -93,7 +95,13 @@ func (fr *Frame) nextOffset() api.Offset {
 // bytes returns the frame's length in a file.
 func (fr *Frame) bytes() int { return headerBytes + len(fr.Data) }
 
-func (fr *Frame) dataSum() uint32 { return crc32.Checksum(fr.Data, castagnoli) }
+// Sum returns the CRC-32C of the frame's data, and remembers it.
+func (fr *Frame) Sum() uint32 {
+	if fr.sum == 0 {
+		fr.sum = crc32.Checksum(fr.Data, castagnoli)
+	}
+	return fr.sum
+}
 
 // check panics if a frame is invalid. If such a frame were written, it would later look like
 // damage.
@@ -121,7 +129,7 @@ func (fr *Frame) valid() bool {
 
 // appendFrame appends the encoded frame to b.
 func appendFrame(group api.GroupID, b []byte, fr *Frame) []byte {
-	return append(appendHeader(group, b, fr, fr.dataSum()), fr.Data...)
+	return append(appendHeader(group, b, fr, fr.Sum()), fr.Data...)
 }
 
 // appendHeader appends the bytes that stand before the frame's data.

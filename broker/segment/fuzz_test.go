@@ -60,7 +60,10 @@ func FuzzDecodeFrame(f *testing.F) {
 func FuzzFrameOfAnyFields(f *testing.F) {
 	f.Add(uint8(3), int32(0), uint64(7), uint64(3), int64(12), int32(2), []byte("data"), 5)
 	f.Fuzz(func(t *testing.T, kind uint8, typ int32, index, term uint64, base int64, count int32, data []byte, flip int) {
-		fr := Frame{Kind(kind), raftpb.EntryType(typ), api.Index(index), api.Term(term), api.Offset(base), count, data}
+		fr := Frame{
+			Kind: Kind(kind), Type: raftpb.EntryType(typ), Index: api.Index(index), Term: api.Term(term),
+			Base: api.Offset(base), Count: count, Data: data,
+		}
 		if !fr.valid() {
 			return
 		}

@@ -65,16 +65,17 @@ func (g *segment) dropPoints() {
 	g.edge = place{g.state, g.index + 1, g.base}
 }
 
-// noteFrame extends the sparse index over a frame that was read or written. It ignores the frame
-// unless it begins exactly where the indexed part of the file ends (g.edge).
-func (g *segment) noteFrame(at place, fr *Frame) {
+// noteFrame extends the sparse index over a frame that was read or written, and that reaches from
+// at to next. It ignores the frame unless it begins exactly where the indexed part of the file ends
+// (g.edge).
+func (g *segment) noteFrame(at, next place) {
 	if at.position != g.edge.position {
 		return
 	}
 	if n := len(g.points); n == 0 || at.position-g.points[n-1].position >= g.pointSpacing {
 		g.addPoint(at)
 	}
-	g.edge = at.after(fr)
+	g.edge = next
 }
 
 func (g *segment) addPoint(at place) {
@@ -88,18 +89,22 @@ func (g *segment) addPoint(at place) {
 	g.points = append(g.points, at)
 }
 
+// fits reports whether fr has the kind, index and offset of the entry that belongs at p.
+func (p place) fits(fr *Frame) bool {
+	return fr.Kind != KindState && fr.Index == p.index && fr.Base == p.offset
+}
+
 // after returns the place of the frame that follows fr. The frame fr begins at p.
 func (p place) after(fr *Frame) place {
 	return place{p.position + int64(fr.bytes()), p.index + 1, fr.nextOffset()}
 }
 
-// seek returns where to start reading to find a frame: the last indexed place at or before it.
-// beyond(p) must report whether p lies past that frame.
-func (g *segment) seek(beyond func(place) bool) place {
-	if !beyond(g.edge) {
+// nearest returns the last indexed place that is not beyond the target.
+func (g *segment) nearest(to target) place {
+	if to(g.edge) <= 0 {
 		return g.edge
 	}
-	n := sort.Search(len(g.points), func(i int) bool { return beyond(g.points[i]) })
+	n := sort.Search(len(g.points), func(i int) bool { return to(g.points[i]) > 0 })
 	if n == 0 {
 		return place{g.state, g.index + 1, g.base}
 	}

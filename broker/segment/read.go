@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 
@@ -32,7 +33,7 @@ func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, e
 		return
 	}
 	n := sort.Search(len(s.segments), func(i int) bool { return s.segments[i].index >= lo })
-	r.start(s.segments[n-1], func(p place) bool { return p.index > lo })
+	r.start(s.segments[n-1], func(p place) int { return cmp.Compare(p.index, lo) })
 }
 
 // Read reads the frames that hold records, starting with the one that contains the given offset,
@@ -58,10 +59,11 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 		return
 	}
 	n := sort.Search(len(s.segments), func(i int) bool { return s.segments[i].base > from })
-	r.start(s.segments[n-1], func(p place) bool { return p.offset > from })
+	r.start(s.segments[n-1], func(p place) int { return cmp.Compare(p.offset, from) })
 }
 
-// Recent reports whether the record at an offset is in memory, so that Read needs no disk.
+// Recent reports whether the record at an offset is in memory, so that Read needs no disk. If it is
+// not, the frames that Read returns belong to the caller, who may change their data.
 func (s *Store) Recent(from api.Offset) bool { return s.tail.fromOffset(from) != nil }
 
 // logRead holds the state of a Store.Entries or Store.Read call in progress.
@@ -96,21 +98,25 @@ func (r *logRead) addWanted(frames []Frame) bool {
 // fits reports whether the read has room for another frame. The first frame always fits.
 func (r *logRead) fits(bytes int) bool { return len(r.frames) == 0 || r.size+bytes <= r.max }
 
-// start begins to read segment g from disk. It uses the segment's sparse index to seek as close as
-// possible to the first requested frame. beyond(p) must report whether file position p lies past
-// that frame.
-func (r *logRead) start(g *segment, beyond func(place) bool) {
+// start begins to read segment g from disk, as close as possible to the first requested frame.
+func (r *logRead) start(g *segment, to target) {
 	r.segment = g
 	r.s.touch(g)
+	r.s.seek(g, to, r.readFrom)
+}
+
+func (r *logRead) readFrom(at place) {
+	g := r.segment
 	w := &walk{
-		f: r.s.f, group: r.s.group, name: g.name, at: g.seek(beyond), end: g.length,
+		f: r.s.f, group: r.s.group, name: g.name, at: at, end: g.length,
 		load: min(max(r.max, minLoadBytes)+int(g.pointSpacing), maxLoadBytes),
 		fits: r.fits, done: r.ended,
 	}
 	w.visit = func(at place, _ []byte, frames []Frame) bool {
 		for i := range frames {
-			g.noteFrame(at, &frames[i])
-			at = at.after(&frames[i])
+			next := at.after(&frames[i])
+			g.noteFrame(at, next)
+			at = next
 		}
 		return r.addWanted(frames)
 	}

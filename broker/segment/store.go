@@ -119,7 +119,7 @@ func (s *Store) Append(fr Frame) {
 	case len(fr.Data) < largeDataBytes:
 		s.f.Append(name, s.tail.encode(s.group, &fr))
 	default:
-		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.dataSum()))
+		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum()))
 		s.f.Append(name, fr.Data)
 	}
 	s.noteAppended(fr)
@@ -201,7 +201,8 @@ func (s *Store) push(g *segment) {
 // noteAppended updates the store after an entry was added at the end of the active segment.
 func (s *Store) noteAppended(fr Frame) {
 	a := s.active()
-	a.noteFrame(place{a.length, fr.Index, fr.Base}, &fr)
+	at := place{a.length, fr.Index, fr.Base}
+	a.noteFrame(at, at.after(&fr))
 	a.length += int64(fr.bytes())
 	if fr.Term > s.lastTerm() {
 		s.terms = append(s.terms, termStart{fr.Index, fr.Term})

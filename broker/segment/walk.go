@@ -102,5 +102,5 @@ func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 }
 
 func (w *walk) belongs(fr *Frame) bool {
-	return fr.Kind != KindState && fr.Index == w.at.index && fr.Base == w.at.offset && fr.Term >= w.term
+	return w.at.fits(fr) && fr.Term >= w.term
 }
