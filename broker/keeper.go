@@ -295,6 +295,11 @@ func (k *replicaKeeper) recover(g *group, id api.ReplicaID, ready func()) {
 			return
 		}
 		g.restoring = false
+		// A replica that last voted for itself has probably led. If all nodes have restarted, its
+		// election saves the group a timeout. If there is a new leader, the others refuse.
+		if k.journal.Image(g.id).Hard.Vote == id {
+			g.campaigns = lossCampaigns
+		}
 		k.start(g, r)
 		if !late {
 			ready()

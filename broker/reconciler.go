@@ -224,8 +224,8 @@ const (
 	// other replicas may not have been created yet.
 	campaignEvery = 4
 	maxCampaigns  = 10
-	// lossCampaigns is how often a follower repeats the election that it called when its link to the
-	// leader broke. The other followers may not have noticed the loss the first time.
+	// lossCampaigns is how often a replica repeats the election that it called when its link to the
+	// leader broke, or after a restart. The others may not have been ready to vote the first time.
 	lossCampaigns = 3
 	// tombstoneEvery is the number of ticks between two attempts to remove the tombstones of
 	// deleted raft groups from the journal (see metaGroup.tombstones).
