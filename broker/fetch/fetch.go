@@ -201,6 +201,7 @@ func (f *fetch) read(over func()) {
 		f.failed(store) // the log has changed while the fetch waited for its turn
 		return
 	}
+	shared := store.Recent(f.offset)
 	store.Read(f.offset, f.maxBytes, func(frames []segment.Frame, err error) {
 		over()
 		f.reading = false
@@ -208,7 +209,7 @@ func (f *fetch) read(over func()) {
 			f.failed(store)
 			return
 		}
-		batches, next := p.reader.join(frames, f.maxBytes)
+		batches, next := p.reader.join(frames, f.maxBytes, shared)
 		if f.late || len(batches) >= f.minBytes || next < end {
 			f.succeed(batches)
 			return
@@ -234,7 +235,15 @@ func (f *fetch) failed(store *segment.Store) {
 // join concatenates the record batches stored in the given log frames, for a fetch response: always
 // the first batch, then as many as fit in limit bytes. It fills in their base offsets, which are 0
 // on disk. next is the offset after the last record. out is valid only until the next call.
-func (r *Reader) join(frames []segment.Frame, limit int) (out []byte, next api.Offset) {
+//
+// shared says that the frames are from the log's cache, which must not change. Frames from the disk
+// belong to the fetch, so a single one needs no copy.
+func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byte, next api.Offset) {
+	if len(frames) == 1 && !shared {
+		out = batchOf(frames[0])
+		batch.SetBaseOffset(out, frames[0].Base)
+		return out, frames[0].Base + api.Offset(frames[0].Count)
+	}
 	out = r.joined[:0]
 	for _, frame := range frames {
 		data := batchOf(frame)

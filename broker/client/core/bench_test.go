@@ -21,10 +21,12 @@ type instant struct {
 	requests []*api.Request
 	// fetched is the answer to every fetch.
 	fetched []byte
+	// produced is called with each produce when it is answered.
+	produced func(*api.ProduceRequest)
 }
 
 func newInstant() *instant {
-	n := &instant{world: coretest.NewWorld(1, 1)}
+	n := &instant{world: coretest.NewWorld(1, 1), produced: func(*api.ProduceRequest) {}}
 	n.world.CreateTopic("t", 1)
 	n.client = core.New(core.Config{Bootstrap: n.world.Endpoints()}, n.world.NewHost("client"), n, prng.New(1))
 	return n
@@ -48,6 +50,7 @@ func (n *instant) settle() {
 func (n *instant) answer(q *api.Request) *api.Response {
 	switch {
 	case isProduce(q):
+		n.produced(q.GetProduce())
 		return api.NewResponse(&api.ProduceResponse{})
 	case q.GetFetch() != nil:
 		return api.NewResponse(&api.FetchResponse{Batches: n.fetched})

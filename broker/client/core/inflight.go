@@ -123,7 +123,7 @@ func (w *partitionWriter) hasRoom() bool {
 // nextBatch makes the next batch from the head of the queue.
 func (w *partitionWriter) nextBatch() *inflightBatch {
 	calls, bytes := w.takeCalls(w.batchBytes())
-	data, count := w.client.producer.encode(calls, w.producer)
+	data, count := w.client.producer.encode(calls, bytes, w.producer)
 	w.batches++
 	b := &inflightBatch{calls: calls, bytes: bytes, number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
 		Topic:     &api.TopicRef{Name: w.key.topic, Id: uint64(w.topic)},
@@ -186,6 +186,9 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 	w.adjustLimit(b, r)
 	if r.Error == nil {
 		w.completeBatch(b, r)
+		if b.attempts == 1 { // otherwise an earlier attempt may still wait to be sent
+			w.client.producer.buffers.put(b.request.Batch)
+		}
 		w.client.metadata.refreshIfStale(w.key.topic, from)
 		return
 	}

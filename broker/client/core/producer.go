@@ -20,6 +20,7 @@ type producer struct {
 	scheduled, spare []*partitionWriter
 	// records is a scratch buffer in which encode collects the records of a batch.
 	records []batch.Record
+	buffers batchBuffers
 }
 
 type writerKey struct {
@@ -70,14 +71,13 @@ func (p *producer) pump() {
 }
 
 // encode encodes the records of the given calls as one batch, and returns it with the number of
-// records. data must never be changed or reused, because the network may still be reading it after
-// the request has timed out.
-func (p *producer) encode(calls []*produceCall, identity batch.Producer) (data []byte, count int) {
+// records. bytes is the estimated size of the records.
+func (p *producer) encode(calls []*produceCall, bytes int, identity batch.Producer) (data []byte, count int) {
 	records := p.records
 	for _, call := range calls {
 		records = append(records, call.records...)
 	}
-	data, err := batch.Encode(records, identity, p.client.config.Codec)
+	data, err := batch.EncodeInto(p.buffers.take(bytes), records, identity, p.client.config.Codec)
 	if err != nil {
 		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), maxProduceBytes))
 	}
