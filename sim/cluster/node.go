@@ -155,6 +155,10 @@ func (n *Node) BootAfterShutdown() {
 	n.Boot()
 }
 
+// KnowsID reports whether the running broker has its node id. The meta group lists a joining node
+// before the node has got the answer.
+func (n *Node) KnowsID() bool { return n.id != 0 }
+
 // Kill ends the process; the disk keeps all writes.
 func (n *Node) Kill() {
 	n.Inspect()

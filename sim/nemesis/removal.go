@@ -19,8 +19,12 @@ func (n *Nemesis) removeNode(i *injection) bool {
 		return false
 	}
 	allowed := n.damage.canDamage(node)
-	if f.Kind == plan.Leave {
+	switch f.Kind {
+	case plan.Leave:
 		allowed = n.cluster.Staying() > max(n.run.Plan.Nodes, cluster.Replicas) // others can take its replicas
+	case plan.LostJournal:
+		// A node that does not know its id yet has promised nothing, and may begin a new journal.
+		allowed = allowed && node.KnowsID()
 	}
 	if !allowed {
 		return false
