@@ -59,20 +59,38 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 }
 
 // BootJoiners restarts, as an operator would, every node that may be unable to find the cluster
-// after addresses have changed. The restart gives the node the current addresses to join at. Two
+// after addresses have changed. The restart gives the node the current addresses to join at. Three
 // kinds of nodes are restarted:
 //   - nodes that have not joined yet;
-//   - nodes whose own address has changed, and that have no state of the meta group yet.
+//   - nodes whose own address has changed, and that have no state of the meta group yet;
+//   - nodes that are stranded.
 func (c *Cluster) BootJoiners() {
 	for _, n := range c.Nodes {
 		if !n.Host.Up() || n.removed {
 			continue
 		}
-		if _, id := n.broker.Identity(); id == 0 || n.moves > 0 && !n.hasState() {
+		if _, id := n.broker.Identity(); id == 0 || n.moves > 0 && (!n.hasState() || n.isStranded()) {
 			n.Kill()
 			n.Boot()
 		}
 	}
+}
+
+// isStranded reports whether the meta group has not recorded the node's new address, and no node is
+// at the addresses that it was told to join at any more. Then perhaps it can reach nobody, and
+// nobody can reach it.
+func (n *Node) isStranded() bool {
+	return n.wrongRecord() != "" && !slices.ContainsFunc(n.cluster.Nodes, func(other *Node) bool {
+		return other != n && slices.Contains(n.joinAt, other.Host.Address)
+	})
+}
+
+// wrongRecord returns the node's address in the meta group's state if that is wrong, otherwise "".
+func (n *Node) wrongRecord() string {
+	if known := n.run.Oracle.Meta().Node(n.id); known != nil && env.Endpoint(known.Address) != n.Host.Address {
+		return known.Address
+	}
+	return ""
 }
 
 // hasState reports whether a running node has a state of the meta group.
@@ -84,8 +102,8 @@ func (n *Node) hasState() bool {
 // Misplaced describes a node whose address in the meta group's state is wrong, "" if there is none.
 func (c *Cluster) Misplaced() string {
 	for _, n := range c.Nodes {
-		if known := c.run.Oracle.Meta().Node(n.id); n.Host.Up() && known != nil && env.Endpoint(known.Address) != n.Host.Address {
-			return fmt.Sprintf("%s is at %s, and the meta group has recorded %s", n.Host.Name, n.Host.Address, known.Address)
+		if recorded := n.wrongRecord(); n.Host.Up() && recorded != "" {
+			return fmt.Sprintf("%s is at %s, and the meta group has recorded %s", n.Host.Name, n.Host.Address, recorded)
 		}
 	}
 	return ""

@@ -37,6 +37,8 @@ type Node struct {
 	// changed.
 	firstAddress env.Endpoint
 	moves        int
+	// joinAt is Config.Join of the last start.
+	joinAt []env.Endpoint
 	// stopping: the node was asked to shut down.
 	stopping bool
 	// lowSpace is set if, at any time since the node last started, the free disk space was below
@@ -66,7 +68,9 @@ func (n *Node) Boot() {
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)
 	n.Host.Start(func(p world.Place) env.Process {
-		n.broker = broker.New(n.Config(), broker.World{
+		config := n.Config()
+		n.joinAt = config.Join
+		n.broker = broker.New(config, broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: n.traced,
 		})
 		return n.broker
