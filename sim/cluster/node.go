@@ -24,6 +24,9 @@ type Node struct {
 	Number int
 	// JournalDamaged: the journal is damaged, so the node must refuse to start.
 	JournalDamaged bool
+	// Joined: the node has stored its id, in this or an earlier start. The meta group lists a
+	// joining node before that.
+	Joined bool
 
 	cluster *Cluster
 	run     *testbed.Run
@@ -158,10 +161,6 @@ func (n *Node) BootAfterShutdown() {
 	}
 	n.Boot()
 }
-
-// KnowsID reports whether the running broker has its node id. The meta group lists a joining node
-// before the node has got the answer.
-func (n *Node) KnowsID() bool { return n.id != 0 }
 
 // Kill ends the process; the disk keeps all writes.
 func (n *Node) Kill() {

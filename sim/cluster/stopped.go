@@ -22,6 +22,7 @@ const restartPause = env.Second
 // finished its shutdown.
 func (n *Node) checkAfterStep() {
 	_, n.id = n.broker.Identity()
+	n.Joined = n.Joined || n.id != 0
 	if err := n.broker.Failed(); err != nil {
 		n.handleStop(err)
 		return

@@ -23,8 +23,8 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	case plan.Leave:
 		allowed = n.cluster.Staying() > max(n.run.Plan.Nodes, cluster.Replicas) // others can take its replicas
 	case plan.LostJournal:
-		// A node that does not know its id yet has promised nothing, and may begin a new journal.
-		allowed = allowed && node.KnowsID()
+		// A node that has not stored its id yet has promised nothing, and may begin a new journal.
+		allowed = allowed && node.Joined
 	}
 	if !allowed {
 		return false
