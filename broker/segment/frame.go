@@ -189,6 +189,7 @@ func (h *header) withData(data []byte) (Frame, error) {
 		return Frame{}, ErrFrame
 	}
 	fr := h.frame
+	fr.sum = h.crc
 	if len(data) > 0 {
 		fr.Data = data
 	}
