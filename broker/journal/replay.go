@@ -12,8 +12,8 @@ import (
 // large to stay in memory until then. So recovery offers each whole batch as it finds it. It uses
 // the result only if the applied batches turn out to be exactly the valid ones.
 type replayer struct {
-	// next is the number of the batch to apply next. It is 0 after a batch that could not be
-	// applied, because no batch has that number.
+	// next is the number of the batch to apply next. An invalid batch sets next to 0. Batch
+	// numbers begin at 1, so the replay then stops.
 	next    uint64
 	applied []location
 	// last is the last applied batch, as it is on the disk.

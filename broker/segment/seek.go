@@ -21,7 +21,7 @@ func (s *Store) seek(g *segment, to target, done func(place)) {
 const minSkippedBytes = 32 << 10
 
 // skipFrames loads the given number of bytes at a place, and skips the frames whose headers are in
-// them. It goes on until it has reached the target.
+// them. The search continues with further loads, up to the frame that holds the target.
 func (s *Store) skipFrames(g *segment, at place, load int64, to target, done func(place)) {
 	start := at.position
 	s.f.Load(g.name, start, int(min(load, g.length-start)), func(data []byte, err error) {

@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// unindexed returns a log with one record in each frame, of which nothing is in memory.
+// unindexed returns a log with one record in each frame. The log's cache and index are empty.
 func unindexed(d *disk, frames int, bytes func(n int) int) *Store {
 	s := Create(d.log(), firstState)
 	for n := range frames {

@@ -38,9 +38,10 @@ func paceCollector(ctx context.Context, spareBytes int) {
 // pace decides at which size of the heap, its goal, the next collection ends.
 type pace struct {
 	spare uint64
-	// goal is the latest goal in bytes, and at is when it was set.
+	// goal is the latest heap goal, in bytes.
 	goal uint64
-	at   time.Time
+	// at is the time of the last change of the goal.
+	at time.Time
 }
 
 // goalHalfLife is the time in which a goal that is no longer needed falls to a half.

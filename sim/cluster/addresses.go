@@ -76,9 +76,8 @@ func (c *Cluster) BootJoiners() {
 	}
 }
 
-// isStranded reports whether the meta group has not recorded the node's new address, and no node is
-// at the addresses that it was told to join at any more. Then perhaps it can reach nobody, and
-// nobody can reach it.
+// isStranded reports whether a moved node may have lost the cluster. The meta group has recorded an
+// old address for such a node. All other nodes have left the addresses in the node's Config.Join.
 func (n *Node) isStranded() bool {
 	return n.wrongRecord() != "" && !slices.ContainsFunc(n.cluster.Nodes, func(other *Node) bool {
 		return other != n && slices.Contains(n.joinAt, other.Host.Address)

@@ -21,7 +21,7 @@ type instant struct {
 	requests []*api.Request
 	// fetched is the answer to every fetch.
 	fetched []byte
-	// produced is called with each produce when it is answered.
+	// The network calls produced just before it answers a produce request.
 	produced func(*api.ProduceRequest)
 }
 
