@@ -94,6 +94,14 @@ type Disk interface {
 	Free() int64
 }
 
+// Recycler is a Disk that can use the memory of a Load again. That spares an allocation for each
+// large read.
+type Recycler interface {
+	// Recycle takes back the data of one Load, or a prefix of it. The process must not use any part
+	// of that data afterwards.
+	Recycle(data []byte)
+}
+
 // Errors of a Disk. Any other error is an I/O error.
 var (
 	// ErrNotExist: the file is not there.

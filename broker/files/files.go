@@ -56,6 +56,13 @@ func (f *Files) Load(name string, position int64, length int, done func([]byte, 
 	f.disk.Load(t, name, position, length)
 }
 
+// Recycle gives the data of a Load back, if the disk is an env.Recycler.
+func (f *Files) Recycle(data []byte) {
+	if r, ok := f.disk.(env.Recycler); ok {
+		r.Recycle(data)
+	}
+}
+
 // List lists a folder, then calls done; see env.Disk.
 func (f *Files) List(folder string, done func([]env.FileInfo, error)) {
 	t := f.ticket()

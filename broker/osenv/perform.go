@@ -268,7 +268,7 @@ func (d *Disk) load(l *fileQueue, c *call, err error) {
 		err = d.open(l)
 	}
 	if err == nil && c.position < l.size {
-		data = make([]byte, min(int64(c.length), l.size-c.position))
+		data = d.memory(int(min(int64(c.length), l.size-c.position)))
 		var n int
 		n, err = l.file.ReadAt(data, c.position)
 		data = data[:n]

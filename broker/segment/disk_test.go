@@ -30,6 +30,8 @@ type disk struct {
 	failed      map[string]error
 	loads       int
 	loadedBytes int
+	// recycledBytes counts the loaded bytes that the store has given back.
+	recycledBytes int
 }
 
 type file struct {
@@ -274,6 +276,12 @@ func (d *disk) Load(t env.Ticket, name string, position int64, length int) {
 		d.failLoad, data, err = 1, nil, env.ErrIO
 	}
 	d.answers = append(d.answers, func() { d.files.Loaded(t, data, err) })
+}
+
+// Recycle overwrites the data, so that a test sees if the store still uses it.
+func (d *disk) Recycle(data []byte) {
+	d.recycledBytes += len(data)
+	clear(data[:cap(data)])
 }
 
 func (d *disk) Free() int64 { return 1 << 40 }

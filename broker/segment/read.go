@@ -39,7 +39,7 @@ func (s *Store) Entries(lo api.Index, maxBytes int, done func([]*raftpb.Entry, e
 // Read reads the frames that hold records, starting with the one that contains the given offset,
 // which must be below s.Next(). It reads at least one frame, and stops at maxBytes or at the end of
 // a segment. If retention has dropped the offset, the error is ErrGone. The callback may run before
-// Read returns.
+// Read returns. The data of the frames is valid only until the callback returns.
 func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 	if from >= s.next {
 		panic(fmt.Sprintf("segment: offset %d asked for, the next is %d", from, s.next))
@@ -49,7 +49,7 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 		return
 	}
 	r := &logRead{
-		s: s, max: maxBytes, done: done,
+		s: s, max: maxBytes, done: done, lends: true,
 		wanted: func(fr *Frame) bool { return fr.Kind == KindRecords && fr.nextOffset() > from },
 	}
 	s.used = true
@@ -63,7 +63,7 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 }
 
 // Recent reports whether the record at an offset is in memory, so that Read needs no disk. If it is
-// not, the frames that Read returns belong to the caller, who may change their data.
+// not, nobody else has the frames that Read returns, and the caller may change their data.
 func (s *Store) Recent(from api.Offset) bool { return s.tail.fromOffset(from) != nil }
 
 // logRead holds the state of a Store.Entries or Store.Read call in progress.
@@ -77,6 +77,9 @@ type logRead struct {
 	frames []Frame
 	size   int
 	done   func([]Frame, error)
+	// lends: done keeps no data of the frames, so the memory in loaded is recycled after it.
+	lends  bool
+	loaded [][]byte
 }
 
 // addWanted adds the wanted frames to r.frames, and reports whether there is room for more.
@@ -112,7 +115,10 @@ func (r *logRead) readFrom(at place) {
 		load: min(max(r.max, minLoadBytes)+int(g.pointSpacing), maxLoadBytes),
 		fits: r.fits, done: r.ended,
 	}
-	w.visit = func(at place, _ []byte, frames []Frame) bool {
+	w.visit = func(at place, raw []byte, frames []Frame) bool {
+		if r.lends {
+			r.loaded = append(r.loaded, raw)
+		}
 		for i := range frames {
 			next := at.after(&frames[i])
 			g.noteFrame(at, next)
@@ -126,6 +132,7 @@ func (r *logRead) readFrom(at place) {
 // ended completes the read. If no frame was read, either retention has dropped the segment
 // meanwhile, or it is damaged. The error argument cannot distinguish the two, so it is ignored.
 func (r *logRead) ended(error) {
+	defer r.recycle()
 	if len(r.frames) > 0 {
 		r.done(r.frames, nil) // these frames are valid; the next read finds any damage after them
 		return
@@ -136,6 +143,12 @@ func (r *logRead) ended(error) {
 	}
 	r.s.reportDamage(r.segment)
 	r.done(nil, fmt.Errorf("%w: read of %s", ErrDamaged, r.segment.name))
+}
+
+func (r *logRead) recycle() {
+	for _, data := range r.loaded {
+		r.s.f.Recycle(data)
+	}
 }
 
 // ownedEntry is a raftpb.Entry together with the storage for its pointer fields Term, Index and

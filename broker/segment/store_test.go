@@ -80,7 +80,12 @@ func read(t *testing.T, d *disk, s *Store, from api.Offset, maxBytes int) []Fram
 	t.Helper()
 	var got []Frame
 	err := errors.New("no answer")
-	s.Read(from, maxBytes, func(frames []Frame, e error) { got, err = frames, e })
+	s.Read(from, maxBytes, func(frames []Frame, e error) {
+		got, err = frames, e
+		for i := range got {
+			got[i].Data = bytes.Clone(got[i].Data)
+		}
+	})
 	d.run()
 	if err != nil {
 		t.Fatalf("read from %d: %v", from, err)
@@ -178,6 +183,25 @@ func TestTailIsReadWithoutTheDisk(t *testing.T) {
 	s.Read(first.Base-1, 0, func([]Frame, error) {})
 	if d.loads != 1 {
 		t.Fatalf("%d loads for what is older", d.loads)
+	}
+}
+
+// The memory of a Read goes back to the disk. That of Entries does not, because raft keeps them.
+func TestOnlyRecordsAreRecycled(t *testing.T) {
+	d := newDisk(1)
+	s := Create(d.log(), firstState)
+	long := bytes.Repeat([]byte("x"), 3*tailBytes)
+	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
+	appendRecords(s, 1)
+
+	var kept []*raftpb.Entry
+	s.Entries(2, 0, func(got []*raftpb.Entry, _ error) { kept = got })
+	d.run()
+	if len(kept) != 1 || !bytes.Equal(kept[0].Data, long) || d.recycledBytes != 0 {
+		t.Fatalf("%d entries, and %d bytes of them recycled", len(kept), d.recycledBytes)
+	}
+	if got := read(t, d, s, 0, 0); !bytes.Equal(got[0].Data, long) || d.recycledBytes < len(long) {
+		t.Fatalf("%d bytes recycled after a read of %d", d.recycledBytes, len(long))
 	}
 }
 

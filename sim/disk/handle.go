@@ -21,7 +21,10 @@ type Handle struct {
 	broken map[string]bool
 }
 
-var _ env.Disk = (*Handle)(nil)
+var (
+	_ env.Disk     = (*Handle)(nil)
+	_ env.Recycler = (*Handle)(nil)
+)
 
 // Create makes a file; see env.Disk.
 func (h *Handle) Create(name string, size int64) {
@@ -171,6 +174,10 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 		h.answer(func(p env.Process) { p.Loaded(ticket, data, err) })
 	})
 }
+
+// Recycle overwrites the data of a Load, so that a process which still uses it fails; see
+// env.Recycler.
+func (h *Handle) Recycle(data []byte) { clear(data[:cap(data)]) }
 
 // List lists a folder; see env.Disk.
 func (h *Handle) List(ticket env.Ticket, name string) {
