@@ -54,6 +54,8 @@ func Scenarios() []Scenario {
 			Says: "A node or two are killed, and soon after they are back their power fails: what they found on their disks may never have been synced."},
 		{Name: "double-failover", families: process, play: script.doubleFailover,
 			Says: "The next leader loses power before or soon after it is elected."},
+		{Name: "flapping-repair", families: Families{Process: true, Disk: true, Network: true}, play: script.flappingRepair,
+			Says: "A node starts on segments so damaged that its logs do not open. Its links keep breaking while it repairs them."},
 		{Name: "forged-batches", families: process, play: script.forgedBatches,
 			Says: "Clients produce records that look like batches of a journal, while a node loses power and reuses its journal's files."},
 		{Name: "full-leader", families: Families{Disk: true}, play: script.fullLeader,

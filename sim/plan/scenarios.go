@@ -274,6 +274,16 @@ func (g script) rottenAbsence(s *prng.Stream, _ Milliseconds) {
 	g.schedule(Fault{Kind: BitFlip, At: begin + length - 500, Target: node, Strength: s.Between(5, 25)})
 }
 
+// flappingRepair makes copies fail in the middle of a repair. The node is down only briefly, so it
+// still needs the damaged segments, and must not take a failed copy for a sign of retention.
+func (g script) flappingRepair(s *prng.Stream, at Milliseconds) {
+	node := Target{Node: int(g.damagedNode()) + 1}
+	length := between(s, 1_000, 2_000)
+	g.schedule(Fault{Kind: Crash, At: at, Length: length, Target: node, Lose: 100})
+	g.schedule(Fault{Kind: BitFlip, At: at + length - 500, Target: node, Strength: s.Between(40, 120)})
+	g.schedule(Fault{Kind: Flap, At: at + length - 100, Length: between(s, 5_000, 10_000), Target: node, Strength: s.Between(100, 400)})
+}
+
 // joinNode adds a node to which a replica can move. It does nothing if the plan already has a node
 // that joins.
 func (g script) joinNode() {
