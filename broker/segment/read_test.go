@@ -1,0 +1,116 @@
+package segment
+
+import (
+	"bytes"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+func TestTailIsReadWithoutTheDisk(t *testing.T) {
+	d := newDisk(1)
+	s := filled(d, 20_000, 1<<20)
+	if s.tail.size > tailBytes || s.tail.size < tailBytes*9/10 {
+		t.Fatalf("tail of %d bytes", s.tail.size)
+	}
+	first := s.tail.frames[0]
+	answers := 0
+	s.Read(first.Base, 1<<30, func(got []Frame, err error) {
+		answers++
+		if err != nil || len(got) != len(s.tail.frames) {
+			t.Fatalf("%d frames, %v", len(got), err)
+		}
+	})
+	s.Entries(first.Index, 1<<30, func(got []*raftpb.Entry, err error) {
+		answers++
+		if err != nil || len(got) != len(s.tail.frames) {
+			t.Fatalf("%d entries, %v", len(got), err)
+		}
+	})
+	if answers != 2 || d.loads != 0 {
+		t.Fatalf("%d answers, %d loads", answers, d.loads)
+	}
+	s.Read(first.Base-1, 0, func([]Frame, error) {})
+	if d.loads != 1 {
+		t.Fatalf("%d loads for what is older", d.loads)
+	}
+}
+
+// The memory of a Read goes back to the disk. That of Entries does not, because raft keeps them.
+func TestOnlyRecordsAreRecycled(t *testing.T) {
+	d := newDisk(1)
+	s := Create(d.log(), firstState)
+	long := bytes.Repeat([]byte("x"), 3*tailBytes)
+	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
+	appendRecords(s, 1)
+
+	var kept []*raftpb.Entry
+	s.Entries(2, 0, func(got []*raftpb.Entry, _ error) { kept = got })
+	d.run()
+	if len(kept) != 1 || !bytes.Equal(kept[0].Data, long) || d.recycledBytes != 0 {
+		t.Fatalf("%d entries, and %d bytes of them recycled", len(kept), d.recycledBytes)
+	}
+	if got := read(t, d, s, 0, 0); !bytes.Equal(got[0].Data, long) || d.recycledBytes < len(long) {
+		t.Fatalf("%d bytes recycled after a read of %d", d.recycledBytes, len(long))
+	}
+}
+
+func TestFrameLongerThanTheTailIsReadFromDisk(t *testing.T) {
+	d := newDisk(1)
+	s := Create(d.log(), firstState)
+	long := bytes.Repeat([]byte("x"), 3*tailBytes)
+	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
+	appendRecords(s, 1)
+	if got := read(t, d, s, 0, 10); len(got) != 1 || !bytes.Equal(got[0].Data, long) {
+		t.Fatalf("%d frames", len(got))
+	}
+	if got := read(t, d, s, 2, 10); len(got) != 1 || got[0].Index != 3 {
+		t.Fatalf("%d frames", len(got))
+	}
+	at := checkpointed(t, d, s)
+	d.crash()
+	if _, tail := opened(t, d, at); len(tail.Frames) != 2 {
+		t.Fatalf("%d frames after recovery", len(tail.Frames))
+	}
+}
+
+// When an old segment is read in order, the store builds an index for it. So each byte is loaded
+// only about once.
+func TestOldSegmentsAreIndexedByReading(t *testing.T) {
+	d := newDisk(1)
+	s := filled(d, 40_000, 1<<20)
+	at := checkpointed(t, d, s)
+	d.restart()
+	s, _ = opened(t, d, at)
+	if len(s.segments) <= maxIndexed+1 {
+		t.Fatalf("%d segments", len(s.segments))
+	}
+	d.loads = 0
+	for from := api.Offset(0); from < s.Next(); {
+		got := read(t, d, s, from, 60_000)
+		from = got[len(got)-1].nextOffset()
+	}
+	total := int64(0)
+	for _, file := range s.Manifest() {
+		total += file.Length
+	}
+	if loads := int64(d.loads); loads > total/50_000 {
+		t.Errorf("%d loads for %d bytes", loads, total)
+	}
+	marked := 0
+	for _, g := range s.segments {
+		if g.points != nil {
+			marked++
+		}
+	}
+	if marked != maxIndexed+1 {
+		t.Errorf("%d segments marked", marked)
+	}
+	d.loads = 0
+	read(t, d, s, s.tail.frames[0].Base-5000, 0)
+	if d.loads != 1 {
+		t.Errorf("%d loads in a segment that was read before", d.loads)
+	}
+}
