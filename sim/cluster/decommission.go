@@ -115,14 +115,14 @@ func (n *Node) HasLostData() bool {
 func (n *Node) Expelled() bool { return n.removed && n.MemberID() == 0 }
 
 // MemberID is the node's id in the state of the meta group, 0 if the node is no member. A node that
-// does not know its own id yet is found by its address.
+// does not know its own id yet is found by its first address, unless another node has moved there.
 func (n *Node) MemberID() api.NodeID {
 	m := n.run.Oracle.Meta()
 	if m == nil {
 		return 0
 	}
 	for _, known := range m.Nodes() {
-		taken := func(other *Node) bool { return other.id == known.ID }
+		taken := func(other *Node) bool { return other != n && other.lastID == known.ID }
 		if known.ID == n.id || env.Endpoint(known.Address) == n.firstAddress && !slices.ContainsFunc(n.cluster.Nodes, taken) {
 			return known.ID
 		}

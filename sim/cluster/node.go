@@ -34,8 +34,9 @@ type Node struct {
 	broker *broker.Node
 	// level is the highest cluster level that the node's release supports.
 	level api.Level
-	// id is the broker's node id, 0 until the broker knows it.
-	id api.NodeID
+	// id is the broker's node id. After each start it is 0 until the broker knows it. lastID is the
+	// latest id that was not 0.
+	id, lastID api.NodeID
 	// firstAddress is the address at the first start. moves counts how often the address has
 	// changed.
 	firstAddress env.Endpoint

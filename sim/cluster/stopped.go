@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -22,6 +23,7 @@ const restartPause = env.Second
 // finished its shutdown.
 func (n *Node) checkAfterStep() {
 	_, n.id = n.broker.Identity()
+	n.lastID = cmp.Or(n.id, n.lastID)
 	n.Joined = n.Joined || n.id != 0
 	if err := n.broker.Failed(); err != nil {
 		n.handleStop(err)
