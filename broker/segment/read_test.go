@@ -38,13 +38,21 @@ func TestTailIsReadWithoutTheDisk(t *testing.T) {
 	}
 }
 
-// The memory of a Read goes back to the disk. That of Entries does not, because raft keeps them.
-func TestOnlyRecordsAreRecycled(t *testing.T) {
-	d := newDisk(1)
-	s := Create(d.log(), firstState)
-	long := bytes.Repeat([]byte("x"), 3*tailBytes)
+// withLongFrame returns a store with two frames, and the data of the first. That frame is too long
+// for the tail.
+func withLongFrame(d *disk) (s *Store, long []byte) {
+	s = Create(d.log(), firstState)
+	long = bytes.Repeat([]byte("x"), 3*tailBytes)
 	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
 	appendRecords(s, 1)
+	return s, long
+}
+
+// Store.Read gives its memory back to the disk. Store.Entries must not, because raft keeps the
+// entries.
+func TestOnlyRecordsAreRecycled(t *testing.T) {
+	d := newDisk(1)
+	s, long := withLongFrame(d)
 
 	var kept []*raftpb.Entry
 	s.Entries(2, 0, func(got []*raftpb.Entry, _ error) { kept = got })
@@ -59,10 +67,7 @@ func TestOnlyRecordsAreRecycled(t *testing.T) {
 
 func TestFrameLongerThanTheTailIsReadFromDisk(t *testing.T) {
 	d := newDisk(1)
-	s := Create(d.log(), firstState)
-	long := bytes.Repeat([]byte("x"), 3*tailBytes)
-	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
-	appendRecords(s, 1)
+	s, long := withLongFrame(d)
 	if got := read(t, d, s, 0, 10); len(got) != 1 || !bytes.Equal(got[0].Data, long) {
 		t.Fatalf("%d frames", len(got))
 	}

@@ -34,8 +34,8 @@ type Node struct {
 	broker *broker.Node
 	// level is the highest cluster level that the node's release supports.
 	level api.Level
-	// id is the broker's node id. After each start it is 0 until the broker knows it. lastID is the
-	// latest id that was not 0.
+	// id is the node id that the broker reports. A broker that has just started reports 0.
+	// lastID keeps the node id across restarts.
 	id, lastID api.NodeID
 	// firstAddress is the address at the first start. moves counts how often the address has
 	// changed.
