@@ -723,9 +723,14 @@ type Request struct {
 	Body isRequest_Body `protobuf_oneof:"body"`
 	// The cluster that the sender takes the node for; empty: any. A node of another one
 	// answers WRONG_CLUSTER, and carries nothing out.
-	ClusterId     string `protobuf:"bytes,91,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClusterId string `protobuf:"bytes,91,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Makes a change of topics, replicas, leaders, nodes, users or ACLs repeatable: 16 random
+	// bytes, the same in every attempt. A request with the token and the body of a recent one has
+	// no effect, and gets the answer to that one. Send it only to a cluster that has reported
+	// level 3 or higher: older releases ignore it. Other requests ignore it.
+	IdempotencyToken []byte `protobuf:"bytes,92,opt,name=idempotency_token,json=idempotencyToken,proto3" json:"idempotency_token,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -1085,6 +1090,13 @@ func (x *Request) GetClusterId() string {
 	return ""
 }
 
+func (x *Request) GetIdempotencyToken() []byte {
+	if x != nil {
+		return x.IdempotencyToken
+	}
+	return nil
+}
+
 type isRequest_Body interface {
 	isRequest_Body()
 }
@@ -1338,7 +1350,13 @@ type Response struct {
 	// The cluster that carried out the request, where the request named none: the client belongs
 	// to it from then on. An answer to a JoinRequest has it also with an error. Older nodes do not
 	// say it.
-	ClusterId     string `protobuf:"bytes,91,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterId string `protobuf:"bytes,91,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The level of the cluster, in the answer to a request without a body. Older nodes do not
+	// say it.
+	Level uint64 `protobuf:"varint,92,opt,name=level,proto3" json:"level,omitempty"`
+	// The answer is recorded under the request's idempotency token, so it holds for every attempt:
+	// after an error, no other attempt has had an effect, or will have one.
+	Recorded      bool `protobuf:"varint,93,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1696,6 +1714,20 @@ func (x *Response) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *Response) GetLevel() uint64 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *Response) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
 }
 
 type isResponse_Body interface {
@@ -7255,7 +7287,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xba\x13\n" +
+	"\x04body\"\xe7\x13\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1f.reprise.api.v1.MetadataRequestH\x00R\bmetadata\x12G\n" +
@@ -7303,8 +7335,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rdescribe_acls\x18K \x01(\v2#.reprise.api.v1.DescribeAclsRequestH\x00R\fdescribeAcls\x12Y\n" +
 	"\x12describe_producers\x18Z \x01(\v2(.reprise.api.v1.DescribeProducersRequestH\x00R\x11describeProducers\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18[ \x01(\tR\tclusterIdB\x06\n" +
-	"\x04body\"\xd8\x13\n" +
+	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
+	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyTokenB\x06\n" +
+	"\x04body\"\x8a\x14\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -7353,7 +7386,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rdescribe_acls\x18K \x01(\v2$.reprise.api.v1.DescribeAclsResponseH\x00R\fdescribeAcls\x12Z\n" +
 	"\x12describe_producers\x18Z \x01(\v2).reprise.api.v1.DescribeProducersResponseH\x00R\x11describeProducers\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18[ \x01(\tR\tclusterIdB\x06\n" +
+	"cluster_id\x18[ \x01(\tR\tclusterId\x12\x14\n" +
+	"\x05level\x18\\ \x01(\x04R\x05level\x12\x1a\n" +
+	"\brecorded\x18] \x01(\bR\brecordedB\x06\n" +
 	"\x04body\"\x8f\x01\n" +
 	"\x05Error\x12(\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x14.reprise.api.v1.CodeR\x04code\x12\x18\n" +
