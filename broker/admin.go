@@ -45,8 +45,12 @@ func (h *handlers) checkJoinLevel(q *api.JoinRequest) *api.Error {
 	return nil
 }
 
-// changeMeta proposes a request to the meta group.
+// changeMeta proposes a request to the meta group, unless it repeats one that meta has answered.
 func (h *handlers) changeMeta(c caller, q *api.Request) {
+	if first := h.meta.state.Answer(q); first != nil {
+		h.reply(c, first)
+		return
+	}
 	if h.shutdown.asked {
 		h.refuse(c, api.Errorf(api.Code_SHUTTING_DOWN, "node %d is leaving; ask another", h.identity.Node))
 		return

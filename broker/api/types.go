@@ -72,6 +72,13 @@ type Level uint64
 // release that reports no level supports only level 0.
 const HighestLevel Level = 2
 
+const (
+	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
+	IdempotencyLevel Level = 3
+	// IdempotencyTokenBytes is the length of that token.
+	IdempotencyTokenBytes = 16
+)
+
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
 type Milliseconds int64
 

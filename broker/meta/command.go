@@ -3,6 +3,7 @@ package meta
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/codec"
@@ -34,12 +35,17 @@ const (
 	// These commands require cluster level 1 or higher (see api.Level).
 	kindJoinAt    = 81
 	kindUpdateFor = 82
+	// kindWithToken wraps another command, and adds the idempotency token of its request.
+	kindWithToken = 90
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
 func levelOf(kind byte) api.Level {
-	if kind == kindJoinAt || kind == kindUpdateFor {
+	switch kind {
+	case kindJoinAt, kindUpdateFor:
 		return 1
+	case kindWithToken:
+		return api.IdempotencyLevel
 	}
 	return 0
 }
@@ -51,7 +57,7 @@ func levelOf(kind byte) api.Level {
 // knows no other time. silent lists the nodes that the leader has not heard from for a while: they
 // are the last choice for replicas of new partitions.
 func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request, silent ...api.NodeID) ([]byte, *api.Error) {
-	if err := cmp.Or(check(request), checkLevel(level, configsOf(request))); err != nil {
+	if err := cmp.Or(check(request), checkLevel(level, configsOf(request)), checkToken(level, request)); err != nil {
 		return nil, err
 	}
 	kind, fields := appendFields(nil, level, request)
@@ -60,6 +66,9 @@ func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request
 		for _, node := range silent {
 			fields = codec.AppendUvarint(fields, uint64(node))
 		}
+	}
+	if hasToken(request) {
+		kind, fields = kindWithToken, slices.Concat(codec.AppendBytes(nil, request.IdempotencyToken), []byte{kind}, fields)
 	}
 	head := command.Append(nil, command.Head{Kind: kind, Tag: tag, Now: now})
 	return append(head, fields...), nil
@@ -175,8 +184,12 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	if ok && head.Kind == kindRaise {
 		return decodeRaise(head, r)
 	}
-	c := decoded{head: head, request: r.request(head.Kind), above: ok && levelOf(head.Kind) > level}
-	if placesReplicas(head.Kind) {
+	kind, token := head.Kind, []byte(nil)
+	if kind == kindWithToken {
+		token, kind = r.Bytes(), r.Byte()
+	}
+	c := decoded{head: head, request: r.request(kind), above: ok && max(levelOf(head.Kind), levelOf(kind)) > level}
+	if placesReplicas(kind) {
 		for _, node := range r.list() {
 			c.silent = append(c.silent, api.NodeID(node))
 		}
@@ -184,9 +197,10 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	if !ok || c.request == nil || r.Close() != nil || c.above {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 	}
+	c.request.IdempotencyToken = token
 	err := checkLevel(level, configsOf(c.request))
 	c.above = err != nil
-	return c, cmp.Or(check(c.request), err)
+	return c, cmp.Or(check(c.request), err, checkToken(level, c.request))
 }
 
 // fields reads the fields of a command, one with each call. The calls may stand in a composite

@@ -37,6 +37,10 @@
 //	81 join            token, address, highest level that the node knows
 //	82 update node     node, token, address, revision of the address
 //
+// and from cluster level 3 on
+//
+//	90 with token      idempotency token, one byte with the kind of another command, its fields
+//
 // Numbers are uvarints; names, tokens and addresses are bytes; a topic is its name and its id. A
 // list is a count and its elements. Voters, learners and silent nodes are numbers. A config is its
 // name and its value, as the client wrote them. An ACL or filter is its principal, operation,
@@ -47,8 +51,8 @@
 //
 // A saved state is
 //
-//	byte     format version: 3 at level 0, and 4 above it
-//	uvarint  level, in version 4
+//	byte     format version: 3 at level 0, 4 at levels 1 and 2, and 5 above them
+//	uvarint  level, from version 4 on
 //	bytes    cluster id
 //	uvarint  default segment bytes
 //	clock    of package logclock
@@ -59,12 +63,12 @@
 //	  uvarint  id
 //	  bytes    address
 //	  bytes    token
-//	  uvarint  revision of the address, in version 4
+//	  uvarint  revision of the address, from version 4 on
 //	  byte     flags: 1 voter, 2 removing
 //	uvarint  number of topics, then for each, ascending by id
 //	  uvarint  id
 //	  bytes    name
-//	  uvarint  level that its partitions begin with, in version 4
+//	  uvarint  level that its partitions begin with, from version 4 on
 //	  uvarint  segment bytes that its partitions begin with
 //	  uvarint  version of its configs
 //	  uvarint  number of configs that are set, then for each, ascending
@@ -96,6 +100,11 @@
 //	  bytes    server key
 //	ACLs     as above, ascending by principal, resource, pattern, name, operation and
 //	         permission
+//	uvarint  number of recorded answers, from version 5 on, then for each, the oldest first
+//	  bytes    the first 16 bytes of the SHA-256 of the request's token, fields (without
+//	           silent nodes) and kind
+//	  uvarint  error code, 0 for none
+//	  bytes    result: the id of a created topic, the deleted ACLs, or nothing
 //
 // Equal states give equal bytes.
 package meta

@@ -50,6 +50,7 @@ type State struct {
 	// changed is the log index of the meta group's latest known raft configuration.
 	changed   api.Index
 	producers producers
+	answers   answers
 	// access has the users and ACLs. A change makes new lists, and leaves the old ones as they are.
 	access access.View
 	// byName and byGroup find topics and partitions.
@@ -64,6 +65,7 @@ type State struct {
 func New() *State {
 	return &State{
 		producers: newProducers(),
+		answers:   answers{byKey: make(map[requestKey]*answer)},
 		byName:    make(map[string]*Topic),
 		byGroup:   make(map[api.GroupID]*Partition),
 	}
@@ -96,7 +98,8 @@ type Outcome struct {
 	// Tag is the tag of the proposal. It is zero if the entry holds no command.
 	Tag Tag
 	// Response is the answer, without the id of the request. If it is an error, the command had no
-	// effect other than advancing State.clock. It is nil for raft's own empty entries.
+	// effect other than advancing State.clock and recording the answer. It is nil for raft's own
+	// empty entries.
 	Response *api.Response
 	// Above is set if the command requires a higher cluster level (format version) than the current
 	// one, so no node carries it out. A leader must not write such a command.
@@ -118,7 +121,7 @@ func (s *State) Apply(data []byte) Outcome {
 	if c.raise != nil {
 		return Outcome{Tag: c.head.Tag, Response: s.raise(c.raise)}
 	}
-	return Outcome{Tag: c.head.Tag, Response: s.apply(c)}
+	return Outcome{Tag: c.head.Tag, Response: s.applyOnce(c)}
 }
 
 func (s *State) apply(c decoded) *api.Response {

@@ -15,17 +15,29 @@ import (
 var ErrState = errors.New("malformed meta state")
 
 const (
-	versionWithoutLevel = 3
-	stateVersion        = 4
+	versionWithoutLevel   = 3
+	versionWithoutAnswers = 4
+	stateVersion          = 5
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
 
+// versionAt returns the format version of the states that are saved at a cluster level.
+func versionAt(level api.Level) byte {
+	switch {
+	case level == 0:
+		return versionWithoutLevel
+	case level < api.IdempotencyLevel:
+		return versionWithoutAnswers
+	}
+	return stateVersion
+}
+
 // Save encodes the state. Equal states give equal bytes.
 func (s *State) Save() []byte {
-	b := []byte{versionWithoutLevel}
+	b := []byte{versionAt(s.level)}
 	if s.level > 0 {
-		b = codec.AppendUvarint([]byte{stateVersion}, uint64(s.level))
+		b = codec.AppendUvarint(b, uint64(s.level))
 	}
 	b = codec.AppendBytes(b, s.cluster)
 	b = codec.AppendUvarint(b, s.segmentBytes)
@@ -40,7 +52,8 @@ func (s *State) Save() []byte {
 	for _, t := range s.topics {
 		b = t.append(b, s.level)
 	}
-	return appendView(s.producers.append(b), &s.access)
+	b = appendView(s.producers.append(b), &s.access)
+	return s.answers.append(b, s.level)
 }
 
 func (n *Node) append(b []byte, level api.Level) []byte {
@@ -171,6 +184,7 @@ func (r *loader) load() {
 	s.producers, ok = readProducers(r.Reader, s.lastProducer, clock.Elapsed())
 	r.need(ok)
 	r.readView(&s.access)
+	r.readAnswers(&s.answers)
 	// A founded cluster has at least one node that is not being removed; an unfounded one has none.
 	r.need(founded == (len(s.stayingNodes()) > 0))
 	r.need(s.preferred == 0 || s.Node(s.preferred) != nil)
@@ -181,11 +195,10 @@ func (r *loader) load() {
 func (r *loader) readLevel() {
 	version := r.Byte()
 	r.newer = version > stateVersion
-	r.need(version == stateVersion || version == versionWithoutLevel)
-	if version == stateVersion {
+	if version > versionWithoutLevel {
 		r.state.level = api.Level(r.Uvarint())
-		r.need(r.state.level > 0)
 	}
+	r.need(version == versionAt(r.state.level))
 }
 
 // fromLevel reads a number that was added to the format at the given cluster level. If the state
