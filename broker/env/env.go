@@ -66,6 +66,12 @@ type FileInfo struct {
 // After a crash, a call has certainly taken effect only if it came before a Sync that completed.
 // Other writes may survive whole, in part (by sectors of 512 bytes), or not at all. The same holds
 // for names in a folder.
+//
+// Calls wait in the memory of the process, so they are also lost if only the process ends. Each
+// file then keeps its calls up to some point, whatever the other files keep. The write or Create at
+// that point may have stopped halfway. A call is safe from this once the process has the result of
+// a later Sync or Load of the file, or of a later List of a folder above it. The next process cannot
+// tell which of the data that it finds is durable.
 type Disk interface {
 	// Create makes a new file of the given size, filled with zeros, and any missing parent folders.
 	// It fails with ErrExist if the file is there.

@@ -7,7 +7,8 @@ const lingerTime = 20 * time.Millisecond
 
 // linger delays the newly queued call c if it is a small append, and reports whether it did. This
 // merges many small appends into one write and one wake-up of a worker. The process cannot observe
-// the delay, because any call that could see the data releases the appends first.
+// the delay, because any call that could see the data releases the appends first. If the process
+// ends, the delayed appends are lost, like all calls that wait.
 func (d *Disk) linger(l *fileQueue, c *call) bool {
 	bytes, waits := d.lingering[l]
 	if c.kind != appendTo || !waits && len(l.calls) > 1 || bytes+len(c.data) >= mergeMax {

@@ -163,7 +163,7 @@ func (n *Node) BootAfterShutdown() {
 	n.Boot()
 }
 
-// Kill ends the process; the disk keeps all writes.
+// Kill ends the process, with the disk calls that it has queued.
 func (n *Node) Kill() {
 	n.Inspect()
 	n.Host.Kill()

@@ -33,24 +33,12 @@ type Loss struct {
 	Bytes, Writes, Torn, Names int
 }
 
-// Kill simulates the death of the process while the machine keeps running. The next process finds
-// all changes. Unsynced changes stay unsynced, so a later crash may destroy them.
-func (d *Disk) Kill() {
-	d.life++
-	for _, name := range d.Names() {
-		d.files[name].queue = queue{}
-	}
-	for _, name := range slices.Sorted(maps.Keys(d.folders)) {
-		d.folders[name].queue = queue{}
-	}
-}
-
 // Image is the state of a disk at some time.
 type Image struct{ tree tree }
 
 // Wipe invalidates the process's Handle, empties the disk, and returns what was on it.
 func (d *Disk) Wipe() Image {
-	d.life++
+	d.endLife()
 	was := Image{d.tree}
 	d.tree = newTree()
 	return was
@@ -61,7 +49,7 @@ func (d *Disk) Restore(was Image) { d.tree = was.tree }
 
 // PowerOff invalidates the process's Handle and decides which unsynced changes survive.
 func (d *Disk) PowerOff(c Crash) Loss {
-	d.life++
+	d.endLife()
 	d.crashes++
 	var loss Loss
 	p := power{disk: d, crash: c, loss: &loss, files: make(map[string]*file), folders: make(map[string]*folder)}

@@ -38,6 +38,7 @@ const (
 	drawNames
 	drawElsewhere
 	drawMissed
+	drawKill
 )
 
 func (d *Disk) syncDelay(f *file) env.Time {

@@ -1,7 +1,7 @@
 // Package disk is a simulated disk that can lose power. It keeps every file twice: as the process
 // sees it, and as it is on stable storage (see Disk.Platter). Stable storage lacks the changes that
 // were not synced yet. A crash decides which of them reach stable storage, change by change and
-// sector by sector.
+// sector by sector. A kill of the process loses the calls that were not carried out yet.
 //
 // Each random draw is a hash of the seed, the disk and the number of the operation or crash. So if
 // a fault is removed from a plan, the other faults still draw the same numbers.
@@ -73,6 +73,8 @@ type Disk struct {
 	limit       int64 // greatest sum of the sizes of all files; below 0 is unlimited
 	refused     bool  // a call failed because of the limit
 	hidden      bool  // Handle.Free ignores the limit; see HideLimit
+	// latest has the running process's last call on each file or folder that it has changed.
+	latest map[string]*call
 	tree
 	faults
 }
@@ -101,9 +103,15 @@ func New(a *eventqueue.Agenda, seed uint64, speed Speed, watcher Watcher) *Disk 
 // handles are ignored from now on. When a sync, load or listing completes, the disk calls
 // answer(f), which must run f on the process to deliver the result.
 func (d *Disk) Open(answer func(func(env.Process))) *Handle {
-	d.life++
+	d.endLife()
 	d.failed = false
 	return &Handle{disk: d, life: d.life, answer: answer, failed: make(map[string]error), broken: make(map[string]bool)}
+}
+
+// endLife invalidates the process's Handle.
+func (d *Disk) endLife() {
+	d.life++
+	d.latest = make(map[string]*call)
 }
 
 // Slow multiplies every delay from now on; 1 is the normal speed.

@@ -245,24 +245,6 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	})
 }
 
-// After a kill, the next process finds all changes. The unsynced ones are still not durable.
-func TestKillLeavesDirtyPages(t *testing.T) {
-	d := New(eventqueue.New(), 1, Normal, unwatched{})
-	disk := d.Open(func(func(env.Process)) {})
-	disk.Create("x", 0)
-	disk.Append("x", []byte("dirty"))
-	d.Kill()
-	disk.Append("x", []byte("ghost"))
-	if got := string(d.Contents("x")); got != "dirty" {
-		t.Fatalf("after a kill: %q", got)
-	}
-	d.Open(func(func(env.Process)) {})
-	d.PowerOff(Crash{Lose: 100})
-	if d.Contents("x") != nil {
-		t.Fatal("unsynced data survived a power failure that loses everything")
-	}
-}
-
 // A crash can leave all of a write, nothing of it, or any part. The write covers three sectors, so
 // all 8 combinations of surviving sectors must occur.
 func TestTornWrites(t *testing.T) {

@@ -25,6 +25,7 @@ type change struct {
 	position int64
 	data     []byte
 	sum      uint32 // checksum of data at the call, to detect a reuse of the buffer
+	call     *call
 }
 
 // changeCount counts the changes so far. This is also the number of the latest change.
@@ -101,6 +102,7 @@ type rename struct {
 	name   string
 	file   *file
 	folder *folder
+	call   *call // nil for the creation of a folder, which is durable at once
 }
 
 func newFolder(name string) *folder {
@@ -113,6 +115,7 @@ func (f *folder) changeCount() uint64 { return f.settled + uint64(len(f.pending)
 func (f *folder) settle(through uint64) {
 	for f.settled < through {
 		f.apply(f.pending[0])
+		f.pending[0].call.finish()
 		f.pending = f.pending[1:]
 		f.settled++
 	}

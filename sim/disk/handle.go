@@ -46,8 +46,10 @@ func (h *Handle) Create(name string, size int64) {
 	d.made++
 	f := &file{name: name, number: d.made}
 	d.bind(name, f)
-	above.pending = append(above.pending, rename{name: name, file: f})
-	f.addChange(change{position: size})
+	c := d.enqueue(name)
+	c.creates = true
+	above.pending = append(above.pending, rename{name: name, file: f, call: c})
+	f.addChange(change{position: size, call: c})
 	d.watcher.Called(Operation{Kind: Create, Name: name, Position: size})
 }
 
@@ -73,7 +75,7 @@ func (h *Handle) Truncate(name string, size int64) {
 	case size-int64(len(f.seen)) > h.disk.Free():
 		h.refuse(name)
 	default:
-		f.addChange(change{position: size})
+		f.addChange(change{position: size, call: h.disk.enqueue(name)})
 		h.disk.watcher.Called(Operation{Kind: Truncate, Name: name, Position: size})
 	}
 }
@@ -99,7 +101,7 @@ func (h *Handle) Remove(name string) {
 		return
 	}
 	above := d.folders[parent(name)]
-	above.pending = append(above.pending, rename{name: name})
+	above.pending = append(above.pending, rename{name: name, call: d.enqueue(name)})
 	d.watcher.Called(Operation{Kind: Remove, Name: name})
 }
 
@@ -112,6 +114,7 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 	d.watcher.Called(Operation{Kind: Sync, Name: name})
 	err := h.failed[name]
 	delete(h.failed, name)
+	answer := h.answerAfter(d.latest[name])
 	if f := d.files[name]; f != nil {
 		through, broken := f.changeCount(), d.failsSync(f)
 		h.scheduleEnd(&f.queue, d.syncDelay(f), func() {
@@ -130,7 +133,7 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 			if err != nil {
 				d.watcher.SyncFailed(name, err)
 			}
-			h.answer(func(p env.Process) { p.Synced(ticket, err) })
+			answer(func(p env.Process) { p.Synced(ticket, err) })
 		})
 		return
 	}
@@ -138,7 +141,7 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 		through := f.changeCount()
 		h.scheduleEnd(&f.queue, d.syncDelay(nil), func() {
 			f.settle(through)
-			h.answer(func(p env.Process) { p.Synced(ticket, err) })
+			answer(func(p env.Process) { p.Synced(ticket, err) })
 		})
 		return
 	}
@@ -146,7 +149,7 @@ func (h *Handle) Sync(ticket env.Ticket, name string) {
 		err = env.ErrNotExist
 	}
 	h.scheduleEnd(&queue{}, d.syncDelay(nil), func() {
-		h.answer(func(p env.Process) { p.Synced(ticket, err) })
+		answer(func(p env.Process) { p.Synced(ticket, err) })
 	})
 }
 
@@ -155,10 +158,11 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	if h.dead() {
 		return
 	}
+	answer := h.answerAfter(h.disk.latest[name])
 	f := h.disk.files[name]
 	if f == nil {
 		h.scheduleEnd(&queue{}, h.disk.loadDelay(0), func() {
-			h.answer(func(p env.Process) { p.Loaded(ticket, nil, env.ErrNotExist) })
+			answer(func(p env.Process) { p.Loaded(ticket, nil, env.ErrNotExist) })
 		})
 		return
 	}
@@ -171,7 +175,7 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 		data, err = nil, env.ErrIO
 	}
 	h.scheduleEnd(&f.queue, h.disk.loadDelay(len(data)), func() {
-		h.answer(func(p env.Process) { p.Loaded(ticket, data, err) })
+		answer(func(p env.Process) { p.Loaded(ticket, data, err) })
 	})
 }
 
@@ -188,9 +192,9 @@ func (h *Handle) List(ticket env.Ticket, name string) {
 	if name != "" && (!strings.HasSuffix(name, "/") || !isValidName(name[:len(name)-1])) {
 		err = env.ErrIO
 	}
-	entries := h.disk.list(name)
+	entries, answer := h.disk.list(name), h.answerAfter(h.disk.latestBelow(name)...)
 	h.scheduleEnd(&queue{}, h.disk.loadDelay(0), func() {
-		h.answer(func(p env.Process) { p.Listed(ticket, entries, err) })
+		answer(func(p env.Process) { p.Listed(ticket, entries, err) })
 	})
 }
 
@@ -200,6 +204,17 @@ func (h *Handle) Free() int64 {
 		return math.MaxInt64
 	}
 	return h.disk.Free()
+}
+
+// answerAfter returns the function that answers an operation which waits for some calls. The answer
+// proves that these calls were carried out.
+func (h *Handle) answerAfter(calls ...*call) func(func(env.Process)) {
+	return func(result func(env.Process)) {
+		for _, c := range calls {
+			c.finish()
+		}
+		h.answer(result)
+	}
 }
 
 func (h *Handle) dead() bool { return h.life != h.disk.life }
@@ -244,7 +259,7 @@ func (h *Handle) write(f *file, position int64, data []byte) {
 			return
 		}
 	}
-	f.addChange(change{position: position, data: data})
+	f.addChange(change{position: position, data: data, call: h.disk.enqueue(f.name)})
 	h.disk.watcher.Called(Operation{Kind: Write, Name: f.name, Position: position, Data: data})
 }
 

@@ -121,7 +121,7 @@ const (
 	Crash Kind = "crash"
 	// CrashAll: all nodes lose power. Each restarts at its own time.
 	CrashAll Kind = "crash-all"
-	// Kill: a node's process ends as by kill -9. The disk keeps all writes, synced or not.
+	// Kill: a node's process ends as by kill -9. The disk calls that it had queued are lost.
 	Kill Kind = "kill"
 	// Pause: a node's process stops for Length.
 	Pause Kind = "pause"

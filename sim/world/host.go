@@ -111,7 +111,7 @@ func (h *Host) Crash(c disk.Crash) disk.Loss {
 	return h.Disk.PowerOff(c)
 }
 
-// Kill ends the process. The disk keeps all writes, synced or not.
+// Kill ends the process. The disk may lose its last calls; see disk.Disk.Kill.
 func (h *Host) Kill() {
 	h.stop()
 	h.Disk.Kill()
