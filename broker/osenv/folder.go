@@ -31,9 +31,17 @@ type Folder struct {
 
 // OpenFolder locks a folder until Close or the end of the program. It makes the folder if it is
 // missing. An error says why the folder cannot be used.
-func OpenFolder(path string) (*Folder, error) {
+//
+// own names the files and folders in it that the caller uses. None of them may be or contain a
+// symbolic link. Other names are left alone, because the folder may be the root of a volume.
+func OpenFolder(path string, own ...string) (*Folder, error) {
 	if err := makePath(path); err != nil {
 		return nil, unusableFolderError(path, err)
+	}
+	for _, name := range append([]string{lockName}, own...) {
+		if err := refuseLinks(filepath.Join(path, name)); err != nil {
+			return nil, fmt.Errorf("data folder %q: %w", path, err)
+		}
 	}
 	root, err := os.OpenRoot(path)
 	if err != nil {
@@ -56,6 +64,19 @@ func OpenFolder(path string) (*Folder, error) {
 		return nil, unusableFolderError(path, err)
 	}
 	return &Folder{root: root, top: top, lock: lock}, nil
+}
+
+// refuseLinks returns an error that names the first symbolic link at or below path. A Folder does
+// not list links, so a node would take the data behind one for lost, and replace it.
+func refuseLinks(path string) error {
+	return filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
+		// A name that cannot be read is not reported here, but by the call that needs it.
+		if err != nil || entry.Type() != fs.ModeSymlink {
+			return nil
+		}
+		return fmt.Errorf("%s is a symbolic link, and only the data folder as a whole may be one; "+
+			"put what the link stands for in its place", name)
+	})
 }
 
 // Close unlocks the folder. Close the Disk that uses the folder first.
@@ -107,28 +128,43 @@ func (f *Folder) Remove(name string) error {
 // List lists a folder; see FS. It leaves out names that no Disk can have made, such as the lock
 // file and the file system's lost+found.
 func (f *Folder) List(folder string) ([]env.FileInfo, error) {
-	d, err := f.open(rootName(folder), os.O_RDONLY)
+	// A name is looked up in the open folder, which is much cheaper than following its whole path.
+	dir, err := f.root.OpenRoot(rootName(folder))
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	names, err := namesIn(dir)
+	if err != nil {
+		return nil, err
+	}
+	entries := make([]env.FileInfo, 0, len(names))
+	for _, name := range names {
+		if env.CheckFile(folder+name) != nil {
+			continue
+		}
+		switch info, err := dir.Lstat(name); {
+		case errors.Is(err, fs.ErrNotExist): // it was removed meanwhile
+		case err != nil:
+			return nil, err
+		case info.IsDir():
+			entries = append(entries, env.FileInfo{Name: folder + name + "/"})
+		case info.Mode().IsRegular():
+			entries = append(entries, env.FileInfo{Name: folder + name, Size: info.Size()})
+		}
+	}
+	return entries, nil
+}
+
+// namesIn returns the names in a folder. It does not use Readdir, because some versions of Go look
+// each name up by a path that starts in the working directory, and skip what they do not find.
+func namesIn(dir *os.Root) ([]string, error) {
+	d, err := dir.Open(".")
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	// Readdir looks each name up in the open folder, which is much cheaper than following its whole
-	// path. It skips a name that was removed meanwhile.
-	infos, err := d.Readdir(-1)
-	if err != nil {
-		return nil, err
-	}
-	entries := make([]env.FileInfo, 0, len(infos))
-	for _, info := range infos {
-		switch name := folder + info.Name(); {
-		case env.CheckFile(name) != nil:
-		case info.IsDir():
-			entries = append(entries, env.FileInfo{Name: name + "/"})
-		case info.Mode().IsRegular():
-			entries = append(entries, env.FileInfo{Name: name, Size: info.Size()})
-		}
-	}
-	return entries, nil
+	return d.Readdirnames(-1)
 }
 
 // SyncFolder syncs a folder; see FS.
@@ -163,6 +199,9 @@ func makePath(path string) error {
 		return syscall.ENOTDIR
 	case err == nil || !errors.Is(err, fs.ErrNotExist):
 		return err
+	}
+	if target, err := os.Readlink(filepath.Clean(path)); err == nil {
+		return fmt.Errorf("%s is a symbolic link to %s, which does not exist", path, target)
 	}
 	above := filepath.Dir(filepath.Clean(path))
 	if err := makePath(above); err != nil {

@@ -122,6 +122,34 @@ func TestLinksDoNotLeadOut(t *testing.T) {
 	}
 }
 
+// A link among the caller's own files is refused by name, at any depth and wherever it leads. Other
+// links are ignored, and so is a link to the folder as a whole.
+func TestLinksAreRefusedByName(t *testing.T) {
+	for _, name := range []string{lockName, "file", "logs", "logs/1", "logs/1/00.seg"} {
+		for _, target := range []string{t.TempDir(), os.DevNull, ".", "missing"} {
+			path := t.TempDir()
+			link := filepath.Join(path, name)
+			os.MkdirAll(filepath.Dir(link), 0o700)
+			os.Symlink(target, link)
+			if _, err := OpenFolder(path, "file", "logs"); err == nil || !strings.Contains(err.Error(), link+" is a symbolic link") {
+				t.Errorf("%s leads to %s: %v", name, target, err)
+			}
+		}
+	}
+	volume, path := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	os.Symlink("missing", filepath.Join(volume, "foreign"))
+	os.Symlink(volume, path)
+	f, err := OpenFolder(path, "file", "logs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+	os.RemoveAll(volume)
+	if _, err := OpenFolder(path); err == nil || !strings.Contains(err.Error(), "symbolic link to "+volume) {
+		t.Errorf("the link to the folder dangles: %v", err)
+	}
+}
+
 func TestRemoveTellsFilesFromFolders(t *testing.T) {
 	f := mustOpen(t, t.TempDir())
 	if err := f.MakeFolder("folder/"); err != nil {

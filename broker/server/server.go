@@ -96,10 +96,13 @@ type Auth struct {
 	PeerSecret string
 }
 
+// ownNames are the files and folders that a node keeps at the top of its data folder.
+var ownNames = []string{"identity", "token", "address", "journal", "groups"}
+
 // Start starts a node, and returns when the node accepts connections. The node may still be
 // recovering. Until it is ready, it answers requests with NOT_READY.
 func Start(cfg Config) (*Server, error) {
-	folder, err := osenv.OpenFolder(cfg.Data)
+	folder, err := osenv.OpenFolder(cfg.Data, ownNames...)
 	if err != nil {
 		return nil, err
 	}
