@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// ErrRemoved: the cluster has removed the node, and the node's data is useless. To join as a new
-// node, start it with --join on an empty folder.
-var ErrRemoved = errors.New("the node was removed from its cluster, and its data is of no use any more")
+// ErrRemoved: the cluster has removed the node. To join as a new node, move its data folder aside,
+// and start it with --join.
+var ErrRemoved = errors.New("the node was removed from its cluster")
 
 // maxClusterChecks limits how many times this node asks an address in --join which cluster it
 // belongs to.
@@ -147,7 +147,7 @@ func (x *strangers) stepAside(from env.Endpoint, cluster string) {
 	x.aside = cluster
 	x.trace(trace.Event{Level: trace.Warn, Name: "the node has founded a second cluster and stands aside", Detail: fmt.Sprintf(
 		"%s is of cluster %s, which has a node at %s, and this node has just founded cluster %s there, which is empty. "+
-			"Has it lost its disk? Then stop it, empty its data folder, and start it with --join %s instead of --init. "+
+			"Has it lost its disk? Then stop it, move its data folder aside, and start it with --join %s instead of --init. "+
 			"If a new cluster is meant, remove the old node from cluster %s, and start this one again",
 		from, cluster, x.cfg.Address, x.identity.Cluster, from, cluster)})
 }
@@ -163,7 +163,7 @@ func (x *strangers) checkMembership(to env.Endpoint) {
 		if m.GetClusterId() != x.identity.Cluster || slices.ContainsFunc(m.GetNodes(), me) {
 			return
 		}
-		x.Fail(fmt.Errorf("%w: node %d is no node of cluster %s any more, says %s; to have it join as a new one, start it with --join on an empty folder",
+		x.Fail(fmt.Errorf("%w: node %d is no node of cluster %s any more, says %s; to have it join as a new one, move its data folder aside and start it with --join",
 			ErrRemoved, x.identity.Node, x.identity.Cluster, to))
 	})
 }

@@ -15,10 +15,11 @@ import (
 )
 
 // ErrDamaged: data that was synced is missing from the journal. So the node may have forgotten
-// votes and acknowledgements, and must not continue under its identity. Remove the node from the
-// cluster, and let it join again with an empty data folder.
+// votes and acknowledgements, and must not continue under its identity. If the missing files cannot
+// be put back, remove the node from the cluster, move its data folder aside, and let it join again.
 var ErrDamaged = errors.New("the journal is damaged: what was synced is missing, so the node cannot trust its" +
-	" promises; remove this node from the cluster and join again with an empty data folder, under a new identity")
+	" promises; check that the data folder is complete and its disk is mounted; otherwise move the folder aside," +
+	" remove this node from the cluster and join again, under a new identity")
 
 // ErrVersion: another version of the format wrote this journal.
 var ErrVersion = errors.New("the journal was written by another version of reprise: run that one on it")

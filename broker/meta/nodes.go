@@ -57,7 +57,7 @@ func (s *State) updateNode(r *api.UpdateNodeRequest) *api.Response {
 	n := s.Node(api.NodeID(r.NodeId))
 	if n == nil || n.token != string(r.Token) {
 		return refuse(api.Code_UNKNOWN_NODE,
-			"node %d with this token is not in the cluster, or no longer; join it again with an empty data folder", r.NodeId)
+			"node %d with this token is not in the cluster, or no longer; move its data folder aside, and join it again", r.NodeId)
 	}
 	if r.Revision == 0 || r.Revision > n.Revision {
 		n.Address, n.Revision = r.Address, max(n.Revision, r.Revision)
