@@ -70,6 +70,7 @@ const (
 	Code_STALE_COMMIT                 Code = 47
 	Code_GROUPS_FULL                  Code = 48
 	Code_POLL_OVERDUE                 Code = 49
+	Code_NO_LIVE_MAJORITY             Code = 50
 	Code_INVALID_CONFIG               Code = 60
 	Code_SASL_AUTHENTICATION_FAILED   Code = 70
 	Code_TOPIC_AUTHORIZATION_FAILED   Code = 71
@@ -122,6 +123,7 @@ var (
 		47: "STALE_COMMIT",
 		48: "GROUPS_FULL",
 		49: "POLL_OVERDUE",
+		50: "NO_LIVE_MAJORITY",
 		60: "INVALID_CONFIG",
 		70: "SASL_AUTHENTICATION_FAILED",
 		71: "TOPIC_AUTHORIZATION_FAILED",
@@ -171,6 +173,7 @@ var (
 		"STALE_COMMIT":                 47,
 		"GROUPS_FULL":                  48,
 		"POLL_OVERDUE":                 49,
+		"NO_LIVE_MAJORITY":             50,
 		"INVALID_CONFIG":               60,
 		"SASL_AUTHENTICATION_FAILED":   70,
 		"TOPIC_AUTHORIZATION_FAILED":   71,
@@ -4087,7 +4090,8 @@ func (x *NodeAddress) GetRevision() uint64 {
 
 // MoveReplica moves a replica to another node. From and to the same node it renews the
 // replica there: another incarnation begins with nothing and gets the log from the
-// others. That is for one whose log is lost.
+// others. That is for one whose log is lost. From cluster level 3 on, a move is cancelled
+// by moving its new replica back, or by removing that replica.
 type MoveReplicaRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -4745,9 +4749,13 @@ type ReplicaChangedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group uint64                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
 	// The raft index of the configuration, so that a late report changes nothing.
-	Index         uint64   `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	Voters        []uint64 `protobuf:"varint,3,rep,packed,name=voters,proto3" json:"voters,omitempty"`
-	Learners      []uint64 `protobuf:"varint,4,rep,packed,name=learners,proto3" json:"learners,omitempty"`
+	Index    uint64   `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Voters   []uint64 `protobuf:"varint,3,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	Learners []uint64 `protobuf:"varint,4,rep,packed,name=learners,proto3" json:"learners,omitempty"`
+	// The revision of the partition's replicas in meta that the configuration answers. A report
+	// of another revision changes nothing, because a move may have been cancelled since. 0: the
+	// sender knows no revisions.
+	Revision      uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4808,6 +4816,13 @@ func (x *ReplicaChangedRequest) GetLearners() []uint64 {
 		return x.Learners
 	}
 	return nil
+}
+
+func (x *ReplicaChangedRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 type ReplicaChangedResponse struct {
@@ -7594,12 +7609,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fPeerProgress\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x14\n" +
-	"\x05state\x18\x03 \x01(\tR\x05state\"w\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\"\x93\x01\n" +
 	"\x15ReplicaChangedRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06voters\x18\x03 \x03(\x04R\x06voters\x12\x1a\n" +
-	"\blearners\x18\x04 \x03(\x04R\blearners\"\x18\n" +
+	"\blearners\x18\x04 \x03(\x04R\blearners\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\"\x18\n" +
 	"\x16ReplicaChangedResponse\"u\n" +
 	"\x0eGroupPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x1c\n" +
@@ -7802,7 +7818,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"LeaderHint\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\x04R\x04node*\xfc\a\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node*\x92\b\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -7845,7 +7861,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fFENCED_INSTANCE\x10.\x12\x10\n" +
 	"\fSTALE_COMMIT\x10/\x12\x0f\n" +
 	"\vGROUPS_FULL\x100\x12\x10\n" +
-	"\fPOLL_OVERDUE\x101\x12\x12\n" +
+	"\fPOLL_OVERDUE\x101\x12\x14\n" +
+	"\x10NO_LIVE_MAJORITY\x102\x12\x12\n" +
 	"\x0eINVALID_CONFIG\x10<\x12\x1e\n" +
 	"\x1aSASL_AUTHENTICATION_FAILED\x10F\x12\x1e\n" +
 	"\x1aTOPIC_AUTHORIZATION_FAILED\x10G\x12\x1e\n" +

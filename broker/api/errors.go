@@ -60,6 +60,7 @@ var Traits = map[Code]Trait{
 	Code_CLUSTER_AUTHORIZATION_FAILED: {false, true, "no ACL allows it on the cluster, or one denies it; see acl list"},
 	Code_UNKNOWN_USER:                 {false, true, "no such user; see user list"},
 	Code_USER_ALREADY_EXISTS:          {false, true, "a user of that name exists; alter it, or choose another name"},
+	Code_NO_LIVE_MAJORITY:             {false, true, "the change would leave a group whose voters have no live majority; start the nodes that the message names, or take those away first"},
 	Code_LAST_NODE:                    {false, true, "the node is the last one, or the last that has a vote"},
 
 	Code_STALE_COMMIT:       {false, false, "the member has made a later commit; this one was taken before that, or never will be"},

@@ -53,6 +53,7 @@ const (
 	CodeClusterAuthorizationFailed Code = api.Code_CLUSTER_AUTHORIZATION_FAILED
 	CodeUnknownUser                Code = api.Code_UNKNOWN_USER
 	CodeUserAlreadyExists          Code = api.Code_USER_ALREADY_EXISTS
+	CodeNoLiveMajority             Code = api.Code_NO_LIVE_MAJORITY
 	CodeLastNode                   Code = api.Code_LAST_NODE
 	CodeStaleCommit                Code = api.Code_STALE_COMMIT
 	CodeDuplicateSequence          Code = api.Code_DUPLICATE_SEQUENCE
