@@ -52,7 +52,8 @@ type group struct {
 	retentionProposed bool
 	// campaigns is how many more elections this replica starts without waiting for raft's election
 	// timeout. It drops to 0 once there is a leader.
-	campaigns int
+	campaigns  int
+	succession succession
 	// reconciled holds the meta group's applied index and the index of this group's configuration,
 	// as of the last time the group's replicas matched the metadata. reconcileReplicas skips the
 	// group until either index changes.

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
@@ -42,6 +40,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 		return
 	}
 	g.wake()
+	g.succession.note(r.Role())
 	leads := r.Role().State == raft.StateLeader
 	// Proposals may wait even though g.leads is false: the replica may have won and lost leadership
 	// between two calls of Changed. These proposals must fail, too.
@@ -109,6 +108,9 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 	out := h.outbox.batchFor(to)
 	if g := h.local.groups[group]; g != nil {
 		h.quiescence.sending(g, m, out)
+		if m.GetType() == raftpb.MsgPreVoteResp {
+			h.preVoteAnswered(g, m)
+		}
 	}
 	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
 	if out.bytes >= maxPeerBatch {
@@ -135,21 +137,6 @@ func (h *groupHost) unreachable(peer env.Endpoint) {
 		case h.directory.isAt(g.id, g.replica.Role().Leader, peer):
 			h.leaderLost(g)
 		}
-	}
-}
-
-// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
-// ended, so a follower calls an election immediately instead of waiting for the election timeout.
-// If the leader is alive, the other followers still hear it and refuse their votes. Only one
-// follower calls the election, so that the votes are not split.
-func (h *groupHost) leaderLost(g *group) {
-	leader := g.replica.Role().Leader
-	g.replica.ForgetLeader()
-	conf, _ := g.replica.Conf()
-	others := slices.DeleteFunc(slices.Sorted(slices.Values(conf.GetVoters())), func(id uint64) bool { return id == uint64(leader) })
-	if len(others) > 0 && others[0] == uint64(g.replica.ID()) {
-		g.campaigns = lossCampaigns
-		g.replica.Campaign()
 	}
 }
 

@@ -1,0 +1,99 @@
+package broker
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/replica"
+)
+
+// turnPause is the time between the turns of two followers to call an election. It is a few round
+// trips in a data center. On a slower network two elections may overlap, which can split the votes.
+const turnPause = 5 * env.Millisecond
+
+// succession is a replica's part in replacing a leader without waiting for raft's election timeout.
+// The followers call elections one at a time, so that the votes are not split.
+type succession struct {
+	// leader is the last leader that the replica knew, and term is that leader's term. After a
+	// restart, leader is 0 and term is the stored term.
+	leader api.ReplicaID
+	term   api.Term
+	// awaitsTurn: the replica will call an election when its turn comes; see campaignAfter.
+	awaitsTurn bool
+}
+
+// note remembers the leader of a role, or the term of the first role.
+func (s *succession) note(role replica.Role) {
+	if role.Leader != 0 || s.term == 0 {
+		*s = succession{leader: role.Leader, term: role.Term}
+	}
+}
+
+// vacant reports whether the group has lost its leader, and no candidate has passed the pre-vote.
+func (g *group) vacant() bool {
+	role := g.replica.Role()
+	return role.Leader == 0 && role.Term == g.succession.term
+}
+
+// successors returns the voters in the order of their turns, without the given replicas.
+func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
+	conf, _ := g.replica.Conf()
+	for _, id := range slices.Sorted(slices.Values(conf.GetVoters())) {
+		if !slices.Contains(except, api.ReplicaID(id)) {
+			ids = append(ids, api.ReplicaID(id))
+		}
+	}
+	return ids
+}
+
+// leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
+// ended, so the first follower calls an election immediately. The other followers refuse their votes
+// while they still hear the leader. They may learn of its end a moment later, so the first follower
+// asks again after their turns.
+func (h *groupHost) leaderLost(g *group) {
+	order := g.successors(g.replica.Role().Leader)
+	g.replica.ForgetLeader()
+	if len(order) > 0 && order[0] == g.replica.ID() {
+		g.campaigns = lossCampaigns
+		g.replica.Campaign()
+		h.campaignAfter(g, len(order))
+	}
+}
+
+// preVoteAnswered is called with a replica's answer to a pre-vote. A replica without a leader refuses
+// only if it is ahead of the candidate, so it is the better candidate. It calls an election at once
+// if no other voter is left. Otherwise it waits for its turn, because the candidate may win without
+// it, and others may have refused, too. A replica that grants a pre-vote gives its turn up.
+func (h *groupHost) preVoteAnswered(g *group, answer *raftpb.Message) {
+	if !answer.GetReject() {
+		g.succession.awaitsTurn = false
+		return
+	}
+	g.succession.note(g.replica.Role()) // the role may not have changed since a restart
+	order := g.successors(g.succession.leader, api.ReplicaID(answer.GetTo()))
+	switch place := slices.Index(order, g.replica.ID()); {
+	case place < 0:
+	case len(order) == 1:
+		h.campaignAfter(g, 0)
+	default:
+		h.campaignAfter(g, place+1)
+	}
+}
+
+// campaignAfter calls an election after some turns, if the group still needs one then.
+func (h *groupHost) campaignAfter(g *group, turns int) {
+	if g.succession.awaitsTurn {
+		return
+	}
+	g.succession.awaitsTurn = true
+	h.clock.callAfter(env.Time(turns)*turnPause, func() {
+		due := g.succession.awaitsTurn
+		g.succession.awaitsTurn = false
+		if due && h.local.groups[g.id] == g && g.vacant() {
+			g.replica.Campaign()
+		}
+	})
+}
