@@ -122,7 +122,13 @@ type World struct {
 	Clock   env.Clock
 	Disk    env.Disk
 	Network env.Network
+	// Accepts reports whether something at an address accepted the latest connection that Network
+	// opened to it. So the node can tell an absent peer from one that gives no answer, for example
+	// because the handshake fails. It is nil in a world whose nodes have no connections.
+	Accepts func(env.Endpoint) bool
 	// Random is the node's stream of random numbers. Each start of a node gets a different stream.
 	Random *prng.Stream
 	Trace  trace.Sink
 }
+
+func (w World) accepts(at env.Endpoint) bool { return w.Accepts != nil && w.Accepts(at) }

@@ -42,7 +42,9 @@ func (n *Node) open(world World) {
 			Trace:     n.trace,
 		},
 	}
-	bootstrap.Start(cfg, bootstrapHost{n}, bootstrap.World{Files: n.disk, Clock: world.Clock, Random: world.Random, Trace: n.trace}, n.openData)
+	bootstrap.Start(cfg, bootstrapHost{n}, bootstrap.World{
+		Files: n.disk, Clock: world.Clock, Random: world.Random, Trace: n.trace, Accepts: world.accepts,
+	}, n.openData)
 }
 
 // bootstrapHost implements bootstrap.Host.

@@ -31,6 +31,9 @@ type search struct {
 	// before holds the nodes that also want to found a cluster, and have a lower address than this
 	// node. The node with the lowest address founds it, and the others join.
 	before map[env.Endpoint]bool
+	// mute holds the addresses that accept connections but give no answer, for example because the
+	// handshake fails. The node there may have a cluster, so this node founds none.
+	mute map[env.Endpoint]bool
 }
 
 // identify gives a new node its identity, by founding a cluster or by joining one.
@@ -39,7 +42,7 @@ func (s *start) identify() {
 		s.foundCluster()
 		return
 	}
-	s.search = search{since: s.Clock.Now(), before: make(map[env.Endpoint]bool)}
+	s.search = search{since: s.Clock.Now(), before: make(map[env.Endpoint]bool), mute: make(map[env.Endpoint]bool)}
 	s.findToken()
 }
 
@@ -103,28 +106,67 @@ func (s *start) join(attempt int) {
 		return
 	}
 	to := s.cfg.Join[attempt%len(s.cfg.Join)]
-	s.askToJoin(to, "", func(e *api.Error) {
-		if attempt%joinTold == 2 { // from the third attempt: peers may be starting, too
-			s.Trace(trace.Event{Level: trace.Warn, Name: "the node waits to join", Detail: fmt.Sprintf("through %s: %v", to, e)})
+	again := func(e *api.Error) {
+		mute := isUnanswered(e) && s.Accepts(to)
+		if attempt%joinTold == 2 || mute && !s.search.mute[to] { // from the third attempt: peers may be starting, too
+			s.warn(to, e, mute)
 		}
-		s.search.noteRefusal(to, e, s.cfg.Address)
+		s.search.noteRefusal(to, e, mute, s.cfg.Address)
 		s.After(JoinPause, func() { s.join(attempt + 1) })
+	}
+	s.proveAddress(to, again, func() { s.askToJoin(to, "", again) })
+}
+
+// proveAddress calls then() once an answer of any node has arrived. Answers go to the address that
+// this node advertises. A node that joined with a wrong address would be a member that nobody can
+// reach.
+func (s *start) proveAddress(to env.Endpoint, again func(*api.Error), then func()) {
+	if s.reachable {
+		then()
+		return
+	}
+	// Every release refuses a request without a body, and a refusal is an answer.
+	s.Call(to, &api.Request{}, func(response *api.Response) {
+		if e := response.GetError(); isUnanswered(e) {
+			again(e)
+			return
+		}
+		s.reachable = true
+		then()
 	})
 }
 
+// isUnanswered reports whether an error comes from the link, and not from the other node.
+func isUnanswered(e *api.Error) bool {
+	return e.GetCode() == api.Code_TIMED_OUT || e.GetCode() == api.Code_DISCONNECTED
+}
+
+// warn logs why the node could not join through an address.
+func (s *start) warn(to env.Endpoint, e *api.Error, mute bool) {
+	detail := fmt.Sprintf("through %s: %v", to, e)
+	if mute {
+		detail += fmt.Sprintf("; something accepts connections there, so this node founds no cluster beside it. "+
+			"Either a handshake fails, and another line says why, or its answers go elsewhere: does the advertised address %s lead to this node?", s.cfg.Address)
+	}
+	s.Trace(trace.Event{Level: trace.Warn, Name: "the node waits to join", Detail: detail})
+}
+
 // nobodyElse reports whether this node may found the cluster: searchTime has passed, and no other
-// node is known to have a cluster or to be about to found one.
+// node may have a cluster or be about to found one.
 func (s *start) nobodyElse() bool {
-	return s.Clock.Now()-s.search.since >= searchTime && !s.search.exists && len(s.search.before) == 0
+	return s.Clock.Now()-s.search.since >= searchTime && !s.search.exists && len(s.search.before)+len(s.search.mute) == 0
 }
 
 // noteRefusal notes the answer of a node that did not let this one join. mine is this node's
 // address.
-func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mine env.Endpoint) {
+func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mute bool, mine env.Endpoint) {
 	delete(s.before, from)
-	switch e.GetCode() {
-	case api.Code_TIMED_OUT, api.Code_DISCONNECTED:
-	case api.Code_NOT_READY:
+	delete(s.mute, from)
+	switch {
+	case mute:
+		s.mute[from] = true
+	case isUnanswered(e):
+	case e.GetCode() == api.Code_NOT_READY:
 		if first := env.Endpoint(e.GetLeaderAddress()); first != "" && first < mine {
 			s.before[from] = true
 		}
@@ -157,6 +199,7 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 				s.done()
 			})
 		case e.GetCode() == api.Code_NOT_LEADER && e.GetLeaderAddress() != "" && env.Endpoint(e.GetLeaderAddress()) != to:
+			s.search.exists = true
 			s.askToJoin(env.Endpoint(e.GetLeaderAddress()), response.GetClusterId(), again)
 		case e.GetCode().Retriable(), cluster != "" && e.GetCode() == api.Code_WRONG_CLUSTER:
 			again(e)

@@ -68,6 +68,8 @@ type World struct {
 	// when it joins. Its Read must never fail.
 	Random io.Reader
 	Trace  trace.Sink
+	// Accepts reports whether something at an address accepted the connection of the latest Call.
+	Accepts func(env.Endpoint) bool
 }
 
 // start is one attempt to find the node's identity and journal.
@@ -80,6 +82,8 @@ type start struct {
 
 	token  []byte
 	search search
+	// reachable: an answer has arrived, so cfg.Address leads to this node.
+	reachable bool
 }
 
 // Start reads the node's identity from disk, or gets one by founding or joining a cluster. It calls

@@ -79,6 +79,8 @@ type dialState struct {
 	pause time.Duration
 	// until is the time at which the pause ends.
 	until time.Time
+	// accepted: the endpoint accepted the last TCP connection, whatever became of the handshake.
+	accepted bool
 	// Trouble says why the last link ended; the zero value means that no reason is known.
 	Trouble
 }
@@ -122,7 +124,9 @@ func (d *dialer) dial(to env.Endpoint) *link {
 func (d *dialer) noteReachable(from env.Endpoint) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.troubles, from)
+	if _, known := d.troubles[from]; known {
+		d.troubles[from] = dialState{accepted: true}
+	}
 }
 
 // retire takes a link out of use. The link still sends its queue and receives answers. The next
@@ -180,6 +184,7 @@ func (d *dialer) remember(l *link) {
 		next.patience = min(2*l.patience, maxDialTimeout)
 	}
 	next.Trouble = l.trouble
+	next.accepted, _ = l.attempt.state()
 	next.pause = min(max(retryMin, 2*next.pause), retryMax)
 	next.until = now.Add(next.pause)
 	if len(d.troubles) >= maxDialed {
@@ -199,6 +204,19 @@ func (d *dialer) trouble(with env.Endpoint) Trouble {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.troubles[with].Trouble
+}
+
+// accepts reports whether an endpoint has accepted the TCP connection of the current link, or of
+// the last one.
+func (d *dialer) accepts(at env.Endpoint) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.links[at]; l != nil {
+		if reached, _ := l.attempt.state(); reached {
+			return true
+		}
+	}
+	return d.troubles[at].accepted
 }
 
 // close closes every link, and waits until all have ended. A link that has carried acks=0 requests

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
 )
 
 // Network is the network of a node: it serves clients and peers, and connects to peers.
@@ -20,6 +21,7 @@ type Network struct {
 	server  *grpc.Server
 	peers   dialer
 	gate    *gate
+	probes  *ownProbes
 	secure  bool // whether the server uses TLS
 	// places is the maximum number of open connections.
 	places int
@@ -51,19 +53,26 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		address: address,
 		inbox:   inbox,
 		peers:   newDialer(inbox, c),
+		probes:  newOwnProbes(),
 		places:  maxConnections,
 		full:    func() {},
 		clients: make(map[env.Endpoint]client),
 		heard:   make(map[env.Endpoint]*peerLink),
 		closing: make(chan struct{}),
 	}
-	n.server = grpc.NewServer(serverOptions(nodeCredentials{c.server(), n.report}, n.trustConnection)...)
+	n.server = grpc.NewServer(serverOptions(nodeCredentials{c.server(), n.report}, n.beginStream)...)
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	n.gate, _ = newGate(Guard{}) // an empty Guard cannot fail
 	RegisterBrokerServer(n.server, &brokerService{network: n})
 	RegisterPeerServer(n.server, &peerService{network: n})
 	return n
+}
+
+// beginStream is called by gRPC when a stream begins.
+func (n *Network) beginStream(ctx context.Context, stream *tap.Info) (context.Context, error) {
+	n.probes.note(stream.Header)
+	return n.trustConnection(ctx, stream)
 }
 
 // DialBy sets the function that opens connections to peers. Call it before Serve.
@@ -140,6 +149,10 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 	}
 	n.peers.send(to, encodeFrames(n.address, m), false)
 }
+
+// Accepts reports whether something at an address accepted this node's latest connection, even if
+// the handshake then failed. It never waits.
+func (n *Network) Accepts(at env.Endpoint) bool { return n.peers.accepts(at) }
 
 func (n *Network) answer(to env.Endpoint, r *api.Response) {
 	n.mu.Lock()

@@ -100,7 +100,8 @@ type Auth struct {
 var ownNames = []string{"identity", "token", "address", "journal", "groups"}
 
 // Start starts a node, and returns when the node accepts connections. The node may still be
-// recovering. Until it is ready, it answers requests with NOT_READY.
+// recovering. Until it is ready, it answers requests with NOT_READY. If another node answers at
+// the node's address, the error is rpc.ErrAddressTaken.
 func Start(cfg Config) (*Server, error) {
 	folder, err := osenv.OpenFolder(cfg.Data, ownNames...)
 	if err != nil {
@@ -133,18 +134,38 @@ func Start(cfg Config) (*Server, error) {
 	}
 	s.node = &monitoredProcess{
 		Node: broker.New(cfg.Node, broker.World{
-			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s},
+			Clock: s.driver.Clock(), Disk: s.disk, Network: publishing{s.network, s}, Accepts: s.network.Accepts,
 			Random: prng.New(seed()), Trace: s.metrics.count(eventlog.New(cfg.Log)),
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
 	}
+	go func() { s.failOn(s.network.Serve(listener)) }()
+	if err := s.checkAddress(cfg); err != nil {
+		s.Kill()
+		return nil, err
+	}
 	s.driver.Start(s.node)
-	go func() {
-		if err := s.network.Serve(listener); err != nil {
-			s.driver.Post(func() { s.node.Fail(err) })
-		}
-	}()
 	return s, nil
+}
+
+// checkAddress returns an error if another node answers at the address that this node advertises.
+// If nobody answers there yet, the check goes on in the background.
+func (s *Server) checkAddress(cfg Config) error {
+	if at := string(cfg.Node.Address); at == cfg.Listen || at == s.address {
+		return nil // no other process can listen there
+	}
+	err := s.network.CheckOwnAddress()
+	if err == nil {
+		go func() { s.failOn(s.network.WatchOwnAddress()) }()
+	}
+	return err
+}
+
+// failOn stops the node if there is an error.
+func (s *Server) failOn(err error) {
+	if err != nil {
+		s.driver.Post(func() { s.node.Fail(err) })
+	}
 }
 
 // openDisk sets up s.disk, through which the node accesses its data folder.
@@ -159,7 +180,7 @@ func (s *Server) openDisk(cfg *Config) {
 	}
 	s.disk = osenv.NewDisk(fs, free, s.driver)
 	s.disk.TellShortage(s.shortOfFiles)
-	s.disk.TellDenied(func(err error) { s.driver.Post(func() { s.node.Fail(err) }) })
+	s.disk.TellDenied(s.failOn)
 	if _, err := free(); err != nil && cfg.Node.ReserveBytes > 0 {
 		s.log.Warn("the node keeps no reserve of room on its disk", "data", cfg.Data, "error", err,
 			"try", "watch the room there by other means: a node whose disk is full stops")

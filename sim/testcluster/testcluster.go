@@ -28,6 +28,9 @@ type Cluster struct {
 	Failed map[env.Endpoint]error
 	// Told has the events that a node has reported to its operator.
 	Told map[env.Endpoint][]trace.Event
+	// Listening has the addresses that accept connections, whether or not messages get through. The
+	// simulated network has no connections between nodes, so a test sets them.
+	Listening map[env.Endpoint]bool
 }
 
 // calm is a network without faults.
@@ -39,6 +42,7 @@ func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
 		World: world.New(seed, calm, tracehash.New(nil), watcher),
 		Hosts: make(map[env.Endpoint]*world.Host), Nodes: make(map[env.Endpoint]*broker.Node),
 		Failed: make(map[env.Endpoint]error), Told: make(map[env.Endpoint][]trace.Event),
+		Listening: make(map[env.Endpoint]bool),
 	}
 	c.World.Failed = func(h *world.Host, what string) { t.Errorf("%s panicked: %s", h.Name, what) }
 	t.Cleanup(c.World.Close)
@@ -66,6 +70,7 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	h.Start(func(p world.Place) env.Process {
 		n := broker.New(cfg, broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: c.sinkOf(name),
+			Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
 		})
 		c.Nodes[name] = n
 		h.After = func() {
