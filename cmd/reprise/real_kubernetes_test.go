@@ -78,18 +78,17 @@ func TestRealKubernetes(t *testing.T) {
 		t.Fatalf("the set is %+v", set)
 	}
 	folder := t.TempDir()
-	// names holds old, new pairs for strings.NewReplacer. Each pod has two pairs, which map its
-	// full and its short DNS address to one local address. So names[4*i+1] is pod i's local
-	// address.
+	// names holds old, new pairs for strings.NewReplacer. Each pair maps the address that a pod
+	// advertises to a local one, names[2*i+1]. A pod has no other name, as in a certificate.
 	var names []string
 	monitors := make([]string, set.Replicas)
 	for i := range set.Replicas {
 		address := freeAddress(t)
 		monitors[i] = freeAddress(t)
-		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9001", i), address, fmt.Sprintf("reprise-%d.reprise:9001", i), address)
+		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9001", i), address)
 	}
 	pod := func(i int) *process {
-		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9001", names[4*i+1], "0.0.0.0:9100", monitors[i],
+		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9001", names[2*i+1], "0.0.0.0:9100", monitors[i],
 			"/data", filepath.Join(folder, fmt.Sprint(i)))...)
 		c := set.Template.Spec.Containers[0]
 		command := exec.Command(binary(t, product), c.Command[1:]...)
@@ -115,7 +114,7 @@ func TestRealKubernetes(t *testing.T) {
 		}
 		out := run(t, "", "cluster", "status", "--bootstrap", names[1])
 		for i := range set.Replicas {
-			if !strings.Contains(out.output, names[4*i+1]) {
+			if !strings.Contains(out.output, names[2*i+1]) {
 				t.Fatalf("pod %d is not in the cluster:\n%s%s", i, out.output, out.errors)
 			}
 		}
