@@ -116,6 +116,9 @@ func Run(t TB, cfg Config) *Cluster {
 }
 
 // Start starts a cluster and returns when all its nodes serve. Call Close to end it.
+//
+// A client that connects earlier, to a known Config.Port, waits until all nodes have joined.
+// Otherwise its topics would get fewer replicas.
 func Start(cfg Config) (*Cluster, error) {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
@@ -136,6 +139,7 @@ func Start(cfg Config) (*Cluster, error) {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
+	c.wires.heal() // admits clients
 	if cfg.SuperUser != "" {
 		if err := c.awaitSuperUser(); err != nil {
 			return nil, errors.Join(err, c.Close())

@@ -7,12 +7,16 @@ import (
 )
 
 // wires says which connections of a cluster are interrupted. An interrupted connection stays open,
-// but its data waits until the connection is healed.
+// but its data waits until the connection is healed. The connections of clients are interrupted
+// from the start, until the first heal.
 type wires struct {
 	mu        sync.Mutex
 	unplugged map[string]bool
 	cuts      map[pair]bool
-	changed   chan struct{} // closed and replaced whenever a connection is cut or restored
+	// betweenNodes has the connections that the nodes have dialed, by the addresses of their two
+	// sockets. It is nil once clients are admitted.
+	betweenNodes map[pair]bool
+	changed      chan struct{} // closed and replaced whenever a connection is cut or restored
 }
 
 // pair has the two addresses of a connection, the smaller one first.
@@ -21,7 +25,18 @@ type pair [2]string
 func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
 func newWires() *wires {
-	return &wires{unplugged: map[string]bool{}, cuts: map[pair]bool{}, changed: make(chan struct{})}
+	return &wires{unplugged: map[string]bool{}, cuts: map[pair]bool{}, betweenNodes: map[pair]bool{}, changed: make(chan struct{})}
+}
+
+func socketsOf(c net.Conn) pair { return pairOf(c.LocalAddr().String(), c.RemoteAddr().String()) }
+
+// dialed notes that a connection is from a node.
+func (w *wires) dialed(sockets pair) {
+	w.change(func() {
+		if w.betweenNodes != nil {
+			w.betweenNodes[sockets] = true
+		}
+	})
 }
 
 func (w *wires) cut(a, b string) { w.change(func() { w.cuts[pairOf(a, b)] = true }) }
@@ -34,6 +49,7 @@ func (w *wires) heal() {
 	w.change(func() {
 		clear(w.cuts)
 		clear(w.unplugged)
+		w.betweenNodes = nil
 	})
 }
 
@@ -45,13 +61,13 @@ func (w *wires) change(how func()) {
 	w.changed = make(chan struct{})
 }
 
-// whole reports whether data can flow between two addresses. It also returns a channel that is
-// closed when any link is next cut or restored. For an accepted connection the second address is
-// "", because the peer's listening address is unknown.
-func (w *wires) whole(own, other string) (bool, <-chan struct{}) {
+// whole reports whether data can flow on a connection. It also returns a channel that is closed when
+// any link is next cut or restored.
+func (w *wires) whole(t *tapped) (bool, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !w.unplugged[own] && !w.unplugged[other] && !w.cuts[pairOf(own, other)], w.changed
+	admitted := w.betweenNodes == nil || w.betweenNodes[t.sockets]
+	return admitted && !w.unplugged[t.own] && !w.unplugged[t.other] && !w.cuts[pairOf(t.own, t.other)], w.changed
 }
 
 // wire opens and accepts the connections of one node. Each of them can be interrupted. wire
@@ -73,11 +89,12 @@ func (w *wire) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.wires.dialed(socketsOf(conn))
 	return w.tap(conn, address), nil
 }
 
 func (w *wire) tap(conn net.Conn, other string) net.Conn {
-	return &tapped{Conn: conn, wires: w.wires, own: w.own, other: other, closed: make(chan struct{})}
+	return &tapped{Conn: conn, wires: w.wires, own: w.own, other: other, sockets: socketsOf(conn), closed: make(chan struct{})}
 }
 
 // listener wraps each accepted connection so that Unplug can stall it.
@@ -97,8 +114,11 @@ func (l *listener) Accept() (net.Conn, error) {
 // tapped is a connection that can be interrupted. It then stalls, but does not break.
 type tapped struct {
 	net.Conn
-	wires      *wires
+	wires *wires
+	// own and other are the addresses of the two nodes. For an accepted connection other is "",
+	// because the peer's listening address is unknown.
 	own, other string
+	sockets    pair
 	once       sync.Once
 	closed     chan struct{}
 }
@@ -130,7 +150,7 @@ func (t *tapped) Close() error {
 // meanwhile.
 func (t *tapped) wait() bool {
 	for {
-		whole, changed := t.wires.whole(t.own, t.other)
+		whole, changed := t.wires.whole(t)
 		if whole {
 			return true
 		}

@@ -40,7 +40,8 @@ data in a temporary folder that is removed at the end. For trying things out.
 
 The first node is at ` + defaultAddress + `, where the other commands look for a cluster, and the
 others are at the next free ports. If another program is there, the command says what to
-type so that the others find the cluster.`,
+type so that the others find the cluster. Clients that connect during the start wait until
+all nodes have joined.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := newLog(cmd.ErrOrStderr(), logLevel)

@@ -21,6 +21,21 @@ func TestRealDev(t *testing.T) {
 	tryDev(t, true)
 }
 
+// A script starts "reprise dev" in the background, and creates a topic as soon as the port is open.
+func TestRealDevAnswersOnceWhole(t *testing.T) {
+	start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")
+	await(t, settleTime, "the port", func() error {
+		conn, err := net.Dial("tcp", defaultOfTests)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	if out := run(t, "", "topic", "create", "early", "--replicas", "3", "--timeout", settleTime.String()); out.code != 0 {
+		t.Errorf("exit code %d:\n%s", out.code, out.errors)
+	}
+}
+
 // tryDev runs "reprise dev", and then the example commands that it prints. Pass named = true if the
 // default address is taken; the examples must then export REPRISE_BOOTSTRAP.
 func tryDev(t *testing.T, named bool) {
