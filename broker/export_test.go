@@ -17,7 +17,7 @@ var MaxReadingBytes = new(Config).memoryShares().fetches
 // Open returns the number of raft groups with a replica on the node.
 func (n *Node) Open() int { return len(n.local.order) }
 
-const MaxRemovals = maxRemovals
+const MaxCreations, MaxRemovals = maxCreations, maxRemovals
 
 // EntryBytes returns the size of the entries that the journal holds in memory.
 func (n *Node) EntryBytes() (bytes int) {

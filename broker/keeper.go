@@ -30,6 +30,14 @@ type replicaKeeper struct {
 	space     *diskSpace
 	// serve is called when all replicas are open.
 	serve func()
+	// creations and removals count the replicas that were created and removed in this tick.
+	creations, removals int
+}
+
+// tick continues the creations and removals that the last tick had to leave.
+func (k *replicaKeeper) tick() {
+	k.creations, k.removals = 0, 0
+	k.followMeta()
 }
 
 // replicaID returns the id of the group's replica on this node, 0 if there is none. A replica
@@ -60,17 +68,22 @@ func (k *replicaKeeper) followMeta() {
 		if g.id == api.MetaGroup || !k.isUnwanted(g) {
 			continue
 		}
-		if k.meta.removals == maxRemovals {
+		if k.removals == maxRemovals {
 			k.meta.replicasDue = true // remove the remaining replicas in the next tick
 			break
 		}
-		k.meta.removals++
+		k.removals++
 		k.removeReplica(g)
 	}
 	for _, p := range k.meta.state.ReplicasOn(k.identity.Node) {
-		if k.local.groups[p.Group] == nil && !k.space.critical {
-			k.createReplica(p)
+		if k.local.groups[p.Group] != nil || k.space.critical {
+			continue
 		}
+		if k.creations == maxCreations {
+			k.meta.replicasDue = true // create the remaining replicas in the next tick
+			break
+		}
+		k.createReplica(p)
 	}
 	k.directory.dropHints()
 }
@@ -126,6 +139,7 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 	if image := k.journal.Image(p.Group); image != nil && image.Destroyed >= mine.ID {
 		return
 	}
+	k.creations++
 	g := k.newGroup(p.Group)
 	// All initial replicas of a partition must start with identical state. So they use the settings
 	// that the topic was created with, even if these have changed since.
@@ -339,9 +353,12 @@ func (k *replicaKeeper) newGroup(id api.GroupID) *group {
 	return g
 }
 
-// maxRemovals limits the replicas that are removed per tick. A deleted topic may have thousands,
-// and the elections of other groups must not wait for them.
-const maxRemovals = 32
+// Limits of the replicas that are created and removed per tick. A topic may have thousands, and the
+// requests and elections of other groups must not wait for them.
+const (
+	maxCreations = 64
+	maxRemovals  = 32
+)
 
 // founders returns the ids of a partition's first replicas. place is the index of the given replica
 // among them, or -1 if that replica was added later.

@@ -19,8 +19,6 @@ type metaGroup struct {
 	state     *meta.State
 	// replicasDue: nodes or topics have changed, so replicas may have to be created or removed.
 	replicasDue bool
-	// removals is the number of replicas that were removed in this tick.
-	removals int
 	// spreadAt is the earliest tick at which spreadLeaders next tries to balance partition leaders
 	// across the nodes.
 	spreadAt uint64

@@ -207,8 +207,7 @@ func (n *Node) tick() {
 		n.quiescence.tick(g)
 		n.reconciler.reconcile(g)
 	}
-	n.meta.removals = 0
-	n.keeper.followMeta()
+	n.keeper.tick()
 	n.maintain()
 	n.observer.report()
 	if n.cfg.ScrubBytes > 0 {
