@@ -125,8 +125,9 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		}
 		h.changeMeta(c, q)
 	case nil:
-		h.refuse(c, api.Errorf(api.Code_INVALID_REQUEST,
-			"the request has no body that this node knows: it is empty, or of a newer version; use a client of the node's version"))
+		// Clients send an empty request to open a link, and learn the cluster level from the answer.
+		h.reply(c, &api.Response{Level: uint64(h.meta.state.Level()), Error: api.Errorf(api.Code_INVALID_REQUEST,
+			"the request has no body that this node knows: it is empty, or of a newer version; use a client of the node's version")})
 	default:
 		if !h.describeAccess(c, q) && !h.consumerGroups(c, q) {
 			h.changeMeta(c, q)

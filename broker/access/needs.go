@@ -52,10 +52,13 @@ func group(o api.Acl_Operation, name string) Need {
 
 // Check asks may() for each permission that a request needs. It returns the first missing one; ok
 // is true if none is missing. Anybody may ask for a list of all topics or groups, because Filter
-// removes what the sender may not see. A request of unknown type needs CLUSTER_ACTION, like
-// requests between nodes.
+// removes what the sender may not see. Anybody may send a request without a body, too: it opens a
+// link, and has no effect. A type that is not listed needs CLUSTER_ACTION, like requests between
+// nodes.
 func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	switch body := q.GetBody().(type) {
+	case nil:
+		return Need{}, true
 	case *api.Request_Produce:
 		return checkNeed(topic(api.Acl_WRITE, body.Produce.GetTopic().GetName()), may)
 	case *api.Request_Fetch:

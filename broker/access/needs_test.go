@@ -121,8 +121,8 @@ func TestEveryRequestHasItsNeeds(t *testing.T) {
 			}
 		}
 	}
-	if _, ok := Check(&api.Request{}, func(Need) bool { return false }); ok {
-		t.Error("a request that is none needs nothing")
+	if _, ok := Check(&api.Request{}, func(Need) bool { return false }); !ok {
+		t.Error("the request that opens a link needs a permission")
 	}
 }
 

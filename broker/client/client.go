@@ -52,7 +52,8 @@ type Config struct {
 	// Timeout of an operation whose context has no deadline (default 30 s).
 	Timeout time.Duration
 	// AttemptTimeout is how long a node may take to answer before the client tries again (default
-	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader.
+	// 2 s). The client stops waiting for a leader sooner if other nodes report a new leader. An
+	// administrative request that cannot be repeated waits for its answer as long as the call may take.
 	AttemptTimeout time.Duration
 	// Buffer limits the bytes of records that are produced and not yet answered (default 64 MiB). When
 	// it is full, Produce waits. An operation that is larger than the buffer runs alone.

@@ -6,8 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-// PutUser creates a user, or changes a user's password. A creation with an unknown outcome is not
-// retried. The user might already exist, and the retry would fail with "exists already".
+// PutUser creates a user, or changes a user's password.
 func (c *Client) PutUser(request *api.PutUserRequest, timeout env.Time, done func(Result)) {
 	o := &operation{
 		request: api.NewRequest(request),
@@ -44,7 +43,8 @@ func (c *Client) CreateAcls(list []*api.Acl, timeout env.Time, done func(Result)
 }
 
 // DeleteAcls deletes every ACL that matches one of the filters. Response has the deleted ACLs.
-// After a retry some may be missing there, because an earlier attempt has deleted them.
+// Below api.IdempotencyLevel some may be missing there after a retry, because an earlier attempt
+// has deleted them.
 func (c *Client) DeleteAcls(filters []*api.Acl, timeout env.Time, done func(Result)) {
 	c.startChecked(checkAcls(filters, access.Rule.CheckFilter), &operation{
 		request: api.NewRequest(&api.DeleteAclsRequest{Filters: filters}),

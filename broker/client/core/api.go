@@ -59,8 +59,7 @@ func (c *Client) DeleteRecordsOf(id api.TopicID, topic string, p api.Partition, 
 	c.start(o, timeout)
 }
 
-// CreateTopic creates a topic. An attempt with an unknown outcome is not retried. The topic might
-// already exist, and the retry would fail with "exists already".
+// CreateTopic creates a topic.
 func (c *Client) CreateTopic(request *api.CreateTopicRequest, timeout env.Time, done func(Result)) {
 	c.start(&operation{
 		request: api.NewRequest(request),
@@ -102,9 +101,7 @@ func (c *Client) AlterTopic(topic string, request *api.AlterTopicRequest, timeou
 	c.start(o, timeout)
 }
 
-// AddPartitions adds partitions to a topic, until it has the given number. An attempt with an
-// unknown outcome is not retried. The partitions might already exist, and the retry would fail with
-// "has them already".
+// AddPartitions adds partitions to a topic, until it has the given number.
 func (c *Client) AddPartitions(topic string, partitions int32, timeout env.Time, done func(Result)) {
 	request := &api.AddPartitionsRequest{Topic: &api.TopicRef{Name: topic}, Partitions: partitions}
 	o := &operation{

@@ -19,7 +19,9 @@
 //
 // After an attempt in doubt, a request is retried only if it may happen twice without harm: reads,
 // InitProducer for a new id, DeleteRecords up to a given offset, DeleteTopic (by id), produce with
-// a producer identity, and requests to group coordinators.
+// a producer identity, and requests to group coordinators. So may every change of topics, replicas,
+// leaders, nodes, users and ACLs, if the cluster has reached api.IdempotencyLevel: it then carries
+// an idempotency token. Any other request waits for its one answer until the operation's deadline.
 //
 // # Producer identities
 //

@@ -17,6 +17,8 @@ type cluster struct {
 	// id is the id of the cluster that answered first, "" before that. The client belongs to that
 	// cluster.
 	id string
+	// level is the highest cluster level that a node has reported. A cluster's level never falls.
+	level api.Level
 	// foreign holds addresses whose last answer came from another cluster, with that cluster's id.
 	foreign   map[env.Endpoint]string
 	bootstrap []env.Endpoint

@@ -31,9 +31,13 @@ type attempt struct {
 	to env.Endpoint
 	// request is kept to check that the answer has the right body.
 	request *api.Request
+	timeout env.Time
 	timer   timers.Timer
 	// held: the request is not sent yet, because it waits for its link to open; see link.
 	held bool
+	// beforeSend, if set, is called just before the request is sent. It may complete the request,
+	// and change the attempt's timeout.
+	beforeSend func(*attempt)
 	// watch is set for a request to a partition's leader. The client uses it to find a new leader
 	// if this one stops answering; see silence.go.
 	watch leaderWatch
@@ -52,7 +56,7 @@ type attempt struct {
 // change has then definitely not happened there, and the client can send it to another node.
 //
 // To open the link, the client sends a ping: a request without a body. Nodes of every release
-// answer it immediately, and it has no effect.
+// answer it immediately, and it has no effect. Newer nodes put the cluster level into the answer.
 type link struct {
 	open bool
 	// heardAt is the time of the node's last answer.
@@ -67,8 +71,16 @@ type link struct {
 // nothing, or whose effect does not matter. The request is encoded before send returns.
 func (n *networkClient) send(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
 	a := n.newAttempt(to, request, timeout, done)
-	n.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
+	n.transmit(a)
 	return a
+}
+
+func (n *networkClient) transmit(a *attempt) {
+	a.held = false
+	if a.beforeSend != nil {
+		a.beforeSend(a)
+	}
+	n.network.Send(a.to, &api.Message{Body: &api.Message_Request{Request: a.request}})
 }
 
 // newAttempt gives a request its id, and registers the attempt that waits for the answer.
@@ -77,14 +89,20 @@ func (n *networkClient) newAttempt(to env.Endpoint, request *api.Request, timeou
 	a := &attempt{id: request.Id, to: to, request: request, begunAt: n.clock.Now(), done: done}
 	a.timer.Do = func() {
 		if a.held {
-			n.end(a, notSent("no link to %s could be made in %d ms%s", to, timeout/env.Millisecond, n.linkError(to)))
+			n.end(a, notSent("no link to %s could be made in %d ms%s", to, a.timeout/env.Millisecond, n.linkError(to)))
 			return
 		}
-		n.end(a, localError(api.Code_TIMED_OUT, "no answer from %s in %d ms", to, timeout/env.Millisecond))
+		n.end(a, localError(api.Code_TIMED_OUT, "no answer from %s in %d ms", to, a.timeout/env.Millisecond))
 	}
 	n.inflight[a.id] = a
-	n.timers.Set(&a.timer, a.begunAt+timeout)
+	n.setTimeout(a, timeout)
 	return a
+}
+
+// setTimeout sets how long after its beginning an attempt ends without an answer.
+func (n *networkClient) setTimeout(a *attempt, timeout env.Time) {
+	a.timeout = timeout
+	n.timers.Set(&a.timer, a.begunAt+timeout)
 }
 
 // sendOneWay sends a request that gets no answer.
@@ -111,6 +129,7 @@ func (n *networkClient) handleResponse(from env.Endpoint, response *api.Response
 	if response = n.cluster.checkCluster(from, response); response.GetError().GetCode() == api.Code_WRONG_CLUSTER {
 		n.failHeld(from, response)
 	} else {
+		n.cluster.level = max(n.cluster.level, api.Level(response.Level), api.Level(response.GetMetadata().GetLevel()))
 		n.linkOpened(from)
 	}
 	if a != nil {
@@ -137,19 +156,23 @@ func (n *networkClient) drop(a *attempt) {
 // current connection, sendChange pings it and holds the request back until it does (see link).
 func (n *networkClient) sendChange(to env.Endpoint, request *api.Request, timeout env.Time, done func(*api.Response)) *attempt {
 	a := n.newAttempt(to, request, timeout, done)
-	l := n.links[to]
+	n.transmitWhenOpen(a)
+	return a
+}
+
+func (n *networkClient) transmitWhenOpen(a *attempt) {
+	l := n.links[a.to]
 	if l == nil {
 		l = &link{}
-		n.links[to] = l
+		n.links[a.to] = l
 	}
 	if l.open {
-		n.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
-		return a
+		n.transmit(a)
+		return
 	}
 	a.held = true
 	l.held = append(l.held, a)
-	n.sendPing(to, l)
-	return a
+	n.sendPing(a.to, l)
 }
 
 // sendPing pings a node if attempts wait for the link and no ping is in flight.
@@ -178,8 +201,7 @@ func (n *networkClient) linkOpened(node env.Endpoint) {
 	held := l.held
 	l.held = nil
 	for _, a := range held {
-		a.held = false
-		n.network.Send(node, &api.Message{Body: &api.Message_Request{Request: a.request}})
+		n.transmit(a)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/timers"
 )
@@ -52,7 +53,8 @@ const (
 type effect uint8
 
 const (
-	// notRepeatable: never retried after an attempt whose outcome is unknown.
+	// notRepeatable: never retried after an attempt whose outcome is unknown. A change of meta
+	// becomes repeatable when it gets an idempotency token; see prepareChange.
 	notRepeatable effect = iota
 	// repeatable: a second execution changes nothing more.
 	repeatable
@@ -82,6 +84,8 @@ type operation struct {
 	deadline      env.Time
 	// maxWait is how long the request lets a node wait before it answers.
 	maxWait env.Time
+	// hasFallback: the caller has another way to its goal, so it does not wait for a slow answer.
+	hasFallback bool
 
 	timer timers.Timer
 	// confirmed: a linearizable look-up of the topic was made for this operation. If the look-up
@@ -92,6 +96,8 @@ type operation struct {
 	redirects int
 	failures  int
 	attempts  int
+	// patience is the timeout of a change of meta after one of its attempts has timed out.
+	patience env.Time
 	// successor is the id of the new topic, if the operation's topic was deleted and created again.
 	successor api.TopicID
 	// last is the error of the last attempt. doubt is the error of the last attempt whose outcome
@@ -180,15 +186,42 @@ func (o *operation) sendNow() {
 		q.MaxWaitMs = milliseconds(o.serverWait(o.deadline - now))
 	}
 	timeout := min(o.deadline-now, c.config.AttemptTimeout+o.maxWait)
-	send := c.network.sendChange
-	if o.effect == readOnly {
-		send = c.network.send
-	}
-	o.attempt = send(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
+	o.attempt = c.network.newAttempt(to, o.request, timeout, func(r *api.Response) { o.handleResponse(to, r) })
 	o.attempt.retry = o.attempts > 1
+	if o.effect == readOnly {
+		c.network.transmit(o.attempt)
+	} else {
+		o.attempt.beforeSend = o.prepareChange
+		c.network.transmitWhenOpen(o.attempt)
+	}
 	if o.target == targetPartition {
 		c.silence.watch(o.attempt, leaderWatch{topic: o.topicRef, partition: o.partition, maxWait: o.maxWait, repeatable: o.effect != notRepeatable})
 	}
+}
+
+// prepareChange is called when the link for an attempt with side effects is open. By then the node
+// has told the cluster level.
+//
+// A change of meta gets an idempotency token if the cluster honours it. A request that still cannot
+// be repeated waits for its answer until the deadline, because there will be no other attempt.
+func (o *operation) prepareChange(a *attempt) {
+	c := o.client
+	// A token would not cover an earlier attempt that was sent without it.
+	if o.changesMeta() && o.request.IdempotencyToken == nil && o.doubt == nil && c.cluster.level >= api.IdempotencyLevel {
+		o.request.IdempotencyToken = codec.AppendFixed(codec.AppendFixed(nil, c.random.Uint64()), c.random.Uint64())
+		o.effect = repeatable
+	}
+	switch left := o.deadline - a.begunAt; {
+	case o.effect == notRepeatable && !o.hasFallback:
+		c.network.setTimeout(a, left)
+	case o.patience > a.timeout:
+		c.network.setTimeout(a, min(left, o.patience))
+	}
+}
+
+// changesMeta reports whether the operation changes topics, replicas, leaders, nodes, users or ACLs.
+func (o *operation) changesMeta() bool {
+	return o.target == targetMeta && o.request.GetInitProducer() == nil
 }
 
 // serverWait returns how long a node may wait before it answers an attempt. left is the time until
@@ -279,6 +312,13 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 		return
 	}
 	code := r.Error.Code
+	if code == api.Code_TIMED_OUT && o.changesMeta() {
+		// Each attempt waits twice as long as the last, or a slow cluster would answer none in time.
+		o.patience = 2 * o.attempt.timeout
+	}
+	if r.Recorded {
+		o.doubt = nil // the refusal holds for the earlier attempts, too
+	}
 	o.attempt = nil
 	// Keep the previous attempt's error if the deadline has cut this attempt short, because that
 	// error is more informative. But always record an error that leaves the outcome in doubt.

@@ -27,7 +27,9 @@ func (w *partitionWriter) ensureProducerID() bool {
 		if w.producer != batch.NoProducer {
 			w.client.config.traceMark("client replaces its producer epoch")
 		}
-		w.client.run(initProducer(w.producer.ID, w.producer.Epoch, w.producerIDReceived), 0)
+		o := initProducer(w.producer.ID, w.producer.Epoch, w.producerIDReceived)
+		o.hasFallback = true // a new id
+		w.client.run(o, 0)
 	}
 	return false
 }

@@ -77,7 +77,7 @@ func TestSilenceRepeatsNothingUnsafe(t *testing.T) {
 	s.muteUpTo(1)
 	inDoubt := func(r core.Result) { s.expect(r, api.Code_TIMED_OUT, false) }
 	s.send(core.Plain, "b", inDoubt)
-	s.client.DeleteRecords("t", 0, -1, 0, inDoubt)
+	s.client.DeleteRecords("t", 0, -1, 2500*env.Millisecond, inDoubt)
 	s.expectLog(3*env.Second, "a b ")
 }
 
