@@ -4386,9 +4386,11 @@ func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
 }
 
 type DescribeNodeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Answer even while the node recovers, with the replicas that are open so far.
+	EvenIfRecovering bool `protobuf:"varint,1,opt,name=even_if_recovering,json=evenIfRecovering,proto3" json:"even_if_recovering,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DescribeNodeRequest) Reset() {
@@ -4421,6 +4423,13 @@ func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
+func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
+	if x != nil {
+		return x.EvenIfRecovering
+	}
+	return false
+}
+
 type DescribeNodeResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	NodeId    uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -4432,7 +4441,12 @@ type DescribeNodeResponse struct {
 	Level        uint64 `protobuf:"varint,5,opt,name=level,proto3" json:"level,omitempty"`
 	HighestLevel uint64 `protobuf:"varint,6,opt,name=highest_level,json=highestLevel,proto3" json:"highest_level,omitempty"`
 	// Less is free on the node's disk than its reserve, so it takes no new records.
-	LowSpace      bool `protobuf:"varint,7,opt,name=low_space,json=lowSpace,proto3" json:"low_space,omitempty"`
+	LowSpace bool `protobuf:"varint,7,opt,name=low_space,json=lowSpace,proto3" json:"low_space,omitempty"`
+	// The address that the node advertises.
+	Address string `protobuf:"bytes,20,opt,name=address,proto3" json:"address,omitempty"`
+	// The nodes from which this node has lately received messages, and the addresses that these
+	// came from. Revisions are not set.
+	Heard         []*NodeAddress `protobuf:"bytes,21,rep,name=heard,proto3" json:"heard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4514,6 +4528,20 @@ func (x *DescribeNodeResponse) GetLowSpace() bool {
 		return x.LowSpace
 	}
 	return false
+}
+
+func (x *DescribeNodeResponse) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *DescribeNodeResponse) GetHeard() []*NodeAddress {
+	if x != nil {
+		return x.Heard
+	}
+	return nil
 }
 
 // GroupStatus is one replica as its node sees it.
@@ -7575,8 +7603,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13ElectLeaderResponse\"'\n" +
 	"\x11RemoveNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\"\x14\n" +
-	"\x12RemoveNodeResponse\"\x15\n" +
-	"\x13DescribeNodeRequest\"\xf5\x01\n" +
+	"\x12RemoveNodeResponse\"C\n" +
+	"\x13DescribeNodeRequest\x12,\n" +
+	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\"\xc2\x02\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -7585,7 +7614,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\x1b.reprise.api.v1.GroupStatusR\x06groups\x12\x14\n" +
 	"\x05level\x18\x05 \x01(\x04R\x05level\x12#\n" +
 	"\rhighest_level\x18\x06 \x01(\x04R\fhighestLevel\x12\x1b\n" +
-	"\tlow_space\x18\a \x01(\bR\blowSpace\"\xee\x03\n" +
+	"\tlow_space\x18\a \x01(\bR\blowSpace\x12\x18\n" +
+	"\aaddress\x18\x14 \x01(\tR\aaddress\x121\n" +
+	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\"\xee\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -8096,49 +8127,50 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	12,  // 92: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
 	12,  // 93: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
 	54,  // 94: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	55,  // 95: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	12,  // 96: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 97: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	12,  // 98: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 99: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	58,  // 100: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	58,  // 101: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	12,  // 102: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 103: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	12,  // 104: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 105: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 106: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 107: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	64,  // 108: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 109: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 110: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 111: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	12,  // 112: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 113: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	75,  // 114: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	64,  // 115: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	58,  // 116: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	58,  // 117: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	12,  // 118: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	78,  // 119: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	81,  // 120: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	88,  // 121: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	4,   // 122: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	5,   // 123: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 124: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	7,   // 125: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	89,  // 126: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	89,  // 127: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	89,  // 128: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	89,  // 129: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	89,  // 130: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	97,  // 131: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	98,  // 132: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	133, // [133:133] is the sub-list for method output_type
-	133, // [133:133] is the sub-list for method input_type
-	133, // [133:133] is the sub-list for extension type_name
-	133, // [133:133] is the sub-list for extension extendee
-	0,   // [0:133] is the sub-list for field type_name
+	45,  // 95: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	55,  // 96: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	12,  // 97: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 98: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	12,  // 99: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	58,  // 100: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	58,  // 101: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	58,  // 102: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	12,  // 103: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	58,  // 104: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	12,  // 105: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 106: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	12,  // 107: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	58,  // 108: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	64,  // 109: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	12,  // 110: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 111: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	12,  // 112: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	12,  // 113: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 114: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	75,  // 115: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	64,  // 116: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	58,  // 117: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	58,  // 118: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	12,  // 119: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	78,  // 120: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	81,  // 121: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	88,  // 122: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	4,   // 123: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	5,   // 124: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 125: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	7,   // 126: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	89,  // 127: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	89,  // 128: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	89,  // 129: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	89,  // 130: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	89,  // 131: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	97,  // 132: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	98,  // 133: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
