@@ -6,18 +6,17 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
-	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/credentials"
 )
 
 // TLS names the PEM files that secure connections. To renew a certificate, replace its file: the
-// files are read again for every new connection. If a new file is unusable, the old one stays in
-// effect.
+// files are read again for every new connection. If the new files are damaged or have expired, the
+// old ones stay in effect, and the log of the node or client says so.
 type TLS struct {
 	// Cert and Key identify this process. Every node needs them. A client needs them if the nodes
 	// require certificates.
@@ -45,68 +44,14 @@ func (t TLS) ServerCredentials() (Credentials, error) {
 
 // ClientCredentials returns the credentials of a client.
 func (t TLS) ClientCredentials() (Credentials, error) {
-	r := &renewed{files: t}
-	if err := r.read(); err != nil {
+	loaded, err := t.load(nil)
+	if err != nil {
 		return Credentials{}, err
 	}
-	return Credentials{Client: r}, nil
-}
-
-// load reads the files.
-func (t TLS) load() (*tls.Config, error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if (t.Cert == "") != (t.Key == "") {
-		return nil, errors.New("TLS: a certificate and its key are given together, or neither")
-	}
-	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, fmt.Errorf("TLS: certificate %s with key %s: %w", t.Cert, t.Key, err)
-		}
-		cfg.Certificates = []tls.Certificate{pair}
-	}
-	if t.CA != "" {
-		pem, err := os.ReadFile(t.CA)
-		if err != nil {
-			return nil, fmt.Errorf("TLS: certificates of the CA: %w", err)
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("TLS: %s holds no certificate of a CA in PEM", t.CA)
-		}
-		cfg.RootCAs, cfg.ClientCAs, cfg.ClientAuth = pool, pool, tls.RequireAndVerifyClientCert
-		if t.Requested {
-			cfg.ClientAuth = tls.VerifyClientCertIfGiven
-		}
-	}
-	return cfg, nil
-}
-
-// renewed provides credentials from TLS files. It reads the files again for each connection.
-type renewed struct {
-	files TLS
-	mu    sync.Mutex
-	last  *tls.Config // the last usable configuration
+	return Credentials{Client: &renewed{files: t, last: loaded, log: slog.New(slog.DiscardHandler)}}, nil
 }
 
 var _ credentials.TransportCredentials = (*renewed)(nil)
-
-func (r *renewed) read() error {
-	cfg, err := r.files.load()
-	if err == nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.last = cfg
-	}
-	return err
-}
-
-func (r *renewed) currentConfig() *tls.Config {
-	_ = r.read() // may fail while the files are being replaced; then r.last stays in effect
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.last
-}
 
 // notForClients explains what is wrong with a certificate that is valid only for servers.
 const notForClients = "it is not for clients (its extended key usage lacks client authentication, as in all new certificates of public authorities such as Let's Encrypt), " +

@@ -46,8 +46,9 @@ func (p publishing) Send(to env.Endpoint, m *api.Message) {
 // its current ACLs deny.
 const confirmTime = time.Second
 
-// guard configures authentication and authorization.
+// guard configures authentication and authorization, and the log lines about them.
 func (s *Server) guard(auth Auth) error {
+	s.network.LogRenewalsTo(s.log)
 	return s.network.GuardBy(rpc.Guard{
 		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret,
 		View: s.access.view.Load, Confirm: s.confirm, Report: newWarnings(s.log).warn,
