@@ -69,7 +69,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			_ = conn.Close() // gRPC then calls c.Close, which releases the token in l.places
 		}
 	})
-	return c, nil
+	return &bufferedConn{Conn: c}, nil
 }
 
 // enter waits until the limit allows another connection. It returns false if the listener closes.

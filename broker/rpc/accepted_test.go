@@ -95,8 +95,8 @@ func TestSilentConnectionsEnd(t *testing.T) {
 	}
 	l.patience = time.Hour
 	kept, other := dial()
-	kept.(*accepted).trusted.Store(true)
-	kept.(*accepted).late.Reset(0) // fire the authentication timeout now
+	kept.RemoteAddr().(origin).connection.trusted.Store(true)
+	kept.RemoteAddr().(origin).connection.late.Reset(0) // fire the authentication timeout now
 	late := time.AfterFunc(50*time.Millisecond, func() { kept.Write([]byte("x")) })
 	defer late.Stop()
 	if _, err := other.Read(make([]byte, 1)); err != nil {

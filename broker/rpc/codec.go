@@ -6,8 +6,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/inplace"
-	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers "proto" for newCodec
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -17,20 +15,23 @@ import (
 // message must be copied out of them before it is passed to an Inbox.
 var buffers mem.BufferPool = &bufferPool{}
 
-// codec is gRPC's protobuf codec, with fewer copies for the messages that carry records.
-type codec struct{ encoding.CodecV2 }
+// codec encodes protobuf, with few copies for the messages that carry records. It does not build on
+// gRPC's codec, which is in a registry in which a program may replace it.
+type codec struct{}
 
-func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
+// Name returns the content subtype of gRPC's protobuf codec, whose bytes are the same.
+func (codec) Name() string { return "proto" }
 
 // encoded is a message that is already encoded. gRPC frees its buffers when it has written them.
 type encoded mem.BufferSlice
 
 // Marshal encodes a message, unless it is already encoded.
-func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if e, ok := v.(encoded); ok {
 		return mem.BufferSlice(e), nil
 	}
-	return c.CodecV2.Marshal(v)
+	data, err := proto.Marshal(v.(proto.Message))
+	return mem.BufferSlice{mem.SliceBuffer(data)}, err
 }
 
 // borrowedFrames are Frames that point into a pooled buffer, and are valid until buffer is freed.
@@ -41,7 +42,7 @@ type borrowedFrames struct {
 
 // Unmarshal decodes a message. It refuses a client's message with more than maxParts nested
 // messages and strings.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *Requests, *api.Request:
 		return unmarshalLimited(join(data), m.(proto.Message))
@@ -51,7 +52,9 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	case *Responses:
 		return inplace.Unmarshal(join(data), m)
 	}
-	return c.CodecV2.Unmarshal(data, v)
+	whole := data.MaterializeToBuffer(buffers)
+	defer whole.Free()
+	return proto.Unmarshal(whole.ReadOnlyData(), v.(proto.Message))
 }
 
 // join copies data into memory of its own. Unlike make, bytes.Join does not clear the memory first.

@@ -61,7 +61,7 @@ func TestMessagesOutliveTheirBuffers(t *testing.T) {
 			&Responses{Responses: []*api.Response{api.NewResponse(&api.FetchResponse{Batches: records})}},
 		} {
 			data, got := mem.BufferSlice{encode(want)}, want.ProtoReflect().New().Interface()
-			err := newCodec().Unmarshal(data, got)
+			err := codec{}.Unmarshal(data, got)
 			if data.Free(); err != nil || !proto.Equal(got, want) {
 				t.Errorf("%T of %d bytes has changed; error %v", want, size, err)
 			}
@@ -76,7 +76,7 @@ func TestFramesOutliveTheirBuffers(t *testing.T) {
 		err := s.deliverNext("host:1", func(v any) error {
 			data := mem.BufferSlice{encodeFrames("host:1", want)}
 			defer data.Free()
-			return newCodec().Unmarshal(data, v)
+			return codec{}.Unmarshal(data, v)
 		})
 		if err != nil || len(inbox.received) != 1 || !proto.Equal(inbox.received[0], want) {
 			t.Errorf("a frame of %d bytes has changed; error %v", size, err)

@@ -260,9 +260,6 @@ func (d *dialer) allLinks() iter.Seq[*link] {
 	}
 }
 
-// passthrough makes gRPC use an address without resolving it.
-const passthrough = "passthrough:///"
-
 // link is one stream that this process opened to an endpoint.
 type link struct {
 	dialer *dialer
@@ -341,7 +338,7 @@ func (l *link) talk() error {
 // silent peer.
 func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 	d := l.dialer
-	return grpc.NewClient(passthrough+string(l.to), append(slices.Clip(d.options),
+	return grpc.NewClient(verbatim{}.target(l.to), append(slices.Clip(d.options),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := d.connect(ctx, address)
 			a.noteConnectResult(err)
@@ -349,7 +346,7 @@ func (l *link) newConnection(a *attempt, s *silence) (*grpc.ClientConn, error) {
 				return nil, err
 			}
 			giveUpAfter(conn, aliveTimeout)
-			return watchedConn{conn, s}, nil
+			return &bufferedConn{Conn: watchedConn{conn, s}}, nil
 		}),
 		grpc.WithTransportCredentials(handshakeRecorder{d.credentials, a}))...)
 }

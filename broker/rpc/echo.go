@@ -58,7 +58,7 @@ func (p *ownProbes) note(header metadata.MD) {
 // CheckOwnAddress probes the address that the node advertises. It returns ErrAddressTaken if another
 // node answers there, of any cluster or release. Serve must be running.
 func (n *Network) CheckOwnAddress() error {
-	conn, err := grpc.NewClient(passthrough+string(n.address), append(slices.Clip(n.peers.options),
+	conn, err := grpc.NewClient(verbatim{}.target(n.address), append(slices.Clip(n.peers.options),
 		grpc.WithContextDialer(n.peers.connect),
 		grpc.WithTransportCredentials(n.echoCredentials()))...)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -43,13 +44,13 @@ func TestPartsOfAMessage(t *testing.T) {
 	} {
 		half := len(c.data) / 2
 		data := mem.BufferSlice{mem.SliceBuffer(c.data[:half]), mem.SliceBuffer(c.data[half:])}
-		err := newCodec().Unmarshal(data, &Requests{})
+		err := codec{}.Unmarshal(data, &Requests{})
 		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 	// The limit on nested messages and strings applies only to requests, not to responses.
-	if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(empties(maxParts + 1))}, &Responses{}); err != nil {
+	if err := (codec{}).Unmarshal(mem.BufferSlice{mem.SliceBuffer(empties(maxParts + 1))}, &Responses{}); err != nil {
 		t.Errorf("another message: %v", err)
 	}
 }
@@ -84,7 +85,7 @@ func BenchmarkUnmarshal(b *testing.B) {
 		}
 		for name, c := range map[string]interface {
 			Unmarshal(mem.BufferSlice, any) error
-		}{"counted": newCodec(), "alone": newCodec().CodecV2} {
+		}{"counted": codec{}, "alone": encoding.GetCodecV2("proto")} {
 			b.Run(fmt.Sprintf("%s-%d", name, size), func(b *testing.B) {
 				for b.Loop() {
 					if err := c.Unmarshal(mem.BufferSlice{mem.SliceBuffer(data)}, &Requests{}); err != nil {

@@ -21,7 +21,7 @@ func TestAcceptedConnectionsGiveUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ours.Close()
-	raw, err := ours.(*accepted).Conn.(*net.TCPConn).SyscallConn()
+	raw, err := ours.RemoteAddr().(origin).connection.Conn.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}

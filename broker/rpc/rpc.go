@@ -84,7 +84,8 @@ const (
 	aliveTimeout = 3 * time.Second
 )
 
-// Sizes of the HTTP/2 flow-control window and of gRPC's read and write buffers, in bytes.
+// Sizes of the HTTP/2 flow-control window and of the read and write buffers, in bytes. A connection
+// holds these buffers only while data flows.
 const (
 	windowSize = 16 << 20
 	bufferSize = 256 << 10
@@ -131,7 +132,7 @@ func (c Credentials) client() credentials.TransportCredentials {
 func serverOptions(c credentials.TransportCredentials, meet tap.ServerInHandle) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(c),
-		grpc.ForceServerCodecV2(newCodec()),
+		grpc.ForceServerCodecV2(codec{}),
 		experimental.BufferPool(buffers),
 		grpc.MaxRecvMsgSize(maxReceive),
 		grpc.InTapHandle(meet),
@@ -139,7 +140,7 @@ func serverOptions(c credentials.TransportCredentials, meet tap.ServerInHandle) 
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.InitialWindowSize(windowSize),
 		grpc.InitialConnWindowSize(windowSize),
-		grpc.ReadBufferSize(bufferSize),
+		grpc.ReadBufferSize(0), // see bufferedConn
 		grpc.WriteBufferSize(bufferSize),
 		grpc.ConnectionTimeout(handshakeTime),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTime, Time: aliveTime, Timeout: aliveTimeout}),
@@ -150,14 +151,15 @@ func serverOptions(c credentials.TransportCredentials, meet tap.ServerInHandle) 
 func dialOptions(c Credentials) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(c.client()),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec()), grpc.MaxCallRecvMsgSize(maxReceive)),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(maxReceive)),
 		experimental.WithBufferPool(buffers),
 		grpc.WithInitialWindowSize(windowSize),
 		grpc.WithInitialConnWindowSize(windowSize),
-		grpc.WithReadBufferSize(bufferSize),
+		grpc.WithReadBufferSize(0), // see bufferedConn
 		grpc.WithWriteBufferSize(bufferSize),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: aliveTime, Timeout: aliveTimeout}),
 		grpc.WithNoProxy(),
+		grpc.WithResolvers(verbatim{}),
 	}
 }
 
