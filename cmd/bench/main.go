@@ -74,7 +74,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.DurationVar(&f.each, "each", 5*time.Second, "how long a load lasts; it ends early at 2 GiB of records")
 	set.DurationVar(&f.warmUp, "warm-up", 3*time.Minute, "how long Kafka is loaded before anything counts; the others stop sooner")
 	set.UintVar(&f.latencyRate, "latency-rate", 0, "records a second that the row latency offers to all systems alike")
-	set.StringVar(&f.data, "data", os.TempDir(), "folder to make the data folder in; not on tmpfs")
+	set.StringVar(&f.data, "data", os.TempDir(), "`folder` to make the data folder in; not on tmpfs")
 	set.BoolVar(&f.quick, "quick", false, "three short rows after a short warm-up: about 3 minutes")
 }
 

@@ -1,16 +1,12 @@
-// Package cli has what the commands share: usage errors, exit codes, signals, settings and logs.
+// Package cli has what the commands share: usage errors, exit codes, signals, settings, output and logs.
 package cli
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/signal"
 	"slices"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -40,54 +36,13 @@ func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 var ErrSilent = errors.New("failed")
 
 // Main runs the program's command line and exits. SIGINT, SIGTERM and SIGHUP ask the program to
-// stop. A second SIGINT or SIGTERM ends it immediately. Under nohup, the program ignores SIGHUP.
+// stop. A second SIGINT or SIGTERM ends it immediately, unless it follows the first within a moment.
+// Under nohup, the program ignores SIGHUP.
 func Main(root *cobra.Command) {
-	ctx, stop := context.WithCancel(context.Background())
-	asked := make(chan os.Signal, 4)
-	signal.Notify(asked, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(asked, syscall.SIGHUP)
-	}
-	go stopOnSignals(asked, stop)
+	ctx := untilSignal()
+	root.SetOut(newOutput(ctx, os.Stdout))
+	root.SetErr(newOutput(ctx, os.Stderr))
 	os.Exit(Run(ctx, root, os.Args[1:]))
-}
-
-// stopOnSignals asks the program to stop at the first signal, and ends it at the second. SIGHUP
-// does not count as a second signal, because a closing terminal sends it several times, and a
-// session manager sends it together with SIGTERM.
-func stopOnSignals(asked <-chan os.Signal, stop func()) {
-	for times := 0; ; {
-		s := <-asked
-		stop()
-		if s == syscall.SIGHUP {
-			continue
-		}
-		if times++; times > 1 {
-			end(s)
-		}
-	}
-}
-
-// end kills the program with the signal, so that a shell sees the cause. If the program survives
-// the signal, end exits with code 130. That happens if the program was started with the signal
-// ignored, as a shell's background jobs are.
-func end(s os.Signal) {
-	signal.Reset(s)
-	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(s) == nil {
-		time.Sleep(100 * time.Millisecond)
-	}
-	os.Exit(killed)
-}
-
-// OutliveReaders ignores SIGPIPE, so that the program keeps running when its output pipe is closed.
-// Commands that do more than print, such as serve, call it. The others exit on a closed pipe, as
-// when their output goes to head.
-func OutliveReaders() { signal.Ignore(syscall.SIGPIPE) }
-
-// readerEnded reports whether a command failed because the reader of its output has ended.
-func readerEnded(err error) bool {
-	var e *fs.PathError
-	return errors.As(err, &e) && e.Path == os.Stdout.Name() && errors.Is(e, syscall.EPIPE)
 }
 
 // Run runs a command line and returns the exit code.
@@ -107,6 +62,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string) int {
 		}
 		return errors.Join(refuseEmpty(cmd.Flags()), TakeVariables(cmd.Flags()))
 	}
+	interpretAll(root)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	var usage usageError
@@ -116,7 +72,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string) int {
 	case errors.As(err, &usage):
 		fmt.Fprintf(root.ErrOrStderr(), "%s: %v\nSee '%s help', or add --help to the command.\n", root.Name(), err, root.Name())
 		return Usage
-	case readerEnded(err):
+	case errors.Is(err, ErrUnread):
 		return unread
 	case !errors.Is(err, ErrSilent):
 		fmt.Fprintf(root.ErrOrStderr(), "%s: %v\n", root.Name(), err)

@@ -52,7 +52,12 @@ func printUsage(cmd *cobra.Command) error {
 				headings = append(headings, heading)
 			}
 		}
-		groups[heading].AddFlag(f)
+		listed := *f
+		if f.Value.Type() == "bool" {
+			// Hide the method IsBoolFlag, for which pflag writes [=true|false] after a switch.
+			listed.Value = struct{ pflag.Value }{f.Value}
+		}
+		groups[heading].AddFlag(&listed)
 	})
 	for _, heading := range headings {
 		if group := groups[heading]; group != nil {

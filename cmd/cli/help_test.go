@@ -29,8 +29,8 @@ Examples:
   test --zone a
 
 Flags:
-  -h, --help[=true|false]   help for test
-      --zone name           name of a zone
+  -h, --help        help for test
+      --zone name   name of a zone
 
 Connection:
       --address where   where ($HELP_TEST_ADDRESS)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/reprise-mq/reprise/histories/textfile"
 )
@@ -36,48 +35,48 @@ and what is not there from the file of --config.`, VariableName(prefix, "log-lev
 
 func applySettings(flags *pflag.FlagSet, prefix string, notes io.Writer) error {
 	var errs []error
-	// set sets a flag that has no value yet.
-	set := func(f *pflag.Flag, value, from string) {
-		if f.Changed {
-			return
-		}
-		// If the flag rejects the value, retry with numbers as plain integers: 1000000 for 1e6.
-		whole := string(textfile.WholeNumbers([]byte(value)))
-		if err := flags.Set(f.Name, value); err != nil && flags.Set(f.Name, whole) != nil {
-			errs = append(errs, Usagef("%s: %v", from, err))
-		}
-	}
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := VariableName(prefix, f.Name)
 		if value, given := os.LookupEnv(name); given && f.Name != "help" {
-			set(f, value, name)
+			if err := setDefault(flags, f, value); err != nil {
+				errs = append(errs, Usagef("%s: %v", name, err))
+			}
 		}
 	})
 	file, err := flags.GetString(configFlag)
-	if err != nil || file == "" {
-		return errors.Join(append(errs, err)...)
+	if err == nil && file != "" {
+		err = applyFile(flags, file, notes)
 	}
+	return errors.Join(append(errs, err)...)
+}
+
+func applyFile(flags *pflag.FlagSet, file string, notes io.Writer) error {
 	settings, err := readSettings(file)
 	if err != nil {
-		return err
+		return Usagef("--config: %v", err)
 	}
+	var errs []error
 	var unknown []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		f := flags.Lookup(name)
-		value, ok := valueOf(settings[name])
-		switch {
+		switch f, node := flags.Lookup(name), settings[name]; {
 		case name == configFlag || name == "help":
 			errs = append(errs, Usagef("%s: %q cannot be set in a file", file, name))
-		case f == nil:
+		case f != nil:
+			value, given, err := valueOf(&node, f)
+			if given {
+				err = setDefault(flags, f, value)
+			}
+			if err != nil {
+				errs = append(errs, Usagef("%s: %s: %v", file, name, err))
+			}
+		default:
 			if meant := findSimilarFlag(flags, name); meant != "" {
 				errs = append(errs, Usagef("%s: %q is no flag of this command; did you mean %s?", file, name, meant))
+			} else if nested := findNestedFlag(flags, &node); nested != "" {
+				errs = append(errs, Usagef("%s: %s has no effect below %q; move it to the top level", file, nested, name))
 			} else {
 				unknown = append(unknown, name)
 			}
-		case !ok:
-			errs = append(errs, Usagef("%s: the value of %s is neither a word, a number nor a list of them", file, name))
-		default:
-			set(f, value, fmt.Sprintf("%s: %s", file, name))
 		}
 	}
 	if len(unknown) > 0 {
@@ -86,26 +85,17 @@ func applySettings(flags *pflag.FlagSet, prefix string, notes io.Writer) error {
 	return errors.Join(errs...)
 }
 
-func readSettings(file string) (settings map[string]yaml.Node, err error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, Usagef("--config: %v", err)
+// setDefault sets a flag, unless it has a value already.
+func setDefault(flags *pflag.FlagSet, f *pflag.Flag, value string) error {
+	if f.Changed {
+		return nil
 	}
-	if err := yaml.Unmarshal(data, &settings); err != nil {
-		return nil, Usagef("--config: %s is no YAML file of flags and values: %v", file, err)
+	err := flags.Set(f.Name, value)
+	// If the flag rejects the value, retry with numbers as plain integers: 1000000 for 1e6.
+	if err != nil && flags.Set(f.Name, string(textfile.WholeNumbers([]byte(value)))) == nil {
+		return nil
 	}
-	return settings, nil
-}
-
-// valueOf returns a YAML value as text for a flag. The elements of a list are joined by commas. ok
-// is false if the value is neither a scalar nor a list of scalars.
-func valueOf(n yaml.Node) (value string, ok bool) {
-	if n.Kind == yaml.ScalarNode {
-		return n.Value, true
-	}
-	var list []string
-	ok = n.Kind == yaml.SequenceNode && n.Decode(&list) == nil
-	return strings.Join(list, ","), ok
+	return err
 }
 
 // findSimilarFlag returns the flag that the user probably meant by an unknown name, or "". In a

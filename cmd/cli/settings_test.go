@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -18,6 +19,8 @@ type outcome struct {
 	level string
 	join  []string
 	count int
+	auth  bool
+	data  string
 	code  int
 	says  string
 }
@@ -29,6 +32,8 @@ func run(t *testing.T, file string, args ...string) outcome {
 	cmd.Flags().StringVar(&out.level, "log-level", "info", "")
 	cmd.Flags().StringSliceVar(&out.join, "join", nil, "")
 	cmd.Flags().IntVar(&out.count, "count", 1, "")
+	cmd.Flags().BoolVar(&out.auth, "auth", false, "")
+	cmd.Flags().StringVar(&out.data, "data", "", "a `folder`")
 	cli.Settings(cmd, "SETTINGS_TEST_")
 	if file != "" {
 		path := filepath.Join(t.TempDir(), "settings.yaml")
@@ -104,18 +109,46 @@ func TestSettingsAsSaved(t *testing.T) {
 	}
 }
 
+// A settings file means what it means in YAML.
+func TestSettingsAreYAML(t *testing.T) {
+	for file, want := range map[string]outcome{
+		"log-level: null\ncount: ~\ndata: NULL\njoin:":      {level: "info", count: 1},
+		"log-level: 'null'\ndata: !!str null":               {level: "null", count: 1, data: "null"},
+		"---\n# nothing\n---\nauth: True\n---\n":            {level: "info", count: 1, auth: true},
+		"log-level: &a x\ndata: *a\njoin: [*a, y]":          {level: "x", count: 1, data: "x", join: []string{"x", "y"}},
+		"base: &b {auth: true, count: 2}\n<<: *b\ncount: 3": {level: "info", count: 3, auth: true},
+		"data: |\n  folder\nlog-level: no\n":                {level: "no", count: 1, data: "folder"},
+	} {
+		got := run(t, file)
+		if want.says = got.says; !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v, want %+v", file, got, want)
+		}
+	}
+}
+
 // An invalid setting is a usage error. The error says where the setting came from.
 func TestBadSettings(t *testing.T) {
 	for file, says := range map[string]string{
-		"log_level: warn":     `"log_level" is no flag of this command; did you mean log-level?`,
-		"account: 1":          `did you mean count?`,
-		"config: other":       `"config" cannot be set in a file`,
-		"count: many":         "settings.yaml: count",
-		"count: {a: 1}":       "neither a word, a number nor a list",
-		"join: [[a], b]":      "neither a word, a number nor a list",
-		"[1, 2]":              "no YAML file of flags and values",
-		"count: 1\ncount: 2":  "no YAML file of flags and values",
-		"log-level: [\x00: }": "no YAML file of flags and values",
+		"log_level: warn":       `"log_level" is no flag of this command; did you mean log-level?`,
+		"account: 1":            `did you mean count?`,
+		"config: other":         `"config" cannot be set in a file`,
+		"count: many":           "settings.yaml: count",
+		"count: {a: 1}":         "neither a word, a number nor a list",
+		"join: [[a], b]":        "neither a word, a number nor a list",
+		"join: [a, ~]":          "join: an element of the list has no value",
+		"data: [a, b]":          "data: it takes one value, not a list",
+		"data: !env DATA":       "data: the tag !env is not supported",
+		"data: !!binary YQ==":   "data: the tag !!binary is not supported",
+		"data: ${DATA}":         "variables in a path are not expanded",
+		"auth:":                 "auth: it has no value",
+		"auth: yes":             "settings.yaml: auth",
+		"node: {a: [auth: 1]}":  `auth has no effect below "node"`,
+		"a: 1\n---\nauth: true": `second YAML document, with ["auth"]`,
+		"a: 1\n...\nauth: true": "no YAML file of flags and values",
+		"a: 1\n---\nauth":       "no YAML file of flags and values",
+		"[1, 2]":                "no YAML file of flags and values",
+		"count: 1\ncount: 2":    "no YAML file of flags and values",
+		"log-level: [\x00: }":   "no YAML file of flags and values",
 	} {
 		if got := run(t, file); got.code != cli.Usage || !strings.Contains(got.says, says) {
 			t.Errorf("%q: exit code %d, %s", file, got.code, got.says)
@@ -123,6 +156,9 @@ func TestBadSettings(t *testing.T) {
 	}
 	if got := run(t, "", "--config", filepath.Join(t.TempDir(), "none")); got.code != cli.Usage || !strings.Contains(got.says, "--config") {
 		t.Errorf("a file that is not there: %+v", got)
+	}
+	if got := run(t, strings.Repeat("# comment\n", 1<<17)); got.code != cli.Usage || !strings.Contains(got.says, "more than 1048576 bytes") {
+		t.Errorf("a large file: %+v", got)
 	}
 	t.Setenv("SETTINGS_TEST_COUNT", "many")
 	if got := run(t, ""); got.code != cli.Usage || !strings.Contains(got.says, "SETTINGS_TEST_COUNT") {

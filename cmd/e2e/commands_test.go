@@ -39,10 +39,11 @@ var intended = map[string]string{
 }
 
 var (
-	// flagLine matches a flag's line in the help text. It captures the short name, the long name, a
-	// boolean's "[=true|false]", the value's placeholder (such as NAME) and the description. The
-	// test compares only whether there is a placeholder, so a release may rename it.
-	flagLine = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([a-z0-9-]+)(\[=true\|false\])?( [^ ]+)?  +(.*)$`)
+	// flagLine matches a flag's line in the help text. It captures the short name, the long name,
+	// the value's placeholder (such as NAME) and the description. The test compares only whether
+	// there is a placeholder, so a release may rename it. Older releases write "[=true|false]" after
+	// a switch.
+	flagLine = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([a-z0-9-]+)(?:\[=true\|false\])?( [^ ]+)?  +(.*)$`)
 	fallback = regexp.MustCompile(`\(default ([^)]*)\)$`)
 	variable = regexp.MustCompile(`\bREPRISE_[A-Z_]+\b`)
 	listed   = regexp.MustCompile(`(?m)^  ([a-z-]+) +[A-Z]`)
@@ -58,11 +59,11 @@ func commands(t *testing.T, r *release, path []string) map[string]map[string]str
 	}
 	words := map[string]string{}
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-		value := m[3]
-		if m[4] != "" {
+		value := ""
+		if m[3] != "" {
 			value = "a value"
 		}
-		if d := fallback.FindStringSubmatch(m[5]); d != nil {
+		if d := fallback.FindStringSubmatch(m[4]); d != nil {
 			value += ", or " + d[1]
 		}
 		words["--"+m[2]] = value

@@ -3,8 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 // liveLine is a progress line that is overwritten in place. If the output is not a terminal, it
@@ -21,14 +22,7 @@ const (
 	plainPause = 10 * time.Second
 )
 
-func newLiveLine(w io.Writer) *liveLine {
-	l := &liveLine{w: w}
-	if file, ok := w.(*os.File); ok {
-		info, err := file.Stat()
-		l.live = err == nil && info.Mode()&os.ModeCharDevice != 0
-	}
-	return l
-}
+func newLiveLine(w io.Writer) *liveLine { return &liveLine{w: w, live: cli.IsTerminal(w)} }
 
 // show writes the line, unless the last update was too recent.
 func (l *liveLine) show(text func() string) {

@@ -31,7 +31,10 @@ what the clients saw and what the nodes did.
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.AddCommand(newRun(), newScenarios(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newCampaign(), newShrink(), newDiff(), newMerge(), newAudit(), newWorker())
+	root.AddCommand(newRun(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newWorker())
+	for _, cmd := range []*cobra.Command{newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
+		root.AddCommand(cli.Abandonable(cmd))
+	}
 	return root
 }
 

@@ -75,7 +75,7 @@ makes a topic of its own and deletes it at the end.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&f.dev, "dev", false, "measure a cluster in this process")
 	flags.IntVar(&f.nodes, "nodes", 3, "with --dev: number of nodes")
-	flags.StringVar(&f.data, "data", os.TempDir(), "with --dev: folder to make the data folder in; not on tmpfs")
+	flags.StringVar(&f.data, "data", os.TempDir(), "with --dev: `folder` to make the data folder in; not on tmpfs")
 	flags.IntVar(&f.size, "size", 1024, "bytes of a record's value")
 	flags.Int32Var(&f.partitions, "partitions", 4, "partitions of the topic")
 	flags.IntSliceVar(&f.callers, "callers", []int{1, 16, 64, 256}, "numbers of waiting callers to measure")

@@ -1,17 +1,15 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 // change runs f, which changes the cluster. Then it prints what was done and in which cluster,
@@ -50,31 +48,16 @@ var errDeclined = errors.New("nothing was changed; only y or yes goes on")
 // not ask, because a script runs the command.
 func (c *connection) confirm(cmd *cobra.Command, what string) error {
 	in, out := cmd.InOrStdin(), cmd.ErrOrStderr()
-	if c.yes || !isTerminal(in) || !isTerminal(out) {
+	if c.yes || !cli.IsTerminal(in) || !cli.IsTerminal(out) {
 		return nil
 	}
 	if _, err := c.check(); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s in %s? [y/N] ", what, c.cluster())
-	if answer := strings.ToLower(readAnswer(cmd.Context(), in)); answer != "y" && answer != "yes" {
+	line, _ := cli.Await(cmd.Context(), func() (string, error) { return firstLine(in) }) // an error is no yes
+	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
 		return errDeclined
 	}
 	return nil
-}
-
-// readAnswer reads a line, or returns "" if ctx ends first. A read from a terminal cannot be
-// interrupted, so its goroutine stays behind.
-func readAnswer(ctx context.Context, in io.Reader) string {
-	answer := make(chan string, 1)
-	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n') // a read error just ends the line
-		answer <- strings.TrimSpace(line)
-	}()
-	select {
-	case line := <-answer:
-		return line
-	case <-ctx.Done():
-		return ""
-	}
 }

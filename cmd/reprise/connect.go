@@ -100,11 +100,15 @@ func (s *security) login() (rpc.Login, error) {
 	case file == "":
 		return nil, cli.Usagef("the password of user %q is missing: name a file that has it with --password-file, or set $%s", s.user, passwordVariable)
 	}
+	file, err := cli.Path(file) // a flag has done this already, but not the variable
+	if err != nil {
+		return nil, cli.Usagef("%s: %v", passwordFileVariable, err)
+	}
 	login := func() (string, string, error) {
 		password, err := readPassword("--password-file", file)
 		return s.user, password, err
 	}
-	_, _, err := login()
+	_, _, err = login()
 	return login, err
 }
 

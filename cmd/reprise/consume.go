@@ -49,8 +49,9 @@ offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.`
 				if err != nil {
 					return err
 				}
+				cli.OutliveReaders() // the member must leave its group before the program ends
 				return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
-					return f.consumeGroup(cmd.Context(), cl, reset, cmd.OutOrStdout(), cmd.ErrOrStderr())
+					return f.consumeGroup(cli.WhileRead(cmd), cl, reset, cmd.OutOrStdout(), cmd.ErrOrStderr())
 				})
 			}
 			options, err := f.check(cmd.Flags().Changed("from"))
@@ -61,7 +62,7 @@ offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.`
 				f.attempt = min(f.timeout, attemptTime)
 			}
 			return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
-				return f.consume(cmd.Context(), cl, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
+				return f.consume(cli.WhileRead(cmd), cl, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			})
 		},
 	}
@@ -143,14 +144,14 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, options c
 		return err
 	}
 	p := f.newPrinter(out, stop)
-	if options.From == client.Latest && isTerminal(says) {
+	if options.From == client.Latest && cli.IsTerminal(says) {
 		fmt.Fprintf(says, "waiting for new records; '--from earliest' prints those that are there, too\n")
 	}
 	w := &watcher{client: cl, topic: f.topic, partitions: partitions, attempt: f.attempt, outage: outage{says: says, lacks: f.describeMissing}}
 	for r, err := range cl.Read(ctx, f.topic, options) {
 		switch {
 		case ctx.Err() != nil:
-			return p.out.Flush()
+			return printingResult(ctx, nil)
 		case err == nil:
 			err = p.print(r)
 		case !isPermanent(err) && !options.UntilEnd:
@@ -158,10 +159,10 @@ func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, options c
 			err = nil
 		}
 		if err != nil {
-			return err
+			return printingResult(ctx, err)
 		}
 	}
-	return p.out.Flush()
+	return printingResult(ctx, nil)
 }
 
 // findPartitions returns the partitions to read. It waits at most --timeout for the metadata.

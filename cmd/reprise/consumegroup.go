@@ -86,11 +86,6 @@ func (f *consumeFlags) consumeGroup(ctx context.Context, cl *client.Client, rese
 		Group: f.group, Topics: []string{f.topic}, Reset: reset,
 		Assigned: g.assigned, Revoked: g.revoked, Lost: g.lost, Displaced: g.displaced,
 	}
-	if f.max > 0 {
-		// Each poll must return only one record. Otherwise a poll could return more records than --max
-		// allows to print, and the consumer would commit the unprinted ones, too.
-		options.MaxPoll = 1
-	}
 	subscription, err := cl.Subscribe(ctx, options)
 	if err != nil {
 		return err
@@ -102,11 +97,14 @@ func (f *consumeFlags) consumeGroup(ctx context.Context, cl *client.Client, rese
 // run prints and commits records until --max is reached or the command is stopped. The last commit
 // may then take up to timeout.
 func (g *groupConsumer) run(timeout time.Duration) error {
-	err := g.follow()
+	err := printingResult(g.ctx, g.follow())
+	if errors.Is(err, cli.ErrUnread) {
+		clear(g.printed) // the reader may have ended before it read these records
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(g.ctx), timeout)
 	defer cancel()
 	g.ctx = ctx
-	err = errors.Join(err, g.member.Close(ctx), g.printer.out.Flush())
+	err = errors.Join(err, g.member.Close(ctx))
 	if g.failed != nil {
 		err = errors.Join(err, fmt.Errorf("what was printed last is not committed, and the group reads it again: %w", g.failed))
 	}
@@ -129,6 +127,9 @@ func (g *groupConsumer) follow() error {
 			return err
 		}
 		for _, r := range records {
+			if g.ctx.Err() != nil {
+				return nil
+			}
 			if err := g.printer.print(r); err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
 // scripted is a group member whose polls are scripted by the test.
@@ -107,9 +108,21 @@ func TestGroupConsumerHasEnough(t *testing.T) {
 	g, m, stop := scriptedConsumer(t)
 	log := &bytes.Buffer{}
 	g.log, g.printer.max, g.printer.stop = log, 1, stop
-	m.polls = []func() []client.GroupRecord{func() []client.GroupRecord { return recordsAt(4, 0) }}
-	if err := g.run(time.Second); err != nil || len(m.commits) != 1 || strings.Contains(log.String(), "not committed") {
+	m.polls = []func() []client.GroupRecord{func() []client.GroupRecord { return recordsAt(4, 0, 1) }}
+	if err := g.run(time.Second); err != nil || len(m.commits) != 1 || len(m.commits[0]) != 1 || strings.Contains(log.String(), "not committed") {
 		t.Errorf("%v, committed %v, and it said %q", err, m.commits, log)
+	}
+}
+
+// A reader that has ended may not have read the last records, so they are not committed.
+func TestGroupConsumerLosesItsReader(t *testing.T) {
+	g, m, _ := scriptedConsumer(t)
+	ctx, end := context.WithCancelCause(t.Context())
+	g.ctx, g.lastTime = ctx, time.Now().Add(time.Hour)
+	g.printer.max, g.printer.stop = 1, func() { end(cli.ErrUnread) }
+	m.polls = []func() []client.GroupRecord{func() []client.GroupRecord { return recordsAt(4, 0, 1) }}
+	if err := g.run(time.Second); !errors.Is(err, cli.ErrUnread) || len(m.commits) > 0 || len(g.owned) > 0 {
+		t.Errorf("%v, committed %v, and still owns %v", err, m.commits, g.owned)
 	}
 }
 

@@ -2,13 +2,16 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// printer prints records. After --max records it calls stop, and prints no more.
+// printer prints records. After --max records it calls stop.
 type printer struct {
 	out          *bufio.Writer
 	asJSON       bool
@@ -21,10 +24,8 @@ func (f *consumeFlags) newPrinter(out io.Writer, stop func()) *printer {
 	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: parseFormat(f.format), max: f.max, stop: stop}
 }
 
+// print returns nil only if the whole record was written.
 func (p *printer) print(r client.GroupRecord) error {
-	if p.max > 0 && p.printed == p.max {
-		return nil
-	}
 	if !p.asJSON {
 		p.format.print(p.out, r)
 	} else if err := json.NewEncoder(p.out).Encode(viewRecord(r)); err != nil {
@@ -37,4 +38,15 @@ func (p *printer) print(r client.GroupRecord) error {
 		p.stop()
 	}
 	return nil
+}
+
+// printingResult returns the result of a command whose printing has ended with err.
+func printingResult(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, cli.ErrBlocked):
+		return nil // a signal is the usual way to end the command
+	case err == nil && errors.Is(context.Cause(ctx), cli.ErrUnread):
+		return cli.ErrUnread
+	}
+	return err
 }

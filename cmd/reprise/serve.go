@@ -77,7 +77,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.data, "data", "", "folder of the node's data, made if it is not there")
+	flags.StringVar(&f.data, "data", "", "`folder` of the node's data, made if it is not there")
 	flags.StringVar(&f.listen, "listen", "", "HOST:PORT to take connections at")
 	flags.StringVar(&f.advertise, "advertise", "", "HOST:PORT that others are told (default: that of --listen, unless it is for all addresses of this machine)")
 	flags.BoolVar(&f.init, "init", false, "found a new cluster, if the folder is empty; with --join only if no other node has one")

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -149,7 +148,7 @@ func (f *statusFlags) run(cmd *cobra.Command) error {
 	}
 	defer s.inquiry.close()
 	if f.watch {
-		return f.follow(cmd.Context(), s, cmd.OutOrStdout())
+		return f.follow(cli.WhileRead(cmd), s, cmd.OutOrStdout())
 	}
 	v, err := s.view(cmd.Context())
 	if err != nil {
@@ -181,7 +180,7 @@ const watchPause = time.Second
 // follow shows the cluster until ctx ends. On a terminal it prints after each check, and elsewhere
 // only after a change.
 func (f *statusFlags) follow(ctx context.Context, s *survey, out io.Writer) error {
-	terminal, last := isTerminal(out), ""
+	terminal, last := cli.IsTerminal(out), ""
 	for {
 		v, err := s.view(ctx)
 		switch {
@@ -223,20 +222,6 @@ func (f *statusFlags) print(out io.Writer, terminal bool, v *clusterView, silent
 	}
 	_, err := fmt.Fprintln(out, silent)
 	return err
-}
-
-// isTerminal reports whether a reader or writer is a terminal.
-func isTerminal(stream any) bool {
-	file, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := file.Stat()
-	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
-		return false
-	}
-	null, err := os.Stat(os.DevNull) // /dev/null is a character device too, but not a terminal
-	return err == nil && !os.SameFile(info, null)
 }
 
 func registerJSON(cmd *cobra.Command, asJSON *bool) {

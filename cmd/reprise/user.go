@@ -39,7 +39,7 @@ can be checked.`,
 		Example: fmt.Sprintf(`  reprise user %s alice --new-password-file alice.password`, name),
 		Args:    cli.Arguments(1, 1, "the name of a user"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			password, err := newPassword(file, cmd.InOrStdin())
+			password, err := cli.Await(cmd.Context(), func() (string, error) { return newPassword(file, cmd.InOrStdin()) })
 			if err != nil {
 				return err
 			}

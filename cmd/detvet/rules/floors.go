@@ -129,7 +129,7 @@ var only = map[string][]string{
 	"github.com/spf13/pflag":              {"cmd", "sim/planted/killsheet"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
-	"golang.org/x/sys":                    {"broker/osenv", "cmd/e2e", "cmd/bench/machine"},
+	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/bench/machine"},
 	"golang.org/x/sync":                   {"cmd/bench"},
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},

@@ -22,6 +22,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/planted"
 )
 
@@ -39,6 +40,7 @@ func main() {
 	pflag.IntVar(&s.jobs, "jobs", 1, "how many seeds to run at the same time")
 	pflag.DurationVar(&s.budget, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
 	pflag.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
+	cli.Interpret(pflag.CommandLine)
 	pflag.Parse()
 	names, err := regexp.Compile(*only)
 	_, scanned := fmt.Sscanf(*seeds, "%d..%d", &s.first, &s.last)

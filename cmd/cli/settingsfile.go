@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+)
+
+// maxSettingsBytes limits the size of a settings file.
+const maxSettingsBytes = 1 << 20
+
+// plainTags are the YAML tags of values that mean what their text says. Any other tag, such as !env
+// or !!binary, asks for a conversion.
+var plainTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!timestamp"}
+
+// readSettings reads a settings file, and returns its values by name.
+func readSettings(file string) (settings map[string]yaml.Node, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	data, err := io.ReadAll(io.LimitReader(f, maxSettingsBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > maxSettingsBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes", file, maxSettingsBytes)
+	}
+	for documents := yaml.NewDecoder(bytes.NewReader(data)); ; {
+		var next map[string]yaml.Node
+		switch err := documents.Decode(&next); {
+		case errors.Is(err, io.EOF):
+			return settings, nil
+		case err != nil:
+			return nil, fmt.Errorf("%s is no YAML file of flags and values: %w", file, err)
+		case len(next) == 0: // templates leave empty documents
+		case settings != nil:
+			return nil, fmt.Errorf("%s has a second YAML document, with %.60q; remove the --- before it", file, slices.Sorted(maps.Keys(next)))
+		default:
+			settings = next
+		}
+	}
+}
+
+// valueOf returns a YAML value as text for a flag. The elements of a list are joined by commas.
+// given is false for null, which leaves the flag unset.
+func valueOf(n *yaml.Node, f *pflag.Flag) (text string, given bool, err error) {
+	elements := []*yaml.Node{resolve(n)}
+	switch n := elements[0]; {
+	case n.ShortTag() == "!!null" && f.Value.Type() == "bool":
+		// A template that has lost the value of "auth" must not start a node without authentication.
+		return "", false, errors.New("it has no value; write true or false")
+	case n.ShortTag() == "!!null":
+		return "", false, nil
+	case n.Kind == yaml.SequenceNode && n.ShortTag() == "!!seq":
+		elements = n.Content
+	}
+	var texts []string
+	for _, e := range elements {
+		switch e = resolve(e); {
+		case e.ShortTag() == "!!null":
+			return "", false, errors.New("an element of the list has no value")
+		case e.Kind != yaml.ScalarNode:
+			return "", false, errors.New("the value is neither a word, a number nor a list of them")
+		case !slices.Contains(plainTags, e.ShortTag()):
+			return "", false, fmt.Errorf("the tag %s is not supported; write the value itself", e.ShortTag())
+		}
+		texts = append(texts, strings.TrimRight(e.Value, "\n")) // a value after | or > ends with a new line
+	}
+	if len(texts) > 1 && !strings.HasSuffix(f.Value.Type(), "Slice") {
+		return "", false, errors.New("it takes one value, not a list")
+	}
+	return strings.Join(texts, ","), true, nil
+}
+
+// resolve returns the value that an alias stands for, and any other value as it is.
+func resolve(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+// findNestedFlag returns a flag that is set somewhere below n, where it has no effect, or "". It
+// skips a value with an anchor, because such a value takes effect where it is merged.
+func findNestedFlag(flags *pflag.FlagSet, n *yaml.Node) string {
+	if n.Anchor != "" {
+		return ""
+	}
+	for i, child := range n.Content {
+		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; isKey && flags.Lookup(child.Value) != nil {
+			return child.Value
+		}
+		if name := findNestedFlag(flags, child); name != "" {
+			return name
+		}
+	}
+	return ""
+}
