@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"math/big"
 	"os"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Subject formats a certificate's subject as Java's X500Principal.getName does.
+// A certificate's subject is written as Java's X500Principal.getName writes it.
 // testdata/subjects.txt holds Java's output.
 func TestSubjectsAsInJava(t *testing.T) {
 	data, err := os.ReadFile("testdata/subjects.txt")
@@ -40,7 +41,8 @@ func TestSubjectsAsInJava(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", quoted, err)
 		}
-		got, err := Subject(raw)
+		s, err := parseSubject(raw)
+		got := s.write(decodeText)
 		if unreadable && err == nil && strings.Contains(got, "=#") && !strings.Contains(got, "\ufffd") {
 			want = got
 		}
@@ -52,7 +54,7 @@ func TestSubjectsAsInJava(t *testing.T) {
 	if checked < 60 {
 		t.Errorf("only %d subjects were compared", checked)
 	}
-	if _, err := Subject([]byte("nonsense")); err == nil {
+	if _, err := parseSubject([]byte("nonsense")); err == nil {
 		t.Error("nonsense is a subject")
 	}
 }
@@ -98,13 +100,22 @@ func TestOwnersOfCertificates(t *testing.T) {
 	app := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "app")})
 	root := owner(t, pkix.RDNSequence{part(organization, "Example"), part(cn, "root"), part(cn, "app")})
 	units := owner(t, pkix.RDNSequence{part(organization, "Example"), part(unit, "a"), part(unit, "b"), part(cn, "app")})
+	encoded := func(tag int, text string) Principal {
+		name := part(cn, "")
+		name[0].Value = asn1.RawValue{Tag: tag, Bytes: []byte(text)}
+		return owner(t, pkix.RDNSequence{name})
+	}
+	wide, disguised := encoded(asn1.TagBMPString, "\x00a\x00b"), encoded(asn1.TagBMPString, "node")
 	for _, c := range []struct{ got, want Principal }{
 		{app, Principal{Name: "User:CN=app,O=Example"}},
-		{root, Principal{Name: "User:CN=app,CN=root,O=Example", Former: app.Name, Partial: true}},
-		{units, Principal{Name: "User:CN=app,OU=b,OU=a,O=Example", Former: "User:CN=app,OU=a+OU=b,O=Example"}},
+		{root, Principal{Name: "User:CN=app,CN=root,O=Example", Ambiguous: []string{app.Name}}},
+		{units, Principal{Name: "User:CN=app,OU=b,OU=a,O=Example", Former: []string{"User:CN=app,OU=a+OU=b,O=Example"}}},
+		{wide, Principal{Name: "User:CN=ab", Former: []string{`User:CN=\00a\00b`}}},
+		{disguised, Principal{Name: "User:CN=\u6e6f\u6465", Ambiguous: []string{"User:CN=node"}}},
+		{encoded(asn1.TagT61String, "\xfc"), Principal{Name: "User:CN=ü", Former: []string{"User:CN=#1401fc"}}},
 	} {
-		if c.got != c.want {
-			t.Errorf("%+v, want %+v", c.got, c.want)
+		if !reflect.DeepEqual(c.got, c.want) {
+			t.Fatalf("%+v, want %+v", c.got, c.want)
 		}
 	}
 	for _, c := range []struct {
@@ -113,7 +124,7 @@ func TestOwnersOfCertificates(t *testing.T) {
 		want string
 	}{
 		{app, app.Name, app.Name}, {root, app.Name, ""}, {root, root.Name, root.Name},
-		{units, units.Name, units.Name}, {units, units.Former, units.Former}, {units, app.Name, ""},
+		{units, units.Name, units.Name}, {units, units.Former[0], units.Former[0]}, {units, app.Name, ""},
 	} {
 		if got := c.who.Among([]string{c.list}); got != c.want {
 			t.Errorf("%+v is among %s by %q, want %q", c.who, c.list, got, c.want)
@@ -125,7 +136,8 @@ func TestOwnersOfCertificates(t *testing.T) {
 		allows, denies bool
 	}{
 		{app, app.Name, true, true}, {root, app.Name, false, true}, {root, root.Name, true, true},
-		{units, units.Name, true, true}, {units, units.Former, true, true}, {units, app.Name, false, false},
+		{units, units.Name, true, true}, {units, units.Former[0], true, true}, {units, app.Name, false, false},
+		{wide, wide.Former[0], true, true}, {disguised, "User:CN=node", false, true},
 	} {
 		rule := Rule{c.name, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW}
 		every := Rule{Everyone, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW}

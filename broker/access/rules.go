@@ -90,13 +90,13 @@ func grantOf(r Rule) grant {
 }
 
 // Allows reports whether the named principal has the permission n. For a certificate's owner, which
-// may also have a legacy name (Principal.Former), use AllowsOwner.
+// may also have former names, use AllowsOwner.
 func (x *Index) Allows(principal string, n Need) bool {
 	return x.AllowsOwner(Principal{Name: principal}, n)
 }
 
-// AllowsOwner reports whether p has the permission n. A certificate's owner may also have a legacy
-// name from older releases, p.Former. A DENY rule for either name denies access.
+// AllowsOwner reports whether p has the permission n. A certificate's owner may also have former
+// names from older releases. A DENY rule for any of its names denies access.
 func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	if n.Some {
 		return x.allowsSome(p, n)
@@ -106,12 +106,11 @@ func (x *Index) AllowsOwner(p Principal, n Need) bool {
 	}
 	g := x.find(p.Name, n.Resource, n.Name)
 	g.add(x.find(Everyone, n.Resource, n.Name))
-	if p.Former != "" {
-		former := x.find(p.Former, n.Resource, n.Name)
-		if p.Partial {
-			former.allow = 0
-		}
-		g.add(former)
+	for _, name := range p.Former {
+		g.add(x.find(name, n.Resource, n.Name))
+	}
+	for _, name := range p.Ambiguous {
+		g.deny |= x.find(name, n.Resource, n.Name).deny
 	}
 	return g.permits(n.Operation)
 }

@@ -147,20 +147,20 @@ func (g *gate) requiresLogin(method string) bool {
 }
 
 // isSuperUser reports whether a principal is listed in SuperUsers. A certificate's owner also
-// matches by its legacy name, p.Former, which earlier releases used; such a match logs a warning.
+// matches by a former name, which earlier releases used; such a match logs a warning.
 func (g *gate) isSuperUser(p access.Principal, from string) bool {
 	name := p.Among(g.SuperUsers)
-	if name == p.Former && name != "" {
+	if name != "" && name != p.Name {
 		g.reportFormerName(p, from, "--super-users")
 	}
 	return name != ""
 }
 
-// reportFormerName warns that an option or ACL still names a certificate's owner by p.Former, the
-// name that an earlier release used.
+// reportFormerName warns that an option or ACL still names a certificate's owner by a name that
+// an earlier release used.
 func (g *gate) reportFormerName(p access.Principal, from, where string) {
 	g.Report("a certificate is let in by the name that an earlier release gave it", from,
-		fmt.Sprintf("it is known as %q; its principal is %q: name that in %s too", p.Former, p.Name, where))
+		fmt.Sprintf("it was known as %q; its principal is %q: name that in %s too", p.Former, p.Name, where))
 }
 
 // certificateOwner returns the owner of the other side's certificate. It returns false if the other
@@ -323,7 +323,7 @@ func (v *clientAccess) isAllowed(n access.Need) bool {
 	if !v.at.index.AllowsOwner(who, n) {
 		return false
 	}
-	if who.Former != "" && !v.told && !v.at.index.Allows(who.Name, n) {
+	if len(who.Former) > 0 && !v.told && !v.at.index.Allows(who.Name, n) {
 		v.told = true
 		v.gate.reportFormerName(who, v.from, "its ACLs")
 	}
