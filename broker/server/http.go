@@ -11,14 +11,19 @@ import (
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
-// aliveTime is how long a node may take to answer before it counts as hung.
-const aliveTime = 5 * time.Second
+const (
+	// aliveTime is how long a node may take to answer before it counts as hung.
+	aliveTime = 5 * time.Second
+	// catchUpTime is how long one request for /readyz waits for replicas. Kubernetes gives a probe a
+	// second by default.
+	catchUpTime = 400 * time.Millisecond
+)
 
 // Handler serves the monitoring endpoints:
 //
 //	/metrics  Prometheus metrics
 //	/healthz  200 while the node is alive; 503 means restart it
-//	/readyz   200 while the node serves; 503 means send requests to other nodes
+//	/readyz   200 while the node serves, once it has caught up; 503 means use other nodes
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{
@@ -67,11 +72,24 @@ func (s *Server) checkReady() error {
 	select {
 	case err := <-answered:
 		if err == nil {
-			return nil
+			return s.checkCaughtUp()
 		}
 	case <-time.After(aliveTime):
 	}
 	return fmt.Errorf("the node reaches no leader of the meta group: it was removed, is cut off, or there is none now")
+}
+
+// checkCaughtUp returns an error while replicas are behind after the node's start. It gives their
+// leaders a moment to answer, so that the first probe of a node that has caught up succeeds.
+func (s *Server) checkCaughtUp() (err error) {
+	for end := time.Now().Add(catchUpTime); ; time.Sleep(catchUpTime / 20) {
+		if !s.driver.Do(func() { err = s.catchUp.Check(s.node.Node) }) {
+			return fmt.Errorf("the node has stopped")
+		}
+		if err == nil || time.Now().After(end) {
+			return err
+		}
+	}
 }
 
 // view asks the node for the values of its metrics.

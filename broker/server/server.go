@@ -85,6 +85,8 @@ type Server struct {
 	log     *slog.Logger
 	slow    slowRequests
 	access  published
+	// catchUp belongs to the driver.
+	catchUp broker.CatchUp
 
 	stop sync.Once
 }
