@@ -60,6 +60,16 @@ func KindOf(q *api.Request) string {
 	return ""
 }
 
+// Kinds lists what KindOf returns for requests that are no pings.
+func Kinds() []string {
+	fields := (&api.Request{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
+	kinds := make([]string, fields.Len())
+	for i := range kinds {
+		kinds[i] = string(fields.Get(i).Name())
+	}
+	return kinds
+}
+
 func (w *watch) end(r *api.Response) {
 	if w.observer == nil {
 		return

@@ -16,12 +16,7 @@ import (
 // TestLogIsDocumented checks the log lines in docs/monitoring.md. The page must list every line
 // that a node can log, with its level, and no other line.
 func TestLogIsDocumented(t *testing.T) {
-	code := logLines{levels: make(map[string]string), texts: make(map[string]bool)}
-	for _, folder := range []string{"../../broker", "../../cmd/reprise"} {
-		if err := filepath.WalkDir(folder, code.read); err != nil {
-			t.Fatal(err)
-		}
-	}
+	code := readLogLines(t)
 	if len(code.levels) < 20 {
 		t.Fatalf("only the lines %v are found", code.levels)
 	}
@@ -38,6 +33,31 @@ func TestLogIsDocumented(t *testing.T) {
 	}
 }
 
+// eventNames has every event that the code reports, so that each has a counter from the start.
+func TestEveryEventIsCounted(t *testing.T) {
+	code := readLogLines(t)
+	for _, name := range slices.Sorted(maps.Keys(code.events)) {
+		if !slices.Contains(eventNames, name) {
+			t.Errorf("add %q to eventNames in events.go", name)
+		}
+	}
+	for _, name := range eventNames {
+		if !code.texts[name] {
+			t.Errorf("remove %q from eventNames in events.go", name)
+		}
+	}
+}
+
+func readLogLines(t *testing.T) logLines {
+	code := logLines{levels: make(map[string]string), texts: make(map[string]bool), events: make(map[string]bool)}
+	for _, folder := range []string{"../../broker", "../../cmd/reprise"} {
+		if err := filepath.WalkDir(folder, code.read); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return code
+}
+
 // logLines collects the log messages that appear in the source code.
 type logLines struct {
 	// levels maps the text of a log line to its level. It has only lines whose text and level stand
@@ -46,10 +66,12 @@ type logLines struct {
 	// texts has all string literals in the code. A log line in docs/monitoring.md must match one of
 	// them; this also covers the lines whose level the scan cannot find.
 	texts map[string]bool
+	// events has the names of a node's trace events, as far as the scan finds them.
+	events map[string]bool
 }
 
 func (l logLines) read(path string, _ fs.DirEntry, err error) error {
-	if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+	if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "server/events.go") {
 		return err
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -65,6 +87,9 @@ func (l logLines) read(path string, _ fs.DirEntry, err error) error {
 		case *ast.CallExpr:
 			l.addTraceLevels(n.Args)
 			l.addLoggerLevel(n)
+			if nameOf(n.Fun) == "traceMark" && file.Name.Name != "core" && textOf(n.Args[0]) != "" {
+				l.events[textOf(n.Args[0])] = true
+			}
 		}
 		return true
 	})
@@ -80,7 +105,11 @@ func (l logLines) addTraceLevels(list []ast.Expr) {
 			continue
 		}
 		name := map[string]string{"Info": "info", "Warn": "warn", "Fatal": "error"}[level.Sel.Name]
-		if text := textOf(valueOf(list[i+1])); name != "" && text != "" {
+		text := textOf(valueOf(list[i+1]))
+		if text == "" {
+			continue
+		}
+		if l.events[text] = true; name != "" {
 			l.levels[text] = name
 		}
 	}

@@ -112,6 +112,8 @@ func TestMetrics(t *testing.T) {
 		`reprise_partition_follower_lag_entries{partition="1",topic="orders"} 0`,
 		`reprise_partition_restoring{partition="1",topic="orders"} 0`,
 		`go_goroutines `,
+		`reprise_events_total{event="damaged segment found"} 0`,
+		`reprise_requests_total{code="STORAGE_FULL",request="produce"} 0`,
 	)
 	w.want(fmt.Sprintf(`reprise_node_info{cluster=%q,node="1",version="v1"} 1`, w.cluster()))
 	if w.log.has("slow request") {

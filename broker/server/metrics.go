@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -46,7 +48,22 @@ func newMetrics(s *Server) *metrics {
 	}
 	m.registry.MustRegister(m.requests, m.took, m.syncs, m.events, &nodeCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.startAtZero()
 	return m
+}
+
+// startAtZero creates every counter. Prometheus' increase() misses the first event of a counter that
+// appears with the value 1.
+func (m *metrics) startAtZero() {
+	for _, name := range eventNames {
+		m.events.WithLabelValues(name)
+	}
+	for _, kind := range rpc.Kinds() {
+		m.took.WithLabelValues(kind)
+		for _, code := range api.Code_name {
+			m.requests.WithLabelValues(kind, code)
+		}
+	}
 }
 
 func (m *metrics) answered(a rpc.Answered) {
@@ -133,6 +150,7 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 }
 
 func collectGroups(gauge func(d *prometheus.Desc, value float64, labels ...string), groups []broker.ConsumerGroupView) {
+	slices.SortStableFunc(groups, func(a, b broker.ConsumerGroupView) int { return cmp.Compare(interest(b), interest(a)) })
 	count := map[string]int{}
 	for i, g := range groups {
 		count[g.State]++
@@ -147,6 +165,18 @@ func collectGroups(gauge func(d *prometheus.Desc, value float64, labels ...strin
 	for _, state := range []string{broker.GroupEmpty, broker.GroupStable, broker.GroupRebalancing} {
 		gauge(groupsDesc, float64(count[state]), state)
 	}
+}
+
+// interest ranks the groups that compete for the maxGroups places: those with members come first,
+// and then those that have left records unread.
+func interest(g broker.ConsumerGroupView) int {
+	switch {
+	case g.Members > 0:
+		return 2
+	case g.Lag > 0:
+		return 1
+	}
+	return 0
 }
 
 func boolValue(is bool) float64 {
