@@ -5,10 +5,13 @@ package clientprom
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
 // metrics are a prometheus.Collector.
@@ -29,6 +32,7 @@ var seconds = prometheus.ExponentialBuckets(0.00025, 2, 16)
 // with the same name.
 func Hooks(with prometheus.Registerer) client.Hooks {
 	m := newMetrics()
+	m.startAtZero()
 	if err := with.Register(m); err != nil {
 		there := prometheus.AlreadyRegisteredError{}
 		if !errors.As(err, &there) {
@@ -63,18 +67,36 @@ func newMetrics() *metrics {
 	}
 }
 
+// startAtZero creates the counters whose labels are known, because Prometheus' increase() misses the
+// first event of a counter that appears with the value 1. To keep the series of a program few, only
+// produces and fetches start with every code.
+func (m *metrics) startAtZero() {
+	for _, kind := range rpc.Kinds() {
+		m.retries.WithLabelValues(kind)
+		m.requests.WithLabelValues(kind, client.CodeOK.String())
+	}
+	for _, code := range api.Code_name {
+		m.requests.WithLabelValues("produce", code)
+		m.requests.WithLabelValues("fetch", code)
+	}
+}
+
+// label makes a topic's name fit for a label. Prometheus panics on text that is not UTF-8, and a
+// produce to such a name is counted as failed.
+func label(topic string) string { return strings.ToValidUTF8(topic, "\uFFFD") }
+
 func (m *metrics) hooks() client.Hooks {
 	return client.Hooks{
 		Produced: func(e client.ProduceEvent) {
-			m.produced.WithLabelValues(e.Topic, e.Code.String()).Add(float64(e.Records))
+			m.produced.WithLabelValues(label(e.Topic), e.Code.String()).Add(float64(e.Records))
 			if e.Code == client.CodeOK {
-				m.producedBytes.WithLabelValues(e.Topic).Add(float64(e.Bytes))
+				m.producedBytes.WithLabelValues(label(e.Topic)).Add(float64(e.Bytes))
 			}
 			m.produceTook.Observe(e.Took.Seconds())
 		},
 		Consumed: func(e client.ConsumeEvent) {
-			m.consumed.WithLabelValues(e.Topic).Add(float64(e.Records))
-			m.consumedBytes.WithLabelValues(e.Topic).Add(float64(e.Bytes))
+			m.consumed.WithLabelValues(label(e.Topic)).Add(float64(e.Records))
+			m.consumedBytes.WithLabelValues(label(e.Topic)).Add(float64(e.Bytes))
 		},
 		Requested: func(e client.RequestEvent) {
 			m.requests.WithLabelValues(e.Request, e.Code.String()).Inc()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/clientprom"
 	"github.com/reprise-mq/reprise/broker/embed"
@@ -99,3 +100,44 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Errorf("the page lists\n%v\nand there are\n%v", listed, there)
 	}
 }
+
+// Every call that takes text fails with an error if the text is not UTF-8, and no hook panics.
+func TestTextThatIsNotUTF8(t *testing.T) {
+	const bad = "a\xffb"
+	ctx, registry := t.Context(), prometheus.NewPedanticRegistry()
+	c, err := client.New(client.Config{Bootstrap: embed.Run(t, embed.Config{Nodes: 1}).Bootstrap(), Hooks: clientprom.Hooks(registry)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(context.WithoutCancel(ctx))
+	if _, there := gather(t, registry)["reprise_client_retries_total"]; !there {
+		t.Error("the counter of retries does not exist from the start")
+	}
+	acl := &api.Acl{Principal: "User:" + bad, Name: bad}
+	for what, err := range map[string]error{
+		"produce":        errorOf(c.Produce(ctx, bad, 0, client.Record{})),
+		"produce to any": errorOf(c.Produce(ctx, bad, client.AnyPartition, client.Record{})),
+		"produce all":    errorOf(c.ProduceAll(ctx, bad, client.Record{Key: []byte("k")})),
+		"consume":        errorOf(c.Consume(bad, 0, client.Earliest).Next(ctx)),
+		"group":          errorOf(c.Subscribe(ctx, client.SubscribeOptions{Group: bad, Topics: []string{"t"}})),
+		"group's topic":  errorOf(c.Subscribe(ctx, client.SubscribeOptions{Group: "g", Topics: []string{bad}})),
+		"instance":       errorOf(c.Subscribe(ctx, client.SubscribeOptions{Group: "g", Topics: []string{"t"}, Instance: bad})),
+		"describe group": errorOf(c.DescribeGroup(ctx, bad)),
+		"fetch offsets":  errorOf(c.FetchOffsets(ctx, "g", &api.GroupPartition{Topic: bad})),
+		"reset offsets":  c.ResetOffsets(ctx, "g", []*api.GroupOffset{{Partition: &api.GroupPartition{Topic: bad}}}),
+		"reset metadata": c.ResetOffsets(ctx, "g", []*api.GroupOffset{{Metadata: bad}}),
+		"config":         c.AlterTopic(ctx, "t", client.TopicChange{Unset: []string{bad}}),
+		"user":           c.CreateUser(ctx, bad, "password"),
+		"create ACLs":    c.CreateAcls(ctx, acl),
+		"describe ACLs":  errorOf(c.DescribeAcls(ctx, acl)),
+	} {
+		if err == nil {
+			t.Errorf("%s succeeds", what)
+		}
+	}
+	if n := gather(t, registry)["reprise_client_produced_records_total"]; n == 0 {
+		t.Error("the failed produces are not counted")
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
