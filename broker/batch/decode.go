@@ -28,30 +28,78 @@ func EstimateCount(data []byte) int {
 	return count
 }
 
+// End returns the offset after the last record of a batch that Next has split off. It trusts the
+// header, which Parse checks.
+func End(data []byte) api.Offset {
+	return api.Offset(order.Uint64(data)) + api.Offset(order.Uint32(data[atCount:]))
+}
+
 // Visit calls visit with each record of exactly one batch, in order. Keys and values alias data
 // unless the batch is compressed. After an error, the caller must discard the records that it got.
 func Visit(data []byte, codecs Codecs, visit func(api.Offset, Record)) error {
+	d, err := NewDecoder(data, codecs)
+	for err == nil && d.More() {
+		var r Record
+		offset := d.Offset()
+		if err = d.Decode(&r); err == nil {
+			visit(offset, r)
+		}
+	}
+	return err
+}
+
+// Decoder reads the records of one batch one at a time, because a small record takes ten times its
+// bytes once it is decoded. The zero Decoder has no records.
+type Decoder struct {
+	info    Info
+	cursor  cursor
+	headers headerReader
+	// decoded counts the records that Decode has returned.
+	decoded int32
+}
+
+// NewDecoder checks exactly one batch as Parse does, and decompresses its records.
+func NewDecoder(data []byte, codecs Codecs) (Decoder, error) {
 	info, err := Parse(data)
 	if err != nil {
-		return err
+		return Decoder{}, err
 	}
 	plain, err := codecs.decompress(info.Compression, data[headerSize:], MaxBytes)
 	if err != nil {
-		return err
+		return Decoder{}, err
 	}
-	c := cursor{data: plain}
-	var headers headerReader
-	for i := range info.Count {
-		r := Record{Timestamp: info.BaseTimestamp + c.open(i), Key: c.field(), Value: c.field()}
-		if count := c.number(); count > 0 {
-			r.Headers = headers.read(&c, count, int(info.Count-i))
-		}
-		if !c.close() {
-			return corruptError("malformed record")
-		}
-		visit(info.BaseOffset+api.Offset(i), r)
+	return Decoder{info: info, cursor: cursor{data: plain}}, nil
+}
+
+// More reports whether a record is left.
+func (d *Decoder) More() bool { return d.decoded < d.info.Count }
+
+// Offset returns the offset of the next record.
+func (d *Decoder) Offset() api.Offset { return d.info.BaseOffset + api.Offset(d.decoded) }
+
+// Decompressed returns the bytes that decompression has allocated: 0 for a batch without
+// compression.
+func (d *Decoder) Decompressed() int {
+	if d.info.Compression == None {
+		return 0
 	}
-	if c.left() > 0 {
+	return len(d.cursor.data)
+}
+
+// Decode reads the next record into r. Its key and values alias the batch, unless that is
+// compressed. The only error is ErrCorrupt.
+func (d *Decoder) Decode(r *Record) error {
+	c := &d.cursor
+	r.Timestamp = d.info.BaseTimestamp + c.open(d.decoded)
+	r.Key, r.Value, r.Headers = c.field(), c.field(), nil
+	if count := c.number(); count > 0 {
+		r.Headers = d.headers.read(c, count, int(d.info.Count-d.decoded))
+	}
+	d.decoded++
+	switch {
+	case !c.close():
+		return corruptError("malformed record")
+	case !d.More() && c.left() > 0:
 		return corruptError("bytes after the last record")
 	}
 	return nil

@@ -135,6 +135,7 @@ func New(config Config) (*Client, error) {
 	c.observer = newObserver(config, c.trouble)
 	c.budget = newBudget(config.Buffer, func() { c.observer.log.isFull(config.Buffer) }, c.observer.buffered)
 	c.network = rpc.NewClientNetwork(c.driver, config.Credentials)
+	c.network.LogRenewalsTo(config.Logger)
 	c.contexts = contexts{driver: c.driver, watches: map[<-chan struct{}]*watch{}}
 	c.intake = intake{driver: c.driver, clock: heldClock{Clock: c.driver.Clock()}}
 	c.core = core.New(c.coreConfig(nodes, codec), &c.intake.clock, c.network, prng.New(seed()))

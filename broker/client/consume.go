@@ -20,7 +20,8 @@ type FetchOptions struct {
 	// with the same name has another id. With 0, the client uses the id that the topic had when the
 	// client last returned an offset of this partition.
 	Topic uint64
-	// MaxBytes bounds the answer (default 8 MiB). The first batch is returned even if it is larger.
+	// MaxBytes bounds the answer, as sent and decompressed (default 8 MiB). A record or header counts
+	// as at least 32 bytes. The first batch is returned even if it is larger.
 	MaxBytes int32
 	// MinBytes is how many bytes of records the node waits for (default 1).
 	MinBytes int32

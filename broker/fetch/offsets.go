@@ -109,9 +109,15 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame) {
 		if err == nil && info.MaxTimestamp < s.time {
 			continue
 		}
-		var records []batch.Record
+		var found *api.ListOffsetsResponse
 		if err == nil {
-			records, err = batch.Records(data, s.partition.reader.Codecs)
+			err = batch.Visit(data, s.partition.reader.Codecs, func(offset api.Offset, r batch.Record) {
+				if offset += frame.Base - info.BaseOffset; found == nil && offset >= at && r.Timestamp >= s.time {
+					found = &api.ListOffsetsResponse{
+						Offset: int64(offset), Found: true, Time: int64(r.Timestamp), LogStart: int64(s.partition.State().LogStart()),
+					}
+				}
+			})
 		}
 		if err != nil {
 			// The frame is undamaged, and a leader checked the batch before it was appended. So the
@@ -119,14 +125,9 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame) {
 			s.finish(nil, api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", frame.Base, err))
 			return
 		}
-		for j, r := range records {
-			offset := frame.Base + api.Offset(j)
-			if offset >= at && r.Timestamp >= s.time {
-				s.finish(&api.ListOffsetsResponse{
-					Offset: int64(offset), Found: true, Time: int64(r.Timestamp), LogStart: int64(s.partition.State().LogStart()),
-				}, nil)
-				return
-			}
+		if found != nil {
+			s.finish(found, nil)
+			return
 		}
 	}
 	s.searchFrom(next)

@@ -156,36 +156,35 @@ func (a *assignment) fetchBytes() int {
 	return min(int(a.options.FetchBytes), max(minFetchBytes, a.options.BufferedBytes/2/max(1, len(a.partitions))))
 }
 
-// take returns up to max records for a poll, spread evenly over the partitions that have any. Each
+// take returns up to limit records for a poll, spread evenly over the partitions that have any. Each
 // call starts with another partition.
-func (a *assignment) take(max int) []ConsumedRecord {
+//
+// The batches that the poll decompresses, and those that earlier polls have left open, may take half
+// as much again as the buffer. Beyond that, partitions wait for their turn.
+func (a *assignment) take(limit int) []ConsumedRecord {
+	result := pollResult{spareBytes: max(1, a.options.BufferedBytes/2)}
 	ready, buffered := 0, 0
 	for _, o := range a.partitions {
 		if o.hasRecords() {
 			ready++
-			buffered += len(o.records)
+			buffered += int(min(max(0, o.fetchFrom-o.delivered), maxPollParts))
+			result.spareBytes -= o.fetched.current.Decompressed()
 		}
 	}
 	if ready == 0 {
 		return nil
 	}
-	records := make([]ConsumedRecord, 0, min(max, buffered))
-	quota := 1 + (max-1)/ready
-	first := a.next
-	for len(records) < max && ready > 0 {
-		ready = 0
-		for i := range a.partitions {
-			at := (first + i) % len(a.partitions)
-			o := a.partitions[at]
-			if !o.hasRecords() || len(records) >= max {
-				continue
-			}
-			records = o.take(records, min(quota, max-len(records)))
-			a.next = at + 1
-			if o.hasRecords() {
-				ready++
-			}
+	limit = min(limit, maxPollParts)
+	result.records = make([]ConsumedRecord, 0, min(limit, buffered))
+	quota := 1 + (limit-1)/ready
+	for at, idle := a.next, 0; len(result.records) < limit && idle < len(a.partitions); at++ {
+		at %= len(a.partitions)
+		if o := a.partitions[at]; o.canGive(&result) {
+			o.give(&result, min(quota, limit-len(result.records)))
+			a.next, idle = at+1, 0
+		} else {
+			idle++
 		}
 	}
-	return records
+	return result.records
 }

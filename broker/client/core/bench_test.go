@@ -13,13 +13,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// instant is a network that answers produces and fetches without reading or copying records. So a
-// benchmark measures only the core.
+// instant is a network that answers produces and fetches without reading records. So a benchmark
+// measures only the core, and one copy of what is fetched.
 type instant struct {
 	world    *coretest.World
 	client   *core.Client
 	requests []*api.Request
-	// fetched is the answer to every fetch.
+	// fetched is the one batch in the answer to every fetch, at whichever offset.
 	fetched []byte
 	// The network calls produced just before it answers a produce request.
 	produced func(*api.ProduceRequest)
@@ -53,7 +53,9 @@ func (n *instant) answer(q *api.Request) *api.Response {
 		n.produced(q.GetProduce())
 		return api.NewResponse(&api.ProduceResponse{})
 	case q.GetFetch() != nil:
-		return api.NewResponse(&api.FetchResponse{Batches: n.fetched})
+		fetched := slices.Clone(n.fetched)
+		batch.SetBaseOffset(fetched, api.Offset(q.GetFetch().Offset))
+		return api.NewResponse(&api.FetchResponse{Batches: fetched})
 	}
 	return n.world.Answer(1, q)
 }
@@ -92,5 +94,20 @@ func BenchmarkFetch(b *testing.B) {
 		if n.settle(); len(result.Records) != 1000 {
 			b.Fatal(len(result.Records), result.Err)
 		}
+	}
+}
+
+// BenchmarkRead measures the cost per record of polls, for records of several sizes.
+func BenchmarkRead(b *testing.B) {
+	for _, size := range []int{10, 100, 1024} {
+		b.Run(fmt.Sprint("bytes-", size), func(b *testing.B) {
+			n := newInstant()
+			n.fetched, _ = batch.Encode(slices.Repeat([]batch.Record{{Value: make([]byte, size)}}, 900_000/(size+10)), batch.NoProducer, batch.Plain{})
+			r := n.client.Read(core.ReadRequest{Topic: "t"})
+			b.ReportAllocs()
+			for read := 0; read < b.N; n.settle() {
+				r.Poll(0, env.Second, func(result core.ReadResult) { read += len(result.Records) })
+			}
+		})
 	}
 }

@@ -69,6 +69,8 @@ type partition struct {
 	avoidUntil env.Time
 	// nextReplica selects the replica to ask while the leader is unknown.
 	nextReplica int
+	// expansion is the unpacked size of what the last Fetch brought, in percent of its size as sent.
+	expansion int64
 }
 
 func newCluster(bootstrap []env.Endpoint, random *prng.Stream) *cluster {

@@ -59,8 +59,9 @@ type ConsumerOptions struct {
 	FetchBytes int32
 	// FetchWait is how long the leader may wait for records before it answers (default 500 ms).
 	FetchWait env.Time
-	// BufferedBytes limits the fetched records that are not yet handed out (default 32 MiB). Each
-	// partition may exceed the limit by one batch.
+	// BufferedBytes limits the fetched batches that are not yet handed out (default 32 MiB). Each
+	// partition may exceed the limit by one batch as sent. A batch is decompressed only when a poll
+	// takes its records; such batches take at most half as much again, and one batch.
 	BufferedBytes int
 	// Refresh is the interval at which Pattern is matched against the topics (default 30 s).
 	Refresh env.Time
@@ -99,9 +100,6 @@ const (
 	// closeTimeout limits the last commit of a closing consumer, and its request to leave the
 	// group.
 	closeTimeout = 5 * env.Second
-	// recordOverhead estimates the bytes of memory that a buffered record or header takes beyond
-	// its key and value.
-	recordOverhead = 64
 	// defaultPollRecords is the limit for a poll whose max is not positive.
 	defaultPollRecords = 500
 )

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -20,7 +21,8 @@ type FetchOptions struct {
 	// name passed to Fetch. If the topic with this id was deleted and created again,
 	// Result.Successor is the new id.
 	Topic api.TopicID
-	// MaxBytes limits the answer; 0 means the node's own limit.
+	// MaxBytes limits the answer, both as sent and unpacked (see unpackedBytes); 0 means 8 MiB. The
+	// first batch is returned even if it is larger.
 	MaxBytes int32
 	// MinBytes is how many bytes of records the node waits for; 0 means 1. MaxWait limits this
 	// wait. The wait also ends early enough for the answer to arrive before Timeout.
@@ -30,42 +32,87 @@ type FetchOptions struct {
 	Timeout env.Time
 }
 
+const (
+	// defaultFetchBytes is also the most that a node sends in one answer.
+	defaultFetchBytes = 8 << 20
+	// minUnpackedBytes is the least that a record or a header counts for. A Record takes 88 bytes
+	// besides its contents, so the result of a Fetch takes less than four times its MaxBytes. A
+	// higher number would cut the answers with ordinary records short.
+	minUnpackedBytes = 32
+)
+
 // Fetch reads records from an offset on. An empty result without an error means that the partition
 // had no record there at some moment during the operation.
 func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
+	limit := int64(cmp.Or(options.MaxBytes, defaultFetchBytes))
+	if known := c.cluster.topics[topic].partition(p); known != nil && known.expansion > 100 && limit > 0 {
+		// Batches beyond the limit would cross the network only to be dropped.
+		options.MaxBytes = int32(min(limit, max(1, limit*100/known.expansion, int64(options.MinBytes))))
+	}
+	c.fetchBatches(topic, p, from, options, func(r Result) {
+		records, expansion, err := unpack(r.Response.GetFetch().GetBatches(), c.config.Codecs, from, limit)
+		if r.Records = records; err != nil {
+			r.Err, r.Response = unreadableBatch(from), nil
+		}
+		if known := c.cluster.topics[topic].partition(p); known != nil && len(records) > 0 {
+			known.expansion = expansion
+		}
+		done(r)
+	})
+}
+
+// fetchBatches is Fetch without Result.Records: the batches stay in the response.
+func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
 		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes,
 	}
-	o := &operation{
+	c.start(&operation{
 		request: api.NewRequest(request),
 		effect:  readOnly, target: targetPartition, topicRef: request.Topic, partition: p,
-		maxWait: maxTime(options.MaxWait), incarnation: options.Topic,
-	}
-	o.done = func(r Result) { done(c.decodeFetch(r, from)) }
-	c.start(o, options.Timeout)
+		maxWait: maxTime(options.MaxWait), incarnation: options.Topic, done: done,
+	}, options.Timeout)
 }
 
-// decodeFetch decodes the records of a fetch answer. Their keys and values alias the answer.
-func (c *Client) decodeFetch(r Result, from api.Offset) Result {
-	rest := r.Response.GetFetch().GetBatches()
-	r.Records = slices.Grow(r.Records, batch.EstimateCount(rest))
-	keep := func(offset api.Offset, record batch.Record) {
-		if offset >= from {
-			r.Records = append(r.Records, Record{offset, record})
+// unpack decodes the records from an offset on: those of the first batch, and of as many further
+// batches as fit into limit unpacked. expansion is the unpacked size in percent of the size as sent.
+func unpack(batches []byte, codecs batch.Codecs, from api.Offset, limit int64) (records []Record, expansion int64, err error) {
+	if len(batches) == 0 {
+		return nil, 0, nil
+	}
+	records = make([]Record, 0, min(int64(batch.EstimateCount(batches)), max(0, limit)/minUnpackedBytes))
+	var sent, unpacked int64
+	for len(batches) > 0 && (unpacked < limit || len(records) == 0) {
+		var first []byte
+		if first, batches, err = batch.Next(batches); err != nil {
+			return nil, 0, err
+		}
+		kept := len(records)
+		if err = batch.Visit(first, codecs, func(offset api.Offset, r batch.Record) {
+			unpacked += unpackedBytes(&r)
+			if offset >= from {
+				records = append(records, Record{offset, r})
+			}
+		}); err != nil {
+			return nil, 0, err
+		}
+		sent += int64(len(first))
+		if unpacked > limit && kept > 0 {
+			records = slices.Delete(records, kept, len(records))
 		}
 	}
-	for len(rest) > 0 {
-		first, after, err := batch.Next(rest)
-		if err == nil {
-			err = batch.Visit(first, c.config.Codecs, keep)
-		}
-		if err != nil {
-			r.Err = api.Errorf(api.Code_CORRUPT_BATCH, "fetching from offset %d brought a batch that cannot be read; fetch again, and check the node's disk", from)
-			r.Response, r.Records = nil, nil
-			break
-		}
-		rest = after
+	return records, 100 * unpacked / max(1, sent), nil
+}
+
+// unpackedBytes is what a record counts for in the limit of a Fetch.
+func unpackedBytes(r *batch.Record) int64 {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
 	}
-	return r
+	return int64(max(n, minUnpackedBytes*(1+len(r.Headers))))
+}
+
+func unreadableBatch(from api.Offset) *api.Error {
+	return api.Errorf(api.Code_CORRUPT_BATCH, "fetching from offset %d brought a batch that cannot be read; fetch again, and check the node's disk", from)
 }

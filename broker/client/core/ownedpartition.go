@@ -1,8 +1,6 @@
 package core
 
 import (
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -44,9 +42,8 @@ type ownedPartition struct {
 	processed, delivered, fetchFrom api.Offset
 	// committed is the offset that the coordinator has stored, -1 if there is none.
 	committed api.Offset
-	// records buffers the fetched records that no poll has returned yet. bytes is their total size.
-	records []Record
-	bytes   int
+	// fetched has the records from delivered up to fetchFrom.
+	fetched fetchBuffer
 
 	// isBounded: only records below end are read.
 	isBounded bool
@@ -107,7 +104,7 @@ func (p *ownedPartition) revoke(by env.Time) {
 
 // dropRecords discards the fetched records that the application has not received yet.
 func (p *ownedPartition) dropRecords() {
-	p.records, p.bytes = nil, 0
+	p.fetched = fetchBuffer{}
 	p.fetchFrom = p.delivered
 	if p.start == startChosen {
 		p.start = startReset // fetchFrom held the start offset, so it must be chosen again
@@ -118,27 +115,46 @@ func (p *ownedPartition) dropRecords() {
 // records below it.
 func (p *ownedPartition) isFinished() bool { return p.isBounded && p.delivered >= p.end }
 
-func (p *ownedPartition) hasRecords() bool { return !p.revoked && len(p.records) > 0 }
+func (p *ownedPartition) hasRecords() bool { return !p.revoked && !p.fetched.isEmpty() }
 
-// take removes up to n records from the buffer, marks them as delivered to the application, and
-// appends them to the given slice.
-func (p *ownedPartition) take(records []ConsumedRecord, n int) []ConsumedRecord {
-	n = min(n, len(p.records))
-	for _, r := range p.records[:n] {
-		records = append(records, ConsumedRecord{p.key, r, p.epoch})
-		p.delivered = r.Offset + 1
-		p.bytes -= recordBytes(r)
-	}
-	p.records = p.records[n:]
-	return records
+// canGive reports whether the partition has records for which a poll has memory left.
+func (p *ownedPartition) canGive(to *pollResult) bool {
+	return p.hasRecords() && to.parts < maxPollParts && (p.fetched.current.More() || to.spareBytes > 0)
 }
 
-func recordBytes(r Record) int {
-	n := recordOverhead + len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += recordOverhead + len(h.Key) + len(h.Value)
+// give moves up to n records from the buffer to a poll, and marks them as delivered to the
+// application.
+func (p *ownedPartition) give(to *pollResult, n int) {
+	for want := len(to.records) + n; len(to.records) < want && p.canGive(to); {
+		if err := p.giveNext(to); err != nil {
+			p.dropRecords()
+			p.delayAfterError(unreadableBatch(p.delivered))
+		}
 	}
-	return n
+}
+
+// giveNext gives the next record of the buffer to a poll, unless the record is not wanted.
+func (p *ownedPartition) giveNext(to *pollResult) error {
+	if !p.fetched.current.More() {
+		if err := p.fetched.openNext(p.client.config.Codecs); err != nil {
+			return err
+		}
+		to.spareBytes -= p.fetched.current.Decompressed()
+	}
+	var r Record
+	if err := p.fetched.decode(&r); err != nil {
+		return err
+	}
+	// The first batch may begin below the position. Offsets must ascend even if an answer is damaged.
+	if r.Offset >= p.delivered && !(p.isBounded && r.Offset >= p.end) {
+		to.records = append(to.records, ConsumedRecord{p.key, r, p.epoch})
+		to.parts += 1 + len(r.Headers)
+		p.delivered = r.Offset + 1
+	}
+	if p.isFinished() {
+		p.dropRecords()
+	}
+	return nil
 }
 
 // pump sends the partition's next request: for its start offset, or for up to maxBytes of records.
@@ -148,9 +164,9 @@ func (p *ownedPartition) pump(now env.Time, maxBytes int) {
 		return
 	}
 	switch {
-	case p.start == startReset && len(p.records) == 0:
+	case p.start == startReset && p.fetched.isEmpty():
 		p.chooseStart()
-	case p.start == startCommitted && p.bytes <= maxBytes:
+	case p.start == startCommitted && p.fetched.bytes <= maxBytes:
 		p.fetch(now, maxBytes)
 	}
 }
@@ -258,8 +274,10 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	from := p.fetchFrom
 	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait}
 	p.request(func(done func(Result)) {
-		p.client.Fetch(p.key.Topic, p.key.Partition, from, options, done)
+		p.client.fetchBatches(p.key.Topic, p.key.Partition, from, options, done)
 	}, func(r Result) {
+		batches := r.Response.GetFetch().GetBatches()
+		end, err := endOf(batches)
 		switch {
 		case p.revoked || from != p.fetchFrom:
 			// The fetched records are no longer needed.
@@ -269,28 +287,15 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 			p.start, p.outOfRange = startReset, true
 		case r.Err != nil:
 			p.delayAfterError(r.Err)
-		case len(r.Records) == 0 && p.now() < now+p.options.FetchWait/2:
+		case err != nil:
+			p.delayAfterError(unreadableBatch(from))
+		case end > from:
+			p.failures, p.fetchFrom = 0, end
+			p.fetched.add(batches)
+		case p.now() < now+p.options.FetchWait/2:
 			p.backOff() // avoid a busy loop if the leader returns empty answers early
 		default:
 			p.failures = 0
-			p.addRecords(r.Records)
 		}
 	})
-}
-
-// addRecords buffers fetched records. It takes ownership of the slice: if nothing is buffered, the
-// slice is filtered in place and becomes the buffer.
-func (p *ownedPartition) addRecords(records []Record) {
-	if len(p.records) == 0 {
-		p.records = records[:0]
-	}
-	p.records = slices.Grow(p.records, len(records))
-	for _, r := range records {
-		// Offsets must ascend, even if an answer is damaged.
-		if r.Offset >= p.fetchFrom && !(p.isBounded && r.Offset >= p.end) {
-			p.records = append(p.records, r)
-			p.bytes += recordBytes(r)
-			p.fetchFrom = r.Offset + 1
-		}
-	}
 }

@@ -44,7 +44,7 @@ type ReadRequest struct {
 	// UntilEnd: the Reader stops after the last record that each partition has when the Reader
 	// begins.
 	UntilEnd bool
-	// BufferedBytes bounds the records that are fetched and not handed out (default 32 MiB).
+	// BufferedBytes is as in ConsumerOptions (default 32 MiB).
 	BufferedBytes int
 }
 
