@@ -49,12 +49,16 @@ func decodeLocation(file []byte) (latest location) {
 	return latest
 }
 
-// load reads the node's last address from the disk. If the configured address differs, load stores
-// the configured one with the next revision. It calls then() when it is done.
+// load reads the node's last address from the disk. If that is the configured address, the node may
+// act there; otherwise proveAddress decides later. load calls then() when it is done.
 func (a *announcer) load(then func()) {
 	a.files.Load(addressFile, 0, 2*addressSlot, func(data []byte, err error) {
 		last := decodeLocation(data)
-		a.fileExists = err == nil
+		a.stored, a.fileExists = last, err == nil
+		settle := func() {
+			a.settle()
+			then()
+		}
 		switch {
 		case err != nil && !errors.Is(err, env.ErrNotExist):
 			a.Fail(fmt.Errorf("read %s: %w", addressFile, err))
@@ -62,27 +66,26 @@ func (a *announcer) load(then func()) {
 			// The node has just joined, and may have moved since it sent the join request. Without
 			// metadata it cannot tell. So it stores its current address with revision 1, which
 			// overrides the address in the join request (revision 0).
-			a.store(1, then)
-		case last.at == "":
-			then()
+			a.store(1, settle)
 		case last.at != a.cfg.Address:
-			a.store(last.revision+1, then)
+			then()
 		default: // rewrite the address: the node may have crashed before syncing it
-			a.store(last.revision, then)
+			a.store(last.revision, settle)
 		}
 	})
 }
 
 // store writes the node's address and revision to the disk, and then calls the given function.
+// The node announces a new address only after that. Otherwise it could crash, forget the address,
+// and later announce another one with the same revision.
 func (a *announcer) store(revision uint64, then func()) {
-	a.storing = true
 	if !a.fileExists {
 		a.files.Create(addressFile, 2*addressSlot)
 		a.fileExists = true
 	}
 	a.files.WriteAt(addressFile, int64(revision%2)*addressSlot, location{at: a.cfg.Address, revision: revision}.encode())
 	bootstrap.Sync(a.files, addressFile, a.Fail, func() {
-		a.directory.revision, a.storing = revision, false
+		a.directory.revision = revision
 		then()
 	})
 }

@@ -16,17 +16,19 @@ import (
 // each other before there is a quorum.
 type announcer struct {
 	*self
+	accepts   func(env.Endpoint) bool // see World.Accepts
 	calls     *calls
 	directory *directory
 	files     *files.Files
 	meta      *metaGroup
 	outbox    *outbox
 	strangers *strangers
-	// storing: the address file is being written. The node announces a new address only when the
-	// file is written. Otherwise it could crash, forget the address, and later announce another
-	// address with the same revision (the version number of a node's address).
-	storing    bool
+	// stored is what the address file said when the node started.
+	stored     location
 	fileExists bool
+	// claiming: a claim is under way. whenProven, if not nil, is called when it succeeds.
+	claiming   bool
+	whenProven func()
 	// checkAt is the earliest tick at which announcer.ask may send its next request.
 	checkAt uint64
 }
@@ -41,7 +43,10 @@ const checkEvery = 10
 // It also asks at each disputed address, because a node there answers with its latest revision.
 func (a *announcer) watch() {
 	a.clock.callAfter(announcePause, a.watch)
-	if a.failed != nil || a.storing {
+	if a.meta.group.restoring && a.failed == nil { // the repair needs peers that know the address
+		a.proveAddress()
+	}
+	if a.failed != nil || !a.proven {
 		return
 	}
 	for _, at := range a.directory.disputedAddresses() {
@@ -49,7 +54,7 @@ func (a *announcer) watch() {
 	}
 	switch me := a.meta.state.Node(a.identity.Node); {
 	case me != nil && env.Endpoint(me.Address) != a.cfg.Address && me.Revision >= a.directory.revision:
-		a.store(me.Revision+1, a.announce)
+		a.noteOwnAddress(location{at: env.Endpoint(me.Address), revision: me.Revision})
 	case me == nil || !a.isRecorded(me, a.cfg.Address, a.directory.revision) || !a.directory.reachesMetaLeader():
 		a.announce()
 	}
@@ -74,6 +79,9 @@ func (a *announcer) announce() {
 // announceTo sends this node's address to another node. The other node answers with all addresses
 // that it knows. So two nodes can find each other through a third one.
 func (a *announcer) announceTo(to env.Endpoint) {
+	if !a.proven {
+		return
+	}
 	a.calls.send(to, a.request(), func(response *api.Response) {
 		if response.GetError().GetCode() == api.Code_UNKNOWN_NODE {
 			a.strangers.checkMembership(to)
@@ -135,11 +143,8 @@ func (a *announcer) targets() []env.Endpoint {
 	return slices.DeleteFunc(slices.Compact(list), func(at env.Endpoint) bool { return at == a.cfg.Address })
 }
 
-// noteAddress handles a node's address that another node has reported.
-//
-// The report may be about this node itself. If it names another address with the same or a later
-// revision, this node's disk is an old copy. Then this node announces its real address again, with
-// a higher revision.
+// noteAddress handles a node's address that another node has reported. The report may be about this
+// node itself.
 func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64) {
 	node := a.meta.state.Node(id)
 	switch {
@@ -149,9 +154,7 @@ func (a *announcer) noteAddress(id api.NodeID, at env.Endpoint, revision uint64)
 		}
 	case node == nil:
 	case id == a.identity.Node:
-		if at != a.cfg.Address && revision >= a.directory.revision && !a.storing {
-			a.store(revision+1, a.announce)
-		}
+		a.noteOwnAddress(location{at: at, revision: revision})
 	case revision > a.directory.locationOf(node).revision:
 		if a.directory.locationOf(node).at != at {
 			a.trace(trace.Event{Level: trace.Info, Name: "node has another address", Detail: string(at)})

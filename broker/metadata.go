@@ -21,6 +21,12 @@ func (h *handlers) describeNode(c caller) {
 	out := &api.DescribeNodeResponse{
 		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
 		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
+		Address: string(h.cfg.Address),
+	}
+	for _, id := range h.directory.seenNodes() {
+		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < silentTicks {
+			out.Heard = append(out.Heard, &api.NodeAddress{NodeId: uint64(id), Address: string(last.at)})
+		}
 	}
 	for _, g := range h.local.order {
 		if g.replica == nil {

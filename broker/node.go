@@ -76,7 +76,9 @@ func assemble(me *self, world World) *Node {
 	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
 	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
 	n.strangers = &strangers{self: me, calls: calls, directory: directory, local: local, meta: meta}
-	n.announcer = &announcer{self: me, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox, strangers: n.strangers}
+	n.announcer = &announcer{
+		self: me, accepts: world.accepts, calls: calls, directory: directory, files: n.disk, meta: meta, outbox: n.outbox, strangers: n.strangers,
+	}
 	n.reconciler = &reconciler{self: me, directory: directory, local: local, meta: meta, outbox: n.outbox, shutdown: n.shutdown, space: n.space}
 	n.observer = &observer{
 		self: me, directory: directory, local: local, meta: meta,

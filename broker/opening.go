@@ -77,9 +77,19 @@ func (n *Node) openData() {
 	})
 }
 
-// serve begins normal operation once all replicas are open. It also rebuilds metaGroup.tombstones,
-// the list of deleted raft groups that the journal still remembers.
+// serve is called once all replicas are open. A node at a new address first has to prove it.
 func (n *Node) serve() {
+	if n.proven {
+		n.beginServing()
+		return
+	}
+	n.announcer.whenProven = n.beginServing
+	n.announcer.proveAddress()
+}
+
+// beginServing begins normal operation. It also rebuilds metaGroup.tombstones, the list of deleted
+// raft groups that the journal still remembers.
+func (n *Node) beginServing() {
 	n.serving = true
 	for _, id := range n.journal.Groups() {
 		if n.journal.Image(id).Replica == 0 && n.directory.isDeleted(id) {

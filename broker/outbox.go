@@ -51,7 +51,7 @@ func (o *outbox) sendAll() {
 }
 
 func (o *outbox) send(out *outgoingBatch) {
-	if address, ok := o.directory.addressOf(out.to); ok {
+	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
 		o.network.Send(address, &api.Message{Body: &api.Message_Peer{Peer: &out.batch}})
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // receivePeer handles a batch of messages from another node. The batch may be meant for another
-// cluster, or for a node that had this address before. Then it is dropped.
+// cluster, or for a node that had this address before. It may also come from a process that is not
+// known to be its sender (see claim). Then it is dropped.
 func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 	if n.identity.Cluster == "" || n.failed != nil {
 		return
@@ -25,6 +26,10 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	sender := api.NodeID(in.GetFrom())
+	if n.announcer.isDisplaced(sender, from) {
+		n.announcer.ask(from)
+		return
+	}
 	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
 	n.space.heard(sender, in.GetLowSpace())
 	n.announcer.checkSender(sender, from)

@@ -14,6 +14,9 @@ type self struct {
 	// identity and journal are set once the node has found out which node of which cluster it is.
 	identity bootstrap.Identity
 	journal  *journal.Journal
+	// proven: the node may act at its configured address (see claim). Until then it sends no raft
+	// message, and does not announce the address.
+	proven bool
 	// serving: the node belongs to a cluster, and its replicas are open.
 	serving bool
 	// failed is the reason why the node cannot continue. It is nil while the node can continue.

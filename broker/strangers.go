@@ -50,7 +50,7 @@ func (x *strangers) checkRequest(q *api.Request) *api.Error {
 		return api.Errorf(api.Code_WRONG_CLUSTER, "node %d at %s is of cluster %s, and not of %s", x.identity.Node, x.cfg.Address, mine, theirs)
 	case x.aside != "":
 		return api.Errorf(api.Code_NOT_READY, "the node at %s founded cluster %s, which is empty, at an address where cluster %s has a node; ask another, and see the node's log", x.cfg.Address, mine, x.aside)
-	case x.serving && x.meta.hasState(), tells && mine != "":
+	case x.serving && x.meta.hasState(), (tells || q.GetDescribeNode().GetEvenIfRecovering()) && mine != "":
 		return nil
 	case joins && mine != "": // NOT_READY would let the joiner think that no cluster exists yet
 		return api.Errorf(api.Code_META_UNAVAILABLE, "the node is of cluster %s, and is still recovering; retry after a pause", mine)

@@ -19,8 +19,9 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// exitRemoved is the exit code of a node that was removed from its cluster. Service managers can be
-// told not to restart a node that exits with this code. It is EX_CONFIG of sysexits.h.
+// exitRemoved is the exit code of a node that was removed from its cluster, or has lost its place to
+// a copy of its folder. Service managers can be told not to restart a node that exits with this
+// code. It is EX_CONFIG of sysexits.h.
 const exitRemoved = 78
 
 // minMemoryBytes is the smallest allowed --memory-bytes. A node keeps log entries in memory until
@@ -70,7 +71,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			}
 			cli.OutliveReaders()
 			paceCollector(cmd.Context(), f.memoryBytes/2)
-			if err = serve(cmd.Context(), cfg, f.monitor); errors.Is(err, broker.ErrRemoved) {
+			if err = serve(cmd.Context(), cfg, f.monitor); errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy) {
 				return cli.Exit(exitRemoved, err)
 			}
 			return err

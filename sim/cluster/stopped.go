@@ -47,7 +47,7 @@ func (n *Node) handleStop(err error) {
 	case errors.Is(err, broker.ErrRemoved) && n.run.Oracle.Meta().Node(n.id) == nil:
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
-	case n.JournalDamaged && errors.Is(err, journal.ErrDamaged):
+	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()
 		n.Replace()
