@@ -143,6 +143,7 @@ func Start(cfg Config) (*Server, error) {
 	}
 	go func() { s.failOn(s.network.Serve(listener)) }()
 	if err := s.checkAddress(cfg); err != nil {
+		s.log.Error("node failed", "detail", err)
 		s.Kill()
 		return nil, err
 	}
