@@ -128,16 +128,16 @@ func (f *Folder) Remove(name string) error {
 // List lists a folder; see FS. It leaves out names that no Disk can have made, such as the lock
 // file and the file system's lost+found.
 func (f *Folder) List(folder string) ([]env.FileInfo, error) {
+	names, err := f.namesIn(folder)
+	if err != nil {
+		return nil, err
+	}
 	// A name is looked up in the open folder, which is much cheaper than following its whole path.
 	dir, err := f.root.OpenRoot(rootName(folder))
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
-	names, err := namesIn(dir)
-	if err != nil {
-		return nil, err
-	}
 	entries := make([]env.FileInfo, 0, len(names))
 	for _, name := range names {
 		if env.CheckFile(folder+name) != nil {
@@ -158,8 +158,8 @@ func (f *Folder) List(folder string) ([]env.FileInfo, error) {
 
 // namesIn returns the names in a folder. It does not use Readdir, because some versions of Go look
 // each name up by a path that starts in the working directory, and skip what they do not find.
-func namesIn(dir *os.Root) ([]string, error) {
-	d, err := dir.Open(".")
+func (f *Folder) namesIn(folder string) ([]string, error) {
+	d, err := f.open(rootName(folder), os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -68,6 +69,9 @@ func TestListLeavesOutForeignFiles(t *testing.T) {
 	slices.SortFunc(entries, func(a, b env.FileInfo) int { return strings.Compare(a.Name, b.Name) })
 	if want := []env.FileInfo{{Name: "folder/"}, {Name: "kept", Size: 3}}; err != nil || !slices.Equal(entries, want) {
 		t.Fatalf("listed %v, %v", entries, err)
+	}
+	if _, err := f.List("kept/"); !errors.Is(err, syscall.ENOTDIR) {
+		t.Errorf("listed a file: %v", err)
 	}
 }
 
