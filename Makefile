@@ -25,8 +25,8 @@ test:
 dev: build
 	bin/reprise dev
 
-# Today's nodes, clients and data beside those of the first release, which git must have; and the pages of
-# runs in Chromium, if there is one.
+# Today's nodes, clients and data beside those of the first and the previous release, which git must have; and
+# the pages of runs in Chromium, if there is one.
 e2e:
 	cd cmd/e2e && $(TEST) -count=1 ./...
 

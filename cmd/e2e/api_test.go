@@ -14,32 +14,33 @@ import (
 
 const module = "github.com/reprise-mq/reprise"
 
-// Applications import these packages. If their API uses types of another package,
-// TestProgramsCompile checks that package, too.
-var published = []string{module + "/broker/client", module + "/broker/embed"}
+// A program written for an earlier release compiles with the current one: every exported name exists
+// with a compatible type. If the API of a published package uses types of another package, the test
+// checks that package, too.
+func TestProgramsCompile(t *testing.T) { withEachEarlier(t, programsCompile) }
 
-// A program written for the first release compiles with the current one: every exported name exists
-// with a compatible type.
-func TestProgramsCompile(t *testing.T) {
-	first, today := releases(t)
-	names := slices.Clone(published)
-	for _, p := range typesOf(t, first.source, published...) {
+func programsCompile(t *testing.T, old *release) {
+	var names []string
+	for _, path := range old.published {
+		names = append(names, module+"/"+path)
+	}
+	for _, p := range typesOf(t, old.source, names...) {
 		names = append(names, packagesInAPI(p)...)
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
 	t.Logf("published: %s", strings.Join(names, " "))
-	if len(names) <= len(published) {
+	if len(names) <= len(old.published) {
 		t.Error("no signature names another package")
 	}
-	before, now := typesOf(t, first.source, names...), typesOf(t, today.source, names...)
+	before, now := typesOf(t, old.source, names...), typesOf(t, today.source, names...)
 	for _, name := range names {
 		if now[name] == nil {
 			t.Errorf("package %s is gone", name)
 			continue
 		}
 		for _, change := range apidiff.Changes(before[name], now[name]).Changes {
-			if !change.Compatible && !isMove(change.Message) {
+			if !change.Compatible && !isMove(change.Message) && !isNewLevel(change.Message) {
 				t.Errorf("%s: %s", name, change.Message)
 			}
 		}
@@ -55,6 +56,11 @@ func isMove(message string) bool {
 	_, change, _ := strings.Cut(message, ": changed from ")
 	before, now, changed := strings.Cut(change, " to ")
 	return changed && moved.Replace(before) == now
+}
+
+// isNewLevel reports whether an apidiff message says only that the release knows a higher level.
+func isNewLevel(message string) bool {
+	return strings.HasPrefix(message, "HighestLevel: value changed")
 }
 
 // typesOf loads the types of some packages from the project's source code in a folder.

@@ -8,14 +8,15 @@ import (
 	"testing"
 )
 
-// Scripts for the first release's command line work with the current one: every command, flag and
+// Scripts for an earlier release's command line work with the current one: every command, flag and
 // environment variable in its help still exists, with the same default. (TestStoredData compares
 // the JSON output.)
-func TestScriptsWork(t *testing.T) {
-	first, today := releases(t)
-	before, now := commands(t, first, nil), commands(t, today, nil)
+func TestScriptsWork(t *testing.T) { withEachEarlier(t, scriptsWork) }
+
+func scriptsWork(t *testing.T, old *release) {
+	before, now := commands(t, old, nil), commands(t, today, nil)
 	if len(before) < 20 {
-		t.Errorf("the first release has %d commands", len(before))
+		t.Errorf("the %s release has %d commands", old, len(before))
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		there, ok := now[name]

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/reprise-mq/reprise/broker/api"
 )
 
 // largeLines produces and checks records that are large enough to be written directly.
@@ -43,7 +41,7 @@ func (l *largeLines) check(r *release) {
 // After the level rises, large records are written directly to segments. The first release then
 // refuses the journal, says why, and changes no segment.
 func TestDirectWrites(t *testing.T) {
-	first, today := releases(t)
+	need(t, first, today)
 	c := newCluster(t, first, setup{})
 	c.run(first, "topic", "create", "large")
 	lines, n := &largeLines{c: c}, c.nodes[0]
@@ -54,9 +52,10 @@ func TestDirectWrites(t *testing.T) {
 	for _, other := range c.nodes[1:] {
 		c.replace(other, today, syscall.SIGTERM)
 	}
-	c.await("the highest level, and a converted journal", func() error {
+	c.awaitLevel(today.level)
+	c.await("a converted journal", func() error {
 		lines.produce(first)
-		if _, err := os.Stat(filepath.Join(n.data, "journal", "00")); c.level() < uint64(api.HighestLevel) || err == nil {
+		if _, err := os.Stat(filepath.Join(n.data, "journal", "00")); err == nil {
 			return errors.New("the journal still has its first file")
 		}
 		return nil

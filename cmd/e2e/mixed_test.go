@@ -13,14 +13,15 @@ import (
 // releases. That node repairs a lost segment. Later it falls behind the log start, and copies the
 // log. The cluster has enough partitions for nodes of the current release to make idle ones
 // quiescent.
-func TestRepairAndCopyBetweenReleases(t *testing.T) {
-	first, today := releases(t)
-	for _, pair := range [][2]*release{{first, today}, {today, first}} {
+func TestRepairAndCopyBetweenReleases(t *testing.T) { withEachEarlier(t, repairAndCopy) }
+
+func repairAndCopy(t *testing.T, old *release) {
+	for _, pair := range [][2]*release{{old, today}, {today, old}} {
 		one, others := pair[0], pair[1]
 		t.Run(fmt.Sprintf("%s from %s", one, others), func(t *testing.T) {
-			c := newCluster(t, first, setup{founder: []string{"--segment-bytes", "65536"}})
-			c.run(first, "topic", "create", "lines")
-			c.run(first, "topic", "create", "idle", "--partitions", "70")
+			c := newCluster(t, old, setup{founder: []string{"--segment-bytes", "65536"}})
+			c.run(old, "topic", "create", "lines")
+			c.run(old, "topic", "create", "idle", "--partitions", "70")
 			for i, r := range []*release{one, others, others} {
 				c.replace(c.nodes[i], r, syscall.SIGTERM)
 			}

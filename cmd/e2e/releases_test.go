@@ -9,21 +9,32 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
-)
 
-// firstRelease is the commit of the oldest release whose data, nodes, clients and programs must
-// work with the current one.
-const firstRelease = "2690cae"
+	"github.com/reprise-mq/reprise/broker/api"
+)
 
 // root is the project's folder.
 const root = "../.."
 
-// release is a built version of the product.
+// release is a version of the product.
 type release struct {
 	name string
+	// commit is "" for the working tree.
+	commit string
+	// level is the highest cluster level that the release knows.
+	level api.Level
+	// published lists the release's packages that applications import.
+	published []string
+	// refusal matches the error with which the release refuses data of a higher level.
+	refusal *regexp.Regexp
+
+	// built guards the build, which sets the fields below.
+	built sync.Once
+	err   error
 	// source is the folder with the release's source code.
 	source string
 	// reprise and worker are paths of binaries: the release's reprise command, and the test program
@@ -33,24 +44,24 @@ type release struct {
 
 func (r *release) String() string { return r.name }
 
+// The data, nodes, clients and programs of the first and the previous release must work with
+// today's.
 var (
-	// buildFolder holds the binaries; TestMain removes it.
-	buildFolder string
-	buildToday  = sync.OnceValues(func() (*release, error) {
-		return build("today", root, ".")
-	})
-	buildFirst = sync.OnceValues(func() (*release, error) {
-		source := filepath.Join(buildFolder, "source")
-		if err := extract(firstRelease, source); err != nil {
-			return nil, err
-		}
-		// Copy the worker into the old module, so that it is built with the old client.
-		if err := os.CopyFS(filepath.Join(source, "cmd", "worker"), os.DirFS("worker")); err != nil {
-			return nil, err
-		}
-		return build("first", source, filepath.Join(source, "cmd"))
-	})
+	first = &release{
+		name: "first", commit: "2690cae", level: 0,
+		published: []string{"broker/client", "broker/embed"},
+		refusal:   regexp.MustCompile(`malformed (meta|partition|group) state`),
+	}
+	previous = &release{
+		name: "previous", commit: "ccabe9b3", level: 2,
+		published: []string{"broker/client", "broker/embed", "sim", "sim/plan", "checker", "histories"},
+		refusal:   regexp.MustCompile(`written by a newer release`),
+	}
+	today = &release{name: "current", level: api.HighestLevel}
 )
+
+// buildFolder holds the binaries; TestMain removes it.
+var buildFolder string
 
 func TestMain(m *testing.M) {
 	var err error
@@ -63,36 +74,54 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// releases returns the first release and the current one.
-func releases(t *testing.T) (first, today *release) {
-	t.Helper()
-	first, err := buildFirst()
-	if err != nil {
-		t.Fatal(err)
+// withEachEarlier runs a test once for each earlier release. The runs are parallel, because they
+// mostly wait.
+func withEachEarlier(t *testing.T, test func(t *testing.T, old *release)) {
+	for _, old := range []*release{first, previous} {
+		t.Run(old.name, func(t *testing.T) {
+			t.Parallel()
+			need(t, old, today)
+			test(t, old)
+		})
 	}
-	today, err = buildToday()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return first, today
 }
 
-// build compiles a release's two binaries: ./cmd/reprise in the folder given as source, and
-// ./worker in the folder given as workers.
-func build(name, source, workers string) (*release, error) {
-	r := &release{name: name, source: source}
-	for _, b := range []struct {
-		path            *string
-		folder, command string
-	}{{&r.reprise, source, "./cmd/reprise"}, {&r.worker, workers, "./worker"}} {
-		*b.path = filepath.Join(buildFolder, name+"-"+filepath.Base(b.command))
-		command := exec.Command("go", "build", "-o", *b.path, b.command)
-		command.Dir = b.folder
-		if out, err := command.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build %s of the %s release: %w\n%s", b.command, name, err, out)
+// need builds those of the releases that are not built yet.
+func need(t *testing.T, releases ...*release) {
+	t.Helper()
+	for _, r := range releases {
+		if r.built.Do(func() { r.err = r.build() }); r.err != nil {
+			t.Fatalf("build the %s release: %v", r, r.err)
 		}
 	}
-	return r, nil
+}
+
+// build compiles the release's two binaries.
+func (r *release) build() error {
+	r.source = root
+	workers := "."
+	if r.commit != "" {
+		r.source = filepath.Join(buildFolder, r.name)
+		workers = filepath.Join(r.source, "cmd")
+		if err := extract(r.commit, r.source); err != nil {
+			return err
+		}
+		// Copy the worker into the old module, so that it is built with the old client.
+		if err := os.CopyFS(filepath.Join(workers, "worker"), os.DirFS("worker")); err != nil {
+			return err
+		}
+	}
+	r.reprise, r.worker = filepath.Join(buildFolder, r.name+"-reprise"), filepath.Join(buildFolder, r.name+"-worker")
+	return errors.Join(compile(r.source, "./cmd/reprise", r.reprise), compile(workers, "./worker", r.worker))
+}
+
+func compile(folder, program, binary string) error {
+	command := exec.Command("go", "build", "-o", binary, program)
+	command.Dir = folder
+	if out, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", program, err, out)
+	}
+	return nil
 }
 
 // extract writes the project's files to a folder, as they were at a commit.

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,18 +11,19 @@ import (
 	"testing"
 )
 
-// All nodes of a cluster are upgraded at once, so the current release opens the data that the first
+// All nodes of a cluster are upgraded at once, so the current release opens the data that an earlier
 // release stored. Two nodes are stopped by SIGKILL and one by SIGTERM, while clients keep running.
 // Topics, records, consumer groups, users, ACLs and producers must all survive.
-func TestStoredData(t *testing.T) {
-	first, today := releases(t)
-	c := newCluster(t, first, passwordSetup(t))
-	fill(c, first)
-	c.run(first, "topic", "create", "load", "--partitions", "2")
+func TestStoredData(t *testing.T) { withEachEarlier(t, storedData) }
+
+func storedData(t *testing.T, old *release) {
+	c := newCluster(t, old, passwordSetup(t))
+	fill(c, old)
+	c.run(old, "topic", "create", "load", "--partitions", "2")
 	l := newLoad(c, "load", 2)
-	l.begin(first)
+	l.begin(old)
 	l.goesOn()
-	before := look(c, first)
+	before := look(c, old)
 	for i, n := range c.nodes {
 		how := []syscall.Signal{syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM}[i]
 		n.process.end(how)
@@ -35,12 +35,7 @@ func TestStoredData(t *testing.T) {
 	for _, n := range c.nodes {
 		c.awaitCaughtUp(n)
 	}
-	c.await("a higher level", func() error {
-		if c.level() == 0 {
-			return errors.New("it is 0")
-		}
-		return nil
-	})
+	c.awaitLevel(today.level)
 	after := look(c, today)
 	for name, was := range before {
 		if err := compareOldFields(was, after[name]); err != nil {

@@ -1,101 +1,107 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Three nodes of the first release are upgraded one by one, downgraded, and upgraded again. Some
+// Three nodes of an earlier release are upgraded one by one, downgraded, and upgraded again. Some
 // are stopped by SIGTERM, others by kill -9. Clients of both releases run throughout. In the end
 // the cluster's feature level rises, which allows new kinds of log entries. No record is lost,
 // duplicated or out of order, and every replica has the same bytes.
-func TestRollingUpgrade(t *testing.T) {
+func TestRollingUpgrade(t *testing.T) { withEachEarlier(t, rollingUpgrade) }
+
+func rollingUpgrade(t *testing.T, old *release) {
 	const topic, partitions = "orders", 3
-	first, today := releases(t)
-	c := newCluster(t, first, setup{founder: []string{"--segment-bytes", "65536"}})
-	c.run(first, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
-	c.run(first, "topic", "create", "lines")
+	c := newCluster(t, old, setup{founder: []string{"--segment-bytes", "65536"}})
+	c.run(old, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
+	c.run(old, "topic", "create", "lines")
 	l := newLoad(c, topic, partitions)
-	for _, r := range []*release{first, today, first, today} {
+	for _, r := range []*release{old, today, old, today} {
 		l.begin(r)
 	}
 	l.goesOn()
-	lines := &lineUsers{c: c, releases: []*release{first, today}}
+	lines := &lineUsers{c: c, releases: []*release{old, today}}
 	lines.use()
 	for i, step := range []struct {
 		node int
 		to   *release
 		how  syscall.Signal
 	}{
-		// As long as one node runs the first release, the cluster's level is not raised.
-		{1, today, syscall.SIGTERM}, {2, today, syscall.SIGKILL}, {1, first, syscall.SIGKILL},
-		{3, today, syscall.SIGTERM}, {2, first, syscall.SIGTERM}, {3, first, syscall.SIGKILL},
+		// As long as one node runs the old release, the cluster's level is not raised.
+		{1, today, syscall.SIGTERM}, {2, today, syscall.SIGKILL}, {1, old, syscall.SIGKILL},
+		{3, today, syscall.SIGTERM}, {2, old, syscall.SIGTERM}, {3, old, syscall.SIGKILL},
 		// The last three steps upgrade every node. Then the cluster level (the log format version)
 		// rises, which rules out a downgrade.
 		{3, today, syscall.SIGTERM}, {1, today, syscall.SIGKILL}, {2, today, syscall.SIGTERM},
 	} {
-		if level := c.level(); level != 0 {
+		if level := c.level(); level != old.level {
 			t.Errorf("before step %d the cluster's level is %d", i+1, level)
 		}
 		c.replace(c.nodes[step.node-1], step.to, step.how)
 		l.goesOn()
 		lines.use()
 	}
-	c.await("a higher level", func() error {
-		if level := c.level(); level == 0 {
-			return errors.New("it is 0")
-		}
-		return nil
-	})
+	c.awaitLevel(today.level)
 	l.goesOn()
 	lines.use()
-	c.refusesOld(first, today)
+	c.refusesOld(old)
 	l.goesOn()
 	l.stop()
 	c.sameBytes()
 }
 
-// malformed matches the error with which the first release refuses data in a newer format.
-var malformed = regexp.MustCompile(`malformed (meta|partition|group) state`)
-
 // level returns the highest cluster level that a node reports.
-func (c *cluster) level() (level uint64) {
+func (c *cluster) level() (level api.Level) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		d, err := c.describe(n)
 		if err != nil {
 			c.t.Error(err)
 		}
-		level = max(level, d.GetLevel())
+		level = max(level, api.Level(d.GetLevel()))
 	}
 	return level
 }
 
-// refusesOld checks that the first release no longer works once the cluster has switched to a newer
+// awaitLevel waits until every node reports a cluster level.
+func (c *cluster) awaitLevel(want api.Level) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		c.await(fmt.Sprintf("level %d on %v", want, n), func() error {
+			if d, err := c.describe(n); api.Level(d.GetLevel()) != want {
+				return fmt.Errorf("it is %d, %v", d.GetLevel(), err)
+			}
+			return nil
+		})
+	}
+}
+
+// refusesOld checks that an old release no longer works once the cluster has switched to a newer
 // log format. If it is started on the data of a member, it must fail, because it cannot read this
 // data. If it is started as a new node, the other nodes must reject it.
-func (c *cluster) refusesOld(first, today *release) {
+func (c *cluster) refusesOld(old *release) {
 	c.t.Helper()
 	member := c.nodes[2]
 	if code := member.process.end(syscall.SIGTERM); code != 0 {
 		c.t.Errorf("%v ends with exit code %d", member, code)
 	}
-	c.serve(member, first)
-	if code := member.process.wait(); code == 0 || !malformed.MatchString(member.process.lastLines(1)) {
-		c.t.Errorf("the first release on newer data ends with exit code %d and says\n%s", code, member.process.lastLines(5))
+	c.serve(member, old)
+	if code := member.process.wait(); code == 0 || !old.refusal.MatchString(member.process.lastLines(1)) {
+		c.t.Errorf("the old release on newer data ends with exit code %d and says\n%s", code, member.process.lastLines(5))
 	}
 	c.serve(member, today)
 	c.awaitCaughtUp(member)
 
 	folder := c.t.TempDir()
-	fresh := launch(c.t, filepath.Join(folder, "log"), first.reprise,
+	fresh := launch(c.t, filepath.Join(folder, "log"), old.reprise,
 		"serve", "--data", filepath.Join(folder, "data"), "--listen", freeAddress(c.t), "--join", c.nodes[0].address)
-	await(c.t, "the first release is told why it cannot join", func() error {
+	await(c.t, "the old release is told why it cannot join", func() error {
 		if said := fresh.printed(); !strings.Contains(said, "start a newer release") {
 			return fmt.Errorf("it says\n%s", said)
 		}
