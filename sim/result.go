@@ -157,6 +157,9 @@ func (r *run) options() checker.Options {
 		ProcessFaults: r.Plan.Families.Process, NetworkFaults: r.Plan.Families.Network,
 		LeaderChanges: r.Counts.Checked.Suffixes, LossyCrashes: r.Counts.LossyCrashes, Cuts: r.Counts.Cuts,
 	}
+	if r.Plan.Fragile() {
+		o.Thresholds.LeaderChanges = 0 // with one or two voters, no leader is elected while the old one is away
+	}
 	return o
 }
 

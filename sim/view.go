@@ -62,6 +62,9 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 // Delivered implements world.Watcher.
 func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 	w.Recording.Delivered(to, number)
+	if sender := w.cluster.At(from); sender != nil {
+		w.Oracle.Delivered(sender.Host.Name, to)
+	}
 	w.nemesis.Delivered(from, to, frame)
 	w.History.Delivered(from, to, frame)
 	w.noteFailure()

@@ -52,6 +52,9 @@ func topicConfigs(w *workloads.Config) []*api.TopicConfig {
 func (a *Admin) CreateTopic(done func()) {
 	w := &a.run.Plan.Workload
 	q := &api.CreateTopicRequest{Name: w.Topic, Partitions: int32(w.Partitions), Configs: topicConfigs(w)}
+	if a.run.Plan.Replicas > 0 {
+		q.ReplicationFactor = int32(a.run.Plan.ReplicationFactor())
+	}
 	a.Do(func(c *core.Client) {
 		c.CreateTopic(q, testbed.AdminTimeout, func(result core.Result) {
 			if result.Err == nil || result.Err.Code == api.Code_TOPIC_ALREADY_EXISTS {

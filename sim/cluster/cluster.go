@@ -44,7 +44,7 @@ func New(run *testbed.Run, admin Admin, observe func(*Node, trace.Event)) *Clust
 	return &Cluster{run: run, admin: admin, observe: observe, revisions: newAddressRevisions(run)}
 }
 
-// Replicas is the replication factor.
+// Replicas is the default replication factor.
 const Replicas = 3
 
 // Add makes a machine for a new node, and makes the oracle watch it. Boot starts the node.
@@ -80,6 +80,16 @@ func diskSpeed(factor int64) disk.Speed {
 func (c *Cluster) Named(host env.Endpoint) *Node {
 	for _, n := range c.Nodes {
 		if n.Host.Name == host {
+			return n
+		}
+	}
+	return nil
+}
+
+// At returns the node that has an address now, or nil if there is none.
+func (c *Cluster) At(address env.Endpoint) *Node {
+	for _, n := range c.Nodes {
+		if n.Host.Address == address {
 			return n
 		}
 	}

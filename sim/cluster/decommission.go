@@ -23,8 +23,8 @@ type decommission struct {
 	id      api.NodeID
 	// busy: a request is under way.
 	busy bool
-	// spareAdded: a new node has joined, because no existing node could take a replica.
-	spareAdded bool
+	// spare is the latest node that was added because no other could take a replica.
+	spare *Node
 	// blocked is the last reason why the drain could not continue.
 	blocked string
 	// asked says in words what the latest request was, for failure messages.
@@ -233,7 +233,7 @@ func (d *decommission) drain() {
 			switch d.blocked = ""; {
 			case err != nil:
 				d.blocked = ": " + err.Error()
-				d.addSpare()
+				d.addSpare(result.Response.GetMetadata())
 				done(result)
 			case len(moves) == 0:
 				done(result) // the moves are under way
@@ -246,11 +246,11 @@ func (d *decommission) drain() {
 	})
 }
 
-// addSpare makes a new node join, but only once per decommission.
-func (d *decommission) addSpare() {
-	if !d.spareAdded {
-		d.spareAdded = true
-		d.cluster.Add().Boot()
+// addSpare makes a new node join, unless the metadata still lacks the last one.
+func (d *decommission) addSpare(m *api.MetadataResponse) {
+	if d.spare == nil || slices.ContainsFunc(m.GetNodes(), func(n *api.NodeInfo) bool { return api.NodeID(n.GetId()) == d.spare.lastID }) {
+		d.spare = d.cluster.Add()
+		d.spare.Boot()
 	}
 }
 

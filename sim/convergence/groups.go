@@ -117,9 +117,6 @@ func (c *Check) Unbalanced() string {
 		for _, p := range t.Partitions {
 			first := p.Replicas[0].Node
 			host, _, ok := c.run.Oracle.Leader(p.Group)
-			if !ok && len(p.Replicas) == 1 {
-				continue // a sole replica sends no raft messages, so the oracle sees no leader
-			}
 			if !ok || c.cluster.Named(host).MemberID() != first {
 				return fmt.Sprintf("%s is led by %s, but its preferred leader is %s%s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first), c.leaderKnows(p))
 			}

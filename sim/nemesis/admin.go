@@ -1,12 +1,10 @@
 package nemesis
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -35,35 +33,19 @@ func (a administration) join(i *injection) bool {
 	return true
 }
 
-// moveOrElect moves a replica of a partition, or elects another leader.
-func (a administration) moveOrElect(i *injection) bool {
-	f := i.fault
+// elect makes a replica the leader of its partition, or cancels such a choice.
+func (a administration) elect(f *plan.Fault) bool {
 	p := a.run.Partition(f.Target)
-	if p == nil || len(p.Replicas) == 0 {
+	if p == nil {
 		return false
 	}
-	from := p.Replicas[draw(a.run, f, drawReplica, int64(len(p.Replicas)))].Node
-	if f.Kind == plan.Elect {
-		if f.Strength > 0 {
-			from = 0 // the preferred leader
-		}
-		a.run.LogFault(f, p.String(), histories.Point)
-		a.admin.Do(func(c *core.Client) {
-			c.ElectLeader(f.Target.Topic, p.Number, from, testbed.AdminTimeout, ignore)
-		})
-		return true
+	node := a.anyReplica(f, p)
+	if f.Strength > 0 {
+		node = 0 // the preferred leader
 	}
-	others := slices.DeleteFunc(slices.Clone(a.run.Oracle.Meta().Nodes()), func(n *meta.Node) bool {
-		_, ok := p.ReplicaOn(n.ID)
-		return ok
-	})
-	if len(others) == 0 {
-		return false
-	}
-	to := others[draw(a.run, f, drawPeer, int64(len(others)))].ID
 	a.run.LogFault(f, p.String(), histories.Point)
 	a.admin.Do(func(c *core.Client) {
-		c.MoveReplica(f.Target.Topic, p.Number, from, to, testbed.AdminTimeout, ignore)
+		c.ElectLeader(f.Target.Topic, p.Number, node, testbed.AdminTimeout, ignore)
 	})
 	return true
 }
@@ -75,6 +57,7 @@ func ignore(core.Result) {}
 var configNames = map[plan.Kind]string{
 	plan.RetainTime: testbed.RetentionTime, plan.RetainBytes: testbed.RetentionBytes,
 	plan.SegmentBytes: testbed.SegmentBytes, plan.MessageBytes: testbed.MessageBytes,
+	plan.SetReplicas: "replication.factor",
 }
 
 // changeTopic changes a config of a topic, or adds partitions.

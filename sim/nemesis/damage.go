@@ -22,20 +22,15 @@ type damage struct {
 	cluster *cluster.Cluster
 }
 
-// canDamage reports whether node n may be damaged, in addition to the nodes that are damaged
-// already. A majority of a partition's replicas must stay undamaged. If only one of three replicas
-// were undamaged, it could not tell whether its last entries are committed.
+// canDamage reports whether node n may be damaged. Only one node may be, and only while every raft
+// group has three voters or more. If only one of three replicas were undamaged, it could not tell
+// whether its last entries are committed.
 func (d damage) canDamage(n *cluster.Node) bool {
 	if d.run.Plan.Unrestricted {
 		return true
 	}
-	damaged := 0
-	for _, other := range d.cluster.Nodes {
-		if other != n && other.HasLostData() {
-			damaged++
-		}
-	}
-	return damaged+1 <= (min(d.run.Plan.Nodes, cluster.Replicas)-1)/2
+	return !d.run.Plan.Fragile() && d.run.Oracle.FewestVoters() >= plan.SturdyVoters &&
+		!slices.ContainsFunc(d.cluster.Nodes, func(other *cluster.Node) bool { return other != n && other.HasLostData() })
 }
 
 // randomSource returns a source of random numbers for one step of a fault. The label names the kind

@@ -93,9 +93,11 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	switch f := i.fault; f.Kind {
 	case plan.Join:
 		return n.admin.join(i)
-	case plan.Move, plan.Elect:
-		return n.admin.moveOrElect(i)
-	case plan.RetainTime, plan.RetainBytes, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions:
+	case plan.Elect:
+		return n.admin.elect(f)
+	case plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.CancelMove:
+		return n.admin.changeReplicas(f)
+	case plan.RetainTime, plan.RetainBytes, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas:
 		return n.admin.changeTopic(f)
 	case plan.Permit:
 		return n.permissions.create(f)

@@ -21,7 +21,7 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	allowed := n.damage.canDamage(node)
 	switch f.Kind {
 	case plan.Leave:
-		allowed = n.cluster.Staying() > max(n.run.Plan.Nodes, cluster.Replicas) // others can take its replicas
+		allowed = n.cluster.Staying() > n.run.Plan.Nodes // the cluster keeps its size
 	case plan.LostJournal:
 		// A node that has not stored its id yet has promised nothing, and may begin a new journal.
 		allowed = allowed && node.Joined

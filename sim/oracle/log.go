@@ -20,6 +20,12 @@ type logs struct {
 	*findings
 	groups map[api.GroupID]*group
 	topics []Topic // all topics ever created, in order of creation
+	// changes has the groups whose voters are changing.
+	changes map[api.GroupID]change
+	// renewals are those that an operator has asked for, and the meta group has not carried out.
+	renewals []renewal
+	// heard is when another node last received a message from each node.
+	heard map[env.Endpoint]env.Time
 }
 
 // group is the state of one raft group.
@@ -280,6 +286,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	if g.id == api.MetaGroup {
 		l.noteTopics()
+		l.noteChanges()
 	}
 }
 

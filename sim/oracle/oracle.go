@@ -12,7 +12,8 @@
 //   - election safety and leader completeness;
 //   - log matching: all replicas write the same entry at the same index, also after restarts;
 //   - replay: a replica's state in memory equals the state of the reference;
-//   - moves: a move never reduces a partition's number of voters;
+//   - moves: a partition never has fewer voters than were asked for, and no command leaves a group
+//     that served without a majority;
 //   - bounds: no batch is larger than its topic allows;
 //   - retention: deleted records had expired, and a partition's retention clock does not run ahead
 //     of the true time;
@@ -63,6 +64,8 @@ const (
 	ConfMismatch Name = "conf-mismatch"
 	// TooFewVoters: a partition lost a voter before the new replica could vote.
 	TooFewVoters Name = "too-few-voters"
+	// MajorityLost: an accepted command left a group that served without a live majority.
+	MajorityLost Name = "majority-lost"
 	// BroughtBack: a replica returned to its group after meta had recorded its removal.
 	BroughtBack Name = "brought-back"
 	// BatchTooLarge: a leader accepted a batch above its topic's size limit, long after the limit
@@ -179,7 +182,10 @@ type extent struct {
 
 // New makes an oracle without hosts.
 func New(w World) *Oracle {
-	l := &logs{findings: &findings{world: w}, groups: make(map[api.GroupID]*group)}
+	l := &logs{
+		findings: &findings{world: w}, groups: make(map[api.GroupID]*group),
+		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
+	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
 		logs: l, hosts: h, promises: promises{logs: l, hosts: h},
@@ -299,6 +305,9 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		o.promises.checkPeerBatch(from, body.Peer)
 	case *api.Message_Request:
 		o.acks.noteRequest(from, to, body.Request)
+		if o.hosts.byName[from] == nil {
+			o.noteCommand(body.Request.GetMoveReplica())
+		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)
 	}

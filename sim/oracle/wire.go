@@ -32,10 +32,18 @@ type ballot struct {
 	term    api.Term
 }
 
-// Leader is the host of a group's leader in the newest term that was seen in a message.
+// Leader is the host of a group's leader in the newest term that was seen in a message. A sole voter
+// may send no messages, so it counts as the leader in the term of its last entry.
 func (l *logs) Leader(id api.GroupID) (host env.Endpoint, term api.Term, ok bool) {
 	g := l.groups[id]
-	if g == nil || len(g.leaderships) == 0 {
+	if g == nil {
+		return "", 0, false
+	}
+	if all := members(g.conf(g.last())); len(all) == 1 {
+		host, ok = g.homes[api.ReplicaID(all[0])]
+		return host, g.term(g.last()), ok
+	}
+	if len(g.leaderships) == 0 {
 		return "", 0, false
 	}
 	r := g.leaderships[len(g.leaderships)-1]

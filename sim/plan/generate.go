@@ -87,6 +87,7 @@ func (g *generator) drawThresholds() {
 // drawFaults draws the settings of the cluster, and then the faults of all families that are on.
 func (g *generator) drawFaults() {
 	g.drawConfig()
+	g.drawShape()
 	g.addProcessFaults()
 	g.addUpgrades()
 	g.addDiskFaults()
@@ -98,6 +99,8 @@ func (g *generator) drawFaults() {
 	g.addAddressFaults()
 	g.addScenarios()
 	g.addCoordinatorFaults()
+	g.addCommands()
+	g.fitFaultsToShape()
 }
 
 // finish sorts and numbers the faults, and adds the clients' operations.

@@ -40,17 +40,18 @@ func Read(from io.Reader) (p *Plan, unknown []string, err error) {
 
 // Bounds of a plan, so that no plan written by hand can exhaust a machine.
 const (
-	maxNodes  = 9
-	maxTime   = Milliseconds(24 * 60 * 60 * 1000)
-	maxFaults = 10_000
-	maxBytes  = 64 << 20
-	maxFiles  = 64
-	maxMillis = 60_000
-	maxCount  = 1_000_000
-	maxSize   = 1 << 20
-	minRate   = 500 // of a drifting clock, in thousandths of the true rate
-	maxRate   = 2_000
-	maxLoop   = 100
+	maxNodes    = 9
+	maxReplicas = 7
+	maxTime     = Milliseconds(24 * 60 * 60 * 1000)
+	maxFaults   = 10_000
+	maxBytes    = 64 << 20
+	maxFiles    = 64
+	maxMillis   = 60_000
+	maxCount    = 1_000_000
+	maxSize     = 1 << 20
+	minRate     = 500 // of a drifting clock, in thousandths of the true rate
+	maxRate     = 2_000
+	maxLoop     = 100
 )
 
 func (p *Plan) check() error {
@@ -59,6 +60,8 @@ func (p *Plan) check() error {
 		return fmt.Errorf("format %d; this program reads format %d", p.Format, Format)
 	case p.Nodes < 1 || p.Nodes > maxNodes:
 		return fmt.Errorf("%d nodes; from 1 to %d are possible", p.Nodes, maxNodes)
+	case p.Replicas < 0 || p.Replicas > maxReplicas:
+		return fmt.Errorf("%d replicas; from 1 to %d are possible, or 0 for the default", p.Replicas, maxReplicas)
 	case p.Safety < 0 || p.Safety > maxTime || p.Liveness < 0 || p.Liveness > maxTime:
 		return fmt.Errorf("safety_ms %d, liveness_ms %d; each is from 0 to %d", p.Safety, p.Liveness, maxTime)
 	case len(p.Faults) > maxFaults:
@@ -90,6 +93,8 @@ func (p *Plan) checkFaults() error {
 			return fmt.Errorf("fault %d (%s): name the node with the damaged disk by its number, target.node, from 1", i, f.Kind)
 		case (f.Kind == Drift || f.Kind == ClientClock) && (f.Strength < minRate || f.Strength > maxRate):
 			return fmt.Errorf("fault %d (%s): strength %d; a clock runs at %d to %d thousandths of the true rate", i, f.Kind, f.Strength, minRate, maxRate)
+		case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
+			return fmt.Errorf("fault %d (set-replicas): strength %d; from 1 to %d replicas are possible", i, f.Strength, maxReplicas)
 		case f.Kind == CrashLoop && f.Strength > maxLoop:
 			return fmt.Errorf("fault %d (crash-loop): strength %d; at most %d crashes are possible", i, f.Strength, maxLoop)
 		}

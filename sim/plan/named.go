@@ -40,6 +40,8 @@ func Scenarios() []Scenario {
 	process, network := Families{Process: true}, Families{Network: true}
 	both := Families{Process: true, Network: true}
 	return []Scenario{
+		{Name: "bad-moment", families: Families{Process: true, Network: true, Membership: true}, play: script.badMoment,
+			Says: "A follower is away, and an operator adds, drops, moves and renews the replicas of its partition."},
 		{Name: "bridge", families: network, play: script.bridgeHalves,
 			Says: "One node alone sees both halves of the others, which do not see each other."},
 		{Name: "crash-loop", families: process, play: script.crashLoop,
@@ -70,6 +72,8 @@ func Scenarios() []Scenario {
 			Says: "A leader is cut off from its followers, but not from clients."},
 		{Name: "leave", families: Families{Membership: true}, play: script.nodeLeaves,
 			Says: "A node joins, and one of the others gives its replicas away and leaves."},
+		{Name: "lone-voter", families: Families{Process: true, Disk: true}, play: script.loneVoter,
+			Says: "The only replica of a partition loses power again and again, on a slow disk."},
 		{Name: "long-absence", families: process, play: script.longAbsence,
 			Says: "A node is down while the others go on, perhaps beyond the log's start."},
 		{Name: "lost-disk", families: Families{Disk: true, Membership: true}, play: script.losesDisk,
@@ -84,6 +88,8 @@ func Scenarios() []Scenario {
 			Says: "A replica moves to a new node while the partition's leader is cut off from the others."},
 		{Name: "new-addresses", families: process, play: script.newAddresses,
 			Says: "One node, a majority, or all come back at other addresses, or at each other's."},
+		{Name: "removal-at-a-bad-moment", families: Families{Process: true, Membership: true}, play: script.removalAtBadMoment,
+			Says: "A minority of the nodes is down, and an operator removes one that runs."},
 		{Name: "removed-returns", families: Families{Disk: true, Membership: true}, play: script.removedReturns,
 			Says: "A node is lost and removed, and then started on the disk that it had."},
 		{Name: "rogue-producer", families: Families{Process: true, Load: true}, play: script.rogueProducer,
@@ -96,6 +102,8 @@ func Scenarios() []Scenario {
 			Says: "A node is down for long, and when it comes back its segments are damaged, some of which nobody else has any more."},
 		{Name: "second-cluster", families: Families{Disk: true, Membership: true}, play: script.foundsAgain,
 			Says: "A node loses its disk and is started as the first of a new cluster, at its old address."},
+		{Name: "second-thoughts", families: Families{Membership: true}, play: script.secondThoughts,
+			Says: "An operator changes the replicas of a partition, and takes the change back while it is under way."},
 		{Name: "stale-source", families: Families{Disk: true, Membership: true}, play: script.staleSource,
 			Says: "A node gets segments for damaged ones, or for a new replica, from others whose reads miss writes."},
 		{Name: "sync-error-in-transfer", families: Families{Process: true, Disk: true, Membership: true}, play: script.syncErrorInTransfer,

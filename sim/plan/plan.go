@@ -22,8 +22,11 @@ type Plan struct {
 	Format int    `json:"format" needed:"true"`
 	Seed   uint64 `json:"seed"`
 	// Nodes is the number of initial nodes. Further nodes join by faults of kind Join.
-	Nodes  int    `json:"nodes" needed:"true"`
-	Config Config `json:"config" needed:"true"`
+	Nodes int `json:"nodes" needed:"true"`
+	// Replicas is the replication factor of the workload's main topic; 0 is 3. A cluster with fewer
+	// nodes has one replica on each.
+	Replicas int    `json:"replicas,omitempty"`
+	Config   Config `json:"config" needed:"true"`
 	// Safety is the length of the phase with faults. Then all faults end, and the cluster must
 	// recover within Liveness.
 	Safety   Milliseconds `json:"safety_ms"`
@@ -260,7 +263,7 @@ var Kinds = []Kind{
 	Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Join, Move, Leave, Elect,
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
-	Readdress, SecondCluster,
+	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -281,7 +284,7 @@ func (k Kind) Family() string {
 		return "groups"
 	case RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions:
 		return "topics"
-	case Join, Move, Leave, Elect, Permit:
+	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas:
 		return "membership"
 	}
 	return "" // k is not a valid Kind

@@ -62,6 +62,8 @@ func TestSwarm(t *testing.T) {
 			least = least * 2 / 3
 		case LostDisk, SecondCluster:
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
+		case RenewReplica:
+			least = least * 2 / 3 // only in plans that damage no disk
 		case RogueMember:
 			least /= 2 // a rogue member needs a consumer group
 		case CutClient:

@@ -30,6 +30,9 @@ func (g *generator) addScenarios() {
 	g.maybeAddScenario("sync error in transfer", f.Process && f.Disk && f.Membership, play.syncErrorInTransfer)
 	g.maybeAddScenario("heir behind", f.Process && f.Network && f.Membership, play.heirBehind)
 	g.maybeAddScenario("voter in the dark", f.Process && f.Network, play.voterInTheDark)
+	for _, name := range []string{"lone voter", "lone voter again"} {
+		g.maybeAddScenario(name, f.Process && g.plan.ReplicationFactor() == 1, play.loneVoter)
+	}
 }
 
 // maybeAddScenario adds a scenario, once or twice, to half of the plans that allow it. The

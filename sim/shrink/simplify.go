@@ -45,6 +45,7 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Config.DirectBytes = 0 },
 	func(p *plan.Plan) { p.Config.Quiesce = false },
 	func(p *plan.Plan) { p.Blackout = false },
+	func(p *plan.Plan) { p.Replicas = 0 },
 	func(p *plan.Plan) {
 		p.Config.Network = netsim.Profile{Latency: p.Config.Network.Latency, Jitter: p.Config.Network.Jitter}
 	},

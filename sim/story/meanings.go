@@ -75,6 +75,7 @@ var Inside = map[string]Meaning{
 	"commit-regress":     {"what a replica has committed or applied went back", "where it began after a restart"},
 	"records-missing":    {"a replica's files begin above the log start", "retention, and snapshots"},
 	"too-few-voters":     {"a replica lost its vote before the one in its place had one", "the steps of a move"},
+	"majority-lost":      {"a command left a group that served without a live majority", "whom the leader has heard from before it changes the voters, and which voters meta chooses"},
 	"brought-back":       {"a replica came back to its group after meta had recorded that it is gone", "a leader that is behind in meta"},
 	"batch-too-large":    {"a leader took a batch above the topic's limit, long after that was set", "which limit the leader checks, and how it learns configs"},
 	"age-leapt":          {"a log is older than its group", "the clock by which the leader measures the age: it must be monotonic, and count from the log's beginning"},
