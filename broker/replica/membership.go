@@ -14,14 +14,17 @@ import (
 // Membership lists the voters and learners that a raft group ought to have.
 type Membership struct {
 	Voters, Learners []api.ReplicaID // each ascending
+	// Revision tells two requests for the same members apart.
+	Revision uint64
 }
 
 // Reconcile moves the group one step towards the membership that the meta group wants, if this
 // replica leads. It returns true once the committed configuration is the wanted one. The steps are:
 //
 //  1. New replicas enter as learners.
-//  2. When all future voters have caught up, one joint change promotes them
-//     and removes the unwanted replicas.
+//  2. The new voters catch up. They and a majority of all future voters then acknowledge a probe.
+//     Without that majority the group would stop, although its present voters commit the change.
+//  3. One joint change promotes the new voters and removes the unwanted replicas.
 //
 // After an interruption, the next call continues from where the group stands.
 func (r *Replica) Reconcile(want Membership) (settled bool) {
@@ -31,6 +34,9 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 	changes := r.nextChange(want)
 	if len(changes) == 0 {
 		return sameMembers(r.conf, want)
+	}
+	if r.changesVoters(changes) && !r.provesMajority(want) {
+		return false
 	}
 	if removesVoter(changes, r.cfg.ID) {
 		// This replica is to be removed, so another replica must lead first. If no other replica
@@ -53,6 +59,13 @@ func (r *Replica) Reconcile(want Membership) (settled bool) {
 	return false
 }
 
+// changesVoters reports whether a change promotes a replica, or takes the vote from one.
+func (r *Replica) changesVoters(changes []*raftpb.ConfChangeSingle) bool {
+	return slices.ContainsFunc(changes, func(c *raftpb.ConfChangeSingle) bool {
+		return c.GetType() == raftpb.ConfChangeAddNode || slices.Contains(r.conf.GetVoters(), c.GetNodeId())
+	})
+}
+
 // followers is what a leader knows about the other replicas. It decides which of them can be
 // promoted, removed or made the leader.
 type followers struct {
@@ -68,7 +81,7 @@ func (r *followers) HasMembers(m Membership) bool {
 	return len(r.conf.GetVotersOutgoing()) == 0 && sameMembers(r.conf, m)
 }
 
-// nextChange returns the configuration change to propose now, or nil while new replicas catch up.
+// nextChange returns the configuration change to propose next, or nil if there is none.
 func (r *followers) nextChange(want Membership) []*raftpb.ConfChangeSingle {
 	voters, learners := ids(r.conf.GetVoters()), ids(r.conf.GetLearners())
 	for _, id := range slices.Concat(want.Voters, want.Learners) {
@@ -78,13 +91,9 @@ func (r *followers) nextChange(want Membership) []*raftpb.ConfChangeSingle {
 	}
 	var changes []*raftpb.ConfChangeSingle
 	for _, id := range want.Voters {
-		if slices.Contains(voters, id) {
-			continue
+		if !slices.Contains(voters, id) {
+			changes = append(changes, singleChange(raftpb.ConfChangeAddNode, id)...)
 		}
-		if !r.CaughtUp(id) {
-			return nil
-		}
-		changes = append(changes, singleChange(raftpb.ConfChangeAddNode, id)...)
 	}
 	for _, id := range slices.Concat(voters, learners) {
 		switch {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
@@ -25,6 +26,8 @@ type reads struct {
 	// confirmed lists the ReadIndex requests that raft has answered. They wait until their read
 	// index is applied.
 	confirmed []readRound
+	// held has the requests of learners that wait for the first entry of this leader; see holdRead.
+	held []*raftpb.Message
 	// lastRound is the sequence number of the newest ReadIndex request.
 	lastRound uint64
 	// waiting counts the reads in unsent, unconfirmed and confirmed. It is at most maxReads.
@@ -33,6 +36,9 @@ type reads struct {
 
 // maxReads limits the waiting reads of a raft group.
 const maxReads = 16384
+
+// maxHeldReads limits reads.held. A learner whose request is dropped lets its reads time out.
+const maxHeldReads = 1024
 
 // readRound has the reads that share one ReadIndex call.
 type readRound struct {
@@ -55,8 +61,15 @@ func (r *reads) Read(done func(error)) {
 	r.needPump()
 }
 
+// startReads hands the reads that wait to raft, once it can confirm them.
 func (r *reads) startReads() {
-	if len(r.unsent) == 0 || r.raft.BasicStatus().Lead == raft.None {
+	if len(r.held) > 0 && r.canConfirm() {
+		for _, m := range r.held {
+			_ = r.raft.Step(m) // an error only says that raft dropped the message
+		}
+		r.held = nil
+	}
+	if len(r.unsent) == 0 || !r.canConfirm() {
 		return
 	}
 	r.lastRound++
@@ -65,6 +78,29 @@ func (r *reads) startReads() {
 	context := binary.LittleEndian.AppendUint64(nil, r.cfg.Nonce)
 	context = binary.LittleEndian.AppendUint64(context, r.lastRound)
 	r.raft.ReadIndex(context)
+}
+
+// canConfirm reports whether ReadIndex may be called: there is a leader, and if it is this replica,
+// it has applied an entry of its own term. raft waits for that entry itself, except in a group with
+// one voter. There it answers at once with its commit index, which may have gone back in a restart.
+func (r *reads) canConfirm() bool {
+	status := r.raft.BasicStatus()
+	if status.RaftState == raft.StateLeader && len(r.conf.GetVoters()) == 1 {
+		return r.appliedTerm == api.Term(status.GetTerm())
+	}
+	return status.Lead != raft.None
+}
+
+// holdRead reports whether a message is a learner's read that raft would answer too early. The read
+// then waits for the leader's first entry, too.
+func (r *reads) holdRead(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgReadIndex || !r.Leads() || r.canConfirm() {
+		return false
+	}
+	if len(r.held) < maxHeldReads {
+		r.held = append(r.held, m)
+	}
+	return true
 }
 
 // confirmRead handles raft's answer to a ReadIndex request. It ignores the answer if the request
@@ -87,6 +123,7 @@ func (r *reads) confirmRead(state raft.ReadState) {
 
 // releaseReads completes the reads whose read index is known and has been applied.
 func (r *reads) releaseReads() {
+	r.startReads() // a sole voter may just have applied its first entry
 	var late []readRound
 	ready := r.confirmed
 	r.confirmed = nil

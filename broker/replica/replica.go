@@ -142,6 +142,7 @@ type Replica struct {
 	entryCache    entryCache
 	heldCommits   heldCommits
 	direct        directWrites
+	probe         probe
 
 	// Each log of the replica is stored in a numbered folder. folder is the number of the one in
 	// use, and lastFolder the highest number ever used.
@@ -232,7 +233,7 @@ func (r *Replica) Step(m *raftpb.Message) {
 	if r.closed || m.GetTo() != uint64(r.cfg.ID) || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
-	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) {
+	if m.GetType() == raftpb.MsgSnap && r.startCopy(m) || r.isStaleReject(m) || r.holdRead(m) {
 		return
 	}
 	r.step(m)
