@@ -63,14 +63,15 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.refuse(c, e)
 		return
 	}
-	h.meta.propose(q, func(response *api.Response) {
+	done := func(response *api.Response) {
 		if q.GetJoin() != nil {
 			// Set the cluster id on errors, too: a joiner that is redirected to the leader sends
 			// the id along, so that it cannot join a different cluster at that address.
 			response.ClusterId = h.identity.Cluster
 		}
 		h.reply(c, response)
-	})
+	}
+	h.rollCall(c, q, func(silent []api.NodeID) { h.meta.proposeWithout(silent, q, done) })
 }
 
 func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {

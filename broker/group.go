@@ -58,6 +58,9 @@ type group struct {
 	// as of the last time the group's replicas matched the metadata. reconcileReplicas skips the
 	// group until either index changes.
 	reconciled reconciledAt
+	// changing: this node leads the group while its replicas change. The reconciler then looks at the
+	// group whenever it ticks, because a move takes several steps.
+	changing bool
 	// metaConfirmed is the last term in which this node, as the group's leader, brought its
 	// metadata up to date with a linearizable read (see confirmMeta).
 	metaConfirmed api.Term

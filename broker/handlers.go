@@ -120,7 +120,7 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.updateNode(c, q)
 	case *api.Request_AlterTopic:
 		if body.AlterTopic.GetValidateOnly() {
-			h.validateAlter(c, body.AlterTopic)
+			h.rollCall(c, q, func([]api.NodeID) { h.validateAlter(c, body.AlterTopic) })
 			return
 		}
 		h.changeMeta(c, q)

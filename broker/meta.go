@@ -98,8 +98,13 @@ func (m *metaGroup) nodeOf(id api.GroupID, r api.ReplicaID) (api.NodeID, bool) {
 }
 
 func (m *metaGroup) propose(q *api.Request, done func(*api.Response)) {
+	m.proposeWithout(m.directory.silentNodes(), q, done)
+}
+
+// proposeWithout proposes a request. The silent nodes are the last choice for new replicas.
+func (m *metaGroup) proposeWithout(silent []api.NodeID, q *api.Request, done func(*api.Response)) {
 	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-		return meta.Encode(m.state.Level(), tag, now, q, m.directory.silentNodes()...)
+		return meta.Encode(m.state.Level(), tag, now, q, silent...)
 	}, done)
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/replica"
 )
@@ -21,6 +22,8 @@ type reconciler struct {
 	space     *diskSpace
 	// scrubbed is the group whose log was scrubbed last.
 	scrubbed api.GroupID
+	// growing: the command of growGroups is proposed and not applied yet.
+	growing bool
 }
 
 // createFirstUser creates the cluster's first user, if the cluster has no user yet.
@@ -46,7 +49,7 @@ func (r *reconciler) scrub() {
 
 func (r *reconciler) reconcile(g *group) {
 	r.campaign(g)
-	if (r.clock.ticks+uint64(g.id))%reconcileEvery != 0 {
+	if (r.clock.ticks+uint64(g.id))%reconcileEvery != 0 && !g.changing {
 		return
 	}
 	if g.id == api.MetaGroup {
@@ -58,6 +61,7 @@ func (r *reconciler) reconcile(g *group) {
 		return
 	}
 	g.prefer(preferredLeader(p))
+	g.changing = p.Changing() && g.replica.Serves()
 	if !g.replica.Serves() {
 		return
 	}
@@ -84,18 +88,19 @@ func (r *reconciler) reconcileReplicas(g *group, p *meta.Partition) bool {
 	if g.reconciled == now {
 		return true
 	}
-	want := replica.Membership{Voters: p.Wanted()}
+	want := replica.Membership{Voters: p.Wanted(), Revision: p.Revision()}
 	if !g.replica.HasMembers(want) && !r.confirmMeta(g) {
 		return false
 	}
-	settled := g.replica.Reconcile(want)
-	switch {
-	case settled && p.Changing():
-		r.meta.forward(replicaChanged(g))
-	case settled:
+	switch settled := g.replica.Reconcile(want); {
+	case !settled:
+		g.wake() // a quiescent leader learns too slowly who has caught up
+	case !p.Changing():
 		g.reconciled = now
+	case g.replica.Durable(want):
+		r.meta.forward(replicaChanged(g, want.Revision))
 	}
-	return settled
+	return g.reconciled == now
 }
 
 // confirmMeta reports whether this node's metadata is new enough to change the replicas of g. The
@@ -130,18 +135,32 @@ func (r *reconciler) reconcileMeta(g *group) {
 		return
 	}
 	r.raiseLevel()
-	voters, learners := r.meta.state.MetaConfig()
+	r.growGroups(g)
+	voters, learners := r.meta.state.LiveMetaConfig(r.directory.silentNodes())
 	settled := g.replica.Reconcile(replica.Membership{Voters: voters, Learners: learners})
 	_, index := g.replica.Conf()
 	leaving := slices.ContainsFunc(r.meta.state.Nodes(), func(node *meta.Node) bool { return node.Removing })
 	if settled && (leaving || g.reportedConf != index) {
 		g.reportedConf = index
-		r.meta.propose(replicaChanged(g), nil)
+		r.meta.propose(replicaChanged(g, 0), nil)
 	}
 	if settled {
 		r.transferToPreferred(g)
 	}
 	r.spreadLeaders(g)
+}
+
+// growGroups gives the topic of the consumer groups more replicas, once there are nodes for them. g
+// is the meta group, which this node must lead.
+func (r *reconciler) growGroups(g *group) {
+	silent := r.directory.unheardSince(r.clock.ticks - min(r.clock.ticks, silentTicks))
+	if r.growing || !r.meta.state.GroupsCanGrow(silent) {
+		return
+	}
+	r.growing = true
+	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return meta.EncodeGrowGroups(tag, now, silent), nil
+	}, func(*api.Response) { r.growing = false })
 }
 
 // transferToPreferred transfers leadership to the preferred replica. If the meta group has just
@@ -180,10 +199,10 @@ type reconciledAt struct {
 
 // replicaChanged makes the request that reports a group's committed configuration to the meta
 // group.
-func replicaChanged(g *group) *api.Request {
+func replicaChanged(g *group, revision uint64) *api.Request {
 	conf, index := g.replica.Conf()
 	return api.NewRequest(&api.ReplicaChangedRequest{
-		Group: uint64(g.id), Index: uint64(index), Voters: conf.GetVoters(), Learners: conf.GetLearners(),
+		Group: uint64(g.id), Index: uint64(index), Voters: conf.GetVoters(), Learners: conf.GetLearners(), Revision: revision,
 	})
 }
 

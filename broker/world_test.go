@@ -44,11 +44,16 @@ func newCluster(t testing.TB, seed uint64, nodes ...env.Endpoint) *cluster {
 	return c
 }
 
-// ask sends a request to a node and returns its answer; nil after ten seconds without one.
-func (c *cluster) ask(to env.Endpoint, q *api.Request) *api.Response {
+// post sends a request to a node. Its answer will be in c.client.answers.
+func (c *cluster) post(to env.Endpoint, q *api.Request) {
 	c.client.last++
 	q.Id = c.client.last
 	c.client.network.Send(to, &api.Message{Body: &api.Message_Request{Request: q}})
+}
+
+// ask sends a request to a node and returns its answer; nil after ten seconds without one.
+func (c *cluster) ask(to env.Endpoint, q *api.Request) *api.Response {
+	c.post(to, q)
 	limit := c.World.Agenda.Now() + 10*env.Second
 	c.World.Run(limit, func() bool { return c.client.answers[q.Id] != nil })
 	return c.client.answers[q.Id]

@@ -75,6 +75,9 @@ const HighestLevel Level = 2
 const (
 	// IdempotencyLevel is the cluster level from which meta honours Request.IdempotencyToken.
 	IdempotencyLevel Level = 3
+	// ReplicaChangesLevel is the cluster level from which a move can be cancelled, and a topic's
+	// replication factor can be changed.
+	ReplicaChangesLevel Level = 3
 	// IdempotencyTokenBytes is the length of that token.
 	IdempotencyTokenBytes = 16
 )

@@ -30,8 +30,8 @@ type Move = core.Move
 const drainPause = 50 * time.Millisecond
 
 // PlanDrain returns where a node's replicas would go. Each goes to the node with the fewest
-// replicas among those that lack the partition. Partitions whose replicas are already changing are
-// left out. An error names the partitions that no node can take.
+// replicas among those that lack the partition. A move to the node that is under way is cancelled.
+// Other partitions whose replicas are changing are left out. An error names the partitions that no node can take.
 func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, error) {
 	m, err := c.Metadata(ctx)
 	if err != nil {
@@ -104,7 +104,7 @@ func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
 				return err
 			}
 		}
-		for _, move := range moves[:begin] {
+		for _, move := range moves[:min(begin, len(moves))] {
 			if err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To); err != nil {
 				return err
 			}

@@ -74,6 +74,9 @@ func checkCreateTopic(r *api.CreateTopicRequest) *api.Error {
 		return api.Errorf(api.Code_INVALID_CONFIG,
 			"topic %s holds the consumer groups, and no config of records means anything to it", api.GroupsTopic)
 	}
+	if factor := factorIn(r.GetConfigs()); factor > 0 && r.GetReplicationFactor() > 0 && factor != int(r.GetReplicationFactor()) {
+		return api.Errorf(api.Code_INVALID_CONFIG, "the number of replicas is given twice, as %d and as a config of %d; give one", r.GetReplicationFactor(), factor)
+	}
 	if err := checkConfigs(r.GetConfigs()); err != nil || r.GetSegmentBytes() == 0 {
 		return err
 	}

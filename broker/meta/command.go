@@ -35,6 +35,10 @@ const (
 	// These commands require cluster level 1 or higher (see api.Level).
 	kindJoinAt    = 81
 	kindUpdateFor = 82
+	// These commands require api.ReplicaChangesLevel.
+	kindSetFactor        = 83
+	kindReplicaChangedAt = 84
+	kindGrowGroups       = 85
 	// kindWithToken wraps another command, and adds the idempotency token of its request.
 	kindWithToken = 90
 )
@@ -44,6 +48,8 @@ func levelOf(kind byte) api.Level {
 	switch kind {
 	case kindJoinAt, kindUpdateFor:
 		return 1
+	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
+		return api.ReplicaChangesLevel
 	case kindWithToken:
 		return api.IdempotencyLevel
 	}
@@ -55,17 +61,14 @@ func levelOf(kind byte) api.Level {
 //
 // level is the log's cluster level (format version). now is the leader's wall clock, and Apply
 // knows no other time. silent lists the nodes that the leader has not heard from for a while: they
-// are the last choice for replicas of new partitions.
+// are the last choice for new replicas.
 func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request, silent ...api.NodeID) ([]byte, *api.Error) {
-	if err := cmp.Or(check(request), checkLevel(level, configsOf(request)), checkToken(level, request)); err != nil {
+	if err := cmp.Or(check(request), checkLevel(level, request), checkToken(level, request)); err != nil {
 		return nil, err
 	}
 	kind, fields := appendFields(nil, level, request)
 	if placesReplicas(kind) {
-		fields = codec.AppendUvarint(fields, uint64(len(silent)))
-		for _, node := range silent {
-			fields = codec.AppendUvarint(fields, uint64(node))
-		}
+		fields = appendSilent(fields, silent)
 	}
 	if hasToken(request) {
 		kind, fields = kindWithToken, slices.Concat(codec.AppendBytes(nil, request.IdempotencyToken), []byte{kind}, fields)
@@ -74,8 +77,18 @@ func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request
 	return append(head, fields...), nil
 }
 
-// placesReplicas reports whether commands of a kind place new partitions.
-func placesReplicas(kind byte) bool { return kind == kindCreateTopic || kind == kindAddPartitions }
+// placesReplicas reports whether commands of a kind choose nodes for replicas.
+func placesReplicas(kind byte) bool {
+	return kind == kindCreateTopic || kind == kindAddPartitions || kind == kindSetFactor
+}
+
+func appendSilent(b []byte, silent []api.NodeID) []byte {
+	b = codec.AppendUvarint(b, uint64(len(silent)))
+	for _, node := range silent {
+		b = codec.AppendUvarint(b, uint64(node))
+	}
+	return b
+}
 
 // appendFields encodes the fields of an already validated request. It returns the command's kind,
 // and b with the fields appended.
@@ -94,6 +107,9 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		b = codec.AppendUvarint(b, uint64(len(r.GetUnset())))
 		for _, name := range r.GetUnset() {
 			b = codec.AppendBytes(b, name)
+		}
+		if factorIn(r.GetSet()) > 0 {
+			return kindSetFactor, b
 		}
 		return kindAlterTopic, b
 	case *api.Request_AddPartitions:
@@ -132,8 +148,11 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 	case *api.Request_ReplicaChanged:
 		r := body.ReplicaChanged
 		b = appendNumbers(b, r.GetGroup(), r.GetIndex())
-		b = appendList(b, r.GetVoters())
-		return kindReplicaChanged, appendList(b, r.GetLearners())
+		b = appendList(appendList(b, r.GetVoters()), r.GetLearners())
+		if level < levelOf(kindReplicaChangedAt) {
+			return kindReplicaChanged, b
+		}
+		return kindReplicaChangedAt, codec.AppendUvarint(b, r.GetRevision())
 	}
 	return appendAccess(b, request)
 }
@@ -171,7 +190,7 @@ type decoded struct {
 	request *api.Request
 	silent  []api.NodeID
 	// raise is set instead of request if the command raises the cluster level.
-	raise *raise
+	raise raise
 	// above is set if the command needs a higher cluster level than the log has reached.
 	above bool
 }
@@ -181,8 +200,8 @@ type decoded struct {
 func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	r := fields{codec.NewReader(data)}
 	head, ok := command.Read(r.Reader)
-	if ok && head.Kind == kindRaise {
-		return decodeRaise(head, r)
+	if ok && (head.Kind == kindRaise || head.Kind == kindGrowGroups) {
+		return decodeOwn(level, head, r)
 	}
 	kind, token := head.Kind, []byte(nil)
 	if kind == kindWithToken {
@@ -190,17 +209,29 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	}
 	c := decoded{head: head, request: r.request(kind), above: ok && max(levelOf(head.Kind), levelOf(kind)) > level}
 	if placesReplicas(kind) {
-		for _, node := range r.list() {
-			c.silent = append(c.silent, api.NodeID(node))
-		}
+		c.silent = r.silent()
 	}
 	if !ok || c.request == nil || r.Close() != nil || c.above {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 	}
 	c.request.IdempotencyToken = token
-	err := checkLevel(level, configsOf(c.request))
+	err := checkLevel(level, c.request)
 	c.above = err != nil
 	return c, cmp.Or(check(c.request), err, checkToken(level, c.request))
+}
+
+// decodeOwn decodes a command that the leader proposes by itself, and that has no request.
+func decodeOwn(level api.Level, head command.Head, r fields) (decoded, *api.Error) {
+	c := decoded{head: head, above: levelOf(head.Kind) > level}
+	if head.Kind == kindRaise {
+		c.raise = raise{level: api.Level(r.Uvarint()), last: api.NodeID(r.Uvarint())}
+	} else {
+		c.silent = r.silent()
+	}
+	if r.Close() != nil || c.above {
+		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
+	}
+	return c, nil
 }
 
 // fields reads the fields of a command, one with each call. The calls may stand in a composite
@@ -216,7 +247,7 @@ func (r fields) request(kind byte) *api.Request {
 	case kindDeleteTopic:
 		return api.NewRequest(&api.DeleteTopicRequest{
 			Topic: r.topicRef()})
-	case kindAlterTopic:
+	case kindAlterTopic, kindSetFactor:
 		return api.NewRequest(&api.AlterTopicRequest{
 			Topic: r.topicRef(), Set: r.configs(), Unset: r.names()})
 	case kindAddPartitions:
@@ -249,6 +280,9 @@ func (r fields) request(kind byte) *api.Request {
 	case kindReplicaChanged:
 		return api.NewRequest(&api.ReplicaChangedRequest{
 			Group: r.Uvarint(), Index: r.Uvarint(), Voters: r.list(), Learners: r.list()})
+	case kindReplicaChangedAt:
+		return api.NewRequest(&api.ReplicaChangedRequest{
+			Group: r.Uvarint(), Index: r.Uvarint(), Voters: r.list(), Learners: r.list(), Revision: r.Uvarint()})
 	}
 	return r.access(kind)
 }
@@ -288,4 +322,11 @@ func (r fields) list() []uint64 {
 		numbers[i] = r.Uvarint()
 	}
 	return numbers
+}
+
+func (r fields) silent() (nodes []api.NodeID) {
+	for _, node := range r.list() {
+		nodes = append(nodes, api.NodeID(node))
+	}
+	return nodes
 }

@@ -26,6 +26,10 @@ const (
 	RetentionTime
 	// SegmentBytes is the size at which segments are rolled.
 	SegmentBytes
+	// ReplicationFactor is the number of replicas of each partition. Setting it adds or removes
+	// replicas once, and new partitions get that many. It has no default value, and is refused below
+	// api.ReplicaChangesLevel.
+	ReplicationFactor
 	configCount
 )
 
@@ -39,7 +43,7 @@ const (
 	DefaultMessageBytes = 1 << 20
 )
 
-// kinds describes each config. The configs are sorted by name.
+// kinds describes each config.
 var kinds = [configCount]struct {
 	name      string
 	low, high int64
@@ -51,6 +55,7 @@ var kinds = [configCount]struct {
 	{"retention.bytes", 0, math.MaxInt64, true, "bytes"},
 	{"retention.ms", 0, math.MaxInt64, true, "milliseconds"},
 	{"segment.bytes", MinSegmentBytes, MaxSegmentBytes, false, "bytes"},
+	{"replication.factor", 1, MaxReplicas, false, "replicas"},
 }
 
 // configs are the configs that a topic has set.
@@ -73,34 +78,52 @@ func (s *State) Config(t *Topic, c Config) (value int64, set bool) {
 	return NoLimit, false
 }
 
-// Configs lists every config of a topic by name.
+// Configs lists the configs of a topic by name: those that are set, and those that have a default.
 func (s *State) Configs(t *Topic) []*api.TopicConfig {
 	var list []*api.TopicConfig
-	for c := range configCount {
-		value, set := s.Config(t, c)
-		list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: strconv.FormatInt(value, 10), IsDefault: !set})
+	for _, c := range byName {
+		if value, set := s.Config(t, c); set || c != ReplicationFactor {
+			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: strconv.FormatInt(value, 10), IsDefault: !set})
+		}
 	}
 	return list
 }
 
+// byName lists the configs in the order of their names.
+var byName = [configCount]Config{MaxMessageBytes, ReplicationFactor, RetentionBytes, RetentionTime, SegmentBytes}
+
 // ValidateAlter returns the error that this request would get, or nil if it would succeed.
 func (s *State) ValidateAlter(r *api.AlterTopicRequest) *api.Error {
-	if err := cmp.Or(checkAlterTopic(r), checkLevel(s.level, r.GetSet())); err != nil {
+	if err := cmp.Or(checkAlterTopic(r), checkLevel(s.level, api.NewRequest(r))); err != nil {
 		return err
 	}
-	t, err := s.ResolveTopic(r.GetTopic())
-	if err != nil {
-		return err
-	}
-	return refuseGroupsTopic(t)
+	_, err := s.topicToAlter(r)
+	return err
 }
 
-func (s *State) alterTopic(r *api.AlterTopicRequest) *api.Response {
-	t, err := s.ResolveTopic(r.Topic)
+// topicToAlter returns the topic of a valid request, or the reason why it cannot be altered now.
+func (s *State) topicToAlter(r *api.AlterTopicRequest) (*Topic, *api.Error) {
+	t, err := s.ResolveTopic(r.GetTopic())
 	if err != nil {
-		return &api.Response{Error: err}
+		return nil, err
 	}
-	if err := refuseGroupsTopic(t); err != nil {
+	if !namesFactor(r) || len(r.GetSet())+len(r.GetUnset()) > 1 {
+		err = refuseGroupsTopic(t)
+	}
+	if factor := factorIn(r.GetSet()); factor > 0 && err == nil {
+		err = s.checkFactor(t, factor)
+	}
+	return t, err
+}
+
+// namesFactor reports whether a request sets or unsets the replication factor.
+func namesFactor(r *api.AlterTopicRequest) bool {
+	return factorIn(r.GetSet()) > 0 || slices.Contains(r.GetUnset(), kinds[ReplicationFactor].name)
+}
+
+func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.Response {
+	t, err := s.topicToAlter(r)
+	if err != nil {
 		return &api.Response{Error: err}
 	}
 	for _, name := range r.Unset {
@@ -109,14 +132,23 @@ func (s *State) alterTopic(r *api.AlterTopicRequest) *api.Response {
 	}
 	t.configs.put(r.Set)
 	t.ConfigVersion++
+	if factor := factorIn(r.Set); factor > 0 {
+		loads := s.loads(silent)
+		for _, p := range t.Partitions {
+			p.resize(loads, factor)
+		}
+	}
 	return api.NewResponse(&api.AlterTopicResponse{})
 }
 
-// put sets configs that checkConfigs accepted.
+func (k *configs) setTo(c Config, value int64) { k.set[c], k.values[c] = true, value }
+
+// put sets the valid configs of a list.
 func (k *configs) put(list []*api.TopicConfig) {
 	for _, one := range list {
-		c, value, _ := parseConfig(one)
-		k.set[c], k.values[c] = true, value
+		if c, value, err := parseConfig(one); err == nil {
+			k.setTo(c, value)
+		}
 	}
 }
 
@@ -156,26 +188,20 @@ func checkConfigs(list []*api.TopicConfig) *api.Error {
 	return nil
 }
 
-// configsOf returns the topic configs that a request sets.
-func configsOf(request *api.Request) []*api.TopicConfig {
-	switch body := request.GetBody().(type) {
-	case *api.Request_CreateTopic:
-		return body.CreateTopic.GetConfigs()
-	case *api.Request_AlterTopic:
-		return body.AlterTopic.GetSet()
-	}
-	return nil
-}
-
-// checkLevel refuses config values that need a higher cluster level. Nodes of older releases would
-// refuse them when applying the command, so their state would diverge from that of newer nodes.
-func checkLevel(level api.Level, list []*api.TopicConfig) *api.Error {
-	for _, one := range list {
-		c, value, err := parseConfig(one)
-		if err == nil && c == RetentionTime && value == 0 && level < 1 {
-			return api.Errorf(api.Code_INVALID_CONFIG,
-				"config %s cannot be 0 while nodes of an older release are in the cluster, which do not know it; upgrade them (see cluster status), or give 1", kinds[c].name)
-		}
+// checkLevel refuses configs that need a higher cluster level. Nodes of older releases would refuse
+// them when applying the command, so their state would diverge from that of newer nodes.
+func checkLevel(level api.Level, request *api.Request) *api.Error {
+	var k configs
+	k.put(request.GetCreateTopic().GetConfigs())
+	k.put(request.GetAlterTopic().GetSet())
+	switch {
+	case k.set[RetentionTime] && k.values[RetentionTime] == 0 && level < 1:
+		return api.Errorf(api.Code_INVALID_CONFIG,
+			"config %s cannot be 0 while nodes of an older release are in the cluster, which do not know it; upgrade them (see cluster status), or give 1", kinds[RetentionTime].name)
+	case (k.set[ReplicationFactor] || namesFactor(request.GetAlterTopic())) && level < api.ReplicaChangesLevel:
+		return api.Errorf(api.Code_INVALID_CONFIG,
+			"config %s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status), or add and remove replicas with cluster move",
+			kinds[ReplicationFactor].name, api.ReplicaChangesLevel, level)
 	}
 	return nil
 }
@@ -221,8 +247,8 @@ func unknownConfig(name string) *api.Error {
 
 func configNames() string {
 	var names []string
-	for _, k := range kinds {
-		names = append(names, k.name)
+	for _, c := range byName {
+		names = append(names, kinds[c].name)
 	}
 	return strings.Join(names, ", ")
 }

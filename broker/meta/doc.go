@@ -39,6 +39,9 @@
 //
 // and from cluster level 3 on
 //
+//	83 set factor      as 60, with replication.factor among the configs to set; silent nodes
+//	84 replica changed as 9; revision of the partition's replicas
+//	85 grow groups     silent nodes
 //	90 with token      idempotency token, one byte with the kind of another command, its fields
 //
 // Numbers are uvarints; names, tokens and addresses are bytes; a topic is its name and its id. A
@@ -73,7 +76,7 @@
 //	  uvarint  version of its configs
 //	  uvarint  number of configs that are set, then for each, ascending
 //	    byte     its number: 0 max.message.bytes, 1 retention.bytes, 2 retention.ms,
-//	             3 segment.bytes
+//	             3 segment.bytes, and from level 3 on 4 replication.factor
 //	    uvarint  value + 1
 //	  uvarint  number of partitions, then for each, by number
 //	    uvarint  group

@@ -24,15 +24,7 @@ func (s *State) EncodeRaise(tag Tag, now api.Milliseconds, level api.Level) []by
 	return appendNumbers(b, uint64(level), uint64(s.lastNode))
 }
 
-func decodeRaise(head command.Head, r fields) (decoded, *api.Error) {
-	c := decoded{head: head, raise: &raise{level: api.Level(r.Uvarint()), last: api.NodeID(r.Uvarint())}}
-	if r.Close() != nil {
-		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
-	}
-	return c, nil
-}
-
-func (s *State) raise(r *raise) *api.Response {
+func (s *State) raise(r raise) *api.Response {
 	if r.last != s.lastNode || r.level <= s.level || s.cluster == "" {
 		return refuse(api.Code_NOT_READY, "the cluster has changed since its nodes were asked for their levels")
 	}

@@ -118,8 +118,11 @@ func (s *State) Apply(data []byte) Outcome {
 	}
 	s.clock.Advance(c.head.Now)
 	s.producers.expire(s.clock.Elapsed())
-	if c.raise != nil {
+	switch c.head.Kind {
+	case kindRaise:
 		return Outcome{Tag: c.head.Tag, Response: s.raise(c.raise)}
+	case kindGrowGroups:
+		return Outcome{Tag: c.head.Tag, Response: s.growGroups(c.silent)}
 	}
 	return Outcome{Tag: c.head.Tag, Response: s.applyOnce(c)}
 }
@@ -131,7 +134,7 @@ func (s *State) apply(c decoded) *api.Response {
 	case *api.Request_DeleteTopic:
 		return s.deleteTopic(r.DeleteTopic)
 	case *api.Request_AlterTopic:
-		return s.alterTopic(r.AlterTopic)
+		return s.alterTopic(r.AlterTopic, c.silent)
 	case *api.Request_AddPartitions:
 		return s.addPartitions(r.AddPartitions, c.silent)
 	case *api.Request_InitProducer:

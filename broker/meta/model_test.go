@@ -20,10 +20,16 @@ type raftGroup struct {
 	reports          []*api.Request
 }
 
-func (g *raftGroup) commit(id api.GroupID, voters, learners []uint64) {
+// commit gives a group a configuration, in answer to the present state of meta.
+func (m *clusterMachine) commit(id api.GroupID, voters, learners []uint64) {
+	g := m.groups[id]
 	g.index++
 	g.voters, g.learners = slices.Clone(voters), slices.Clone(learners)
-	g.reports = append(g.reports, replicaChangedRequest(id, g.index, g.voters, g.learners))
+	report := replicaChangedRequest(id, g.index, g.voters, g.learners)
+	if p := m.live.PartitionOf(id); p != nil {
+		report.GetReplicaChanged().Revision = p.Revision()
+	}
+	g.reports = append(g.reports, report)
 }
 
 // clusterMachine simulates the raft groups of a cluster. It keeps two replicas of the metadata:
@@ -127,7 +133,7 @@ func (m *clusterMachine) createRaftGroups(t *rapid.T, partitions []*Partition) {
 			}
 			g.voters = append(g.voters, uint64(i+1))
 		}
-		g.commit(p.Group, g.voters, nil)
+		m.commit(p.Group, g.voters, nil)
 	}
 }
 
@@ -150,7 +156,7 @@ func (m *clusterMachine) Alter(t *rapid.T) {
 	version, want := topic.ConfigVersion, topic.configs
 	q := &api.AlterTopicRequest{Topic: &api.TopicRef{Id: uint64(topic.ID)}}
 	valid := true
-	for c := range configCount {
+	for c := range ReplicationFactor { // Resize sets the last config
 		value := rapid.SampledFrom([]int64{math.MinInt64, NoLimit, 0, 1, 1024, 4096, 8 << 20, math.MaxInt64}).Draw(t, "value")
 		switch rapid.SampledFrom([]string{"leave", "leave", "set", "unset"}).Draw(t, "what") {
 		case "set":
@@ -199,6 +205,8 @@ func (m *clusterMachine) Move(t *rapid.T) {
 		t.Skip("no move")
 	}
 	old, _ := p.ReplicaOn(from)
+	kept, _ := p.ReplicaOn(to)
+	cancels := to == 0 && old.Adding && slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.Removing && !r.Adding })
 	r := m.apply(t, move(p.Topic.Name, int32(p.Number), from, to))
 	if r.Error == nil && from == to {
 		m.renewed[fmt.Sprintf("%d/%d", p.Group, old.ID)] = true
@@ -206,7 +214,7 @@ func (m *clusterMachine) Move(t *rapid.T) {
 			t.Fatalf("one of %d replicas of %s is renewed", wanted, p)
 		}
 	}
-	if r.Error == nil && to != 0 {
+	if r.Error == nil && (to != 0 || cancels) {
 		wanted++
 	}
 	if r.Error == nil && from != 0 {
@@ -215,8 +223,25 @@ func (m *clusterMachine) Move(t *rapid.T) {
 	if len(p.Wanted()) != wanted {
 		t.Fatalf("%s moves from %d to %d, and then wants %v", p, from, to, p.Replicas)
 	}
-	if on, ok := p.ReplicaOn(to); r.Error == nil && to != 0 && (!ok || on.ID <= last || !on.Adding) {
+	if on, ok := p.ReplicaOn(to); r.Error == nil && to != 0 && (!ok || on.ID <= last && !(kept.Removing && on.ID == kept.ID) || !on.Adding) {
 		t.Fatalf("%s was to go to node %d: %v", p, to, p.Replicas)
+	}
+}
+
+// Resize sets the replication factor of a topic.
+func (m *clusterMachine) Resize(t *rapid.T) {
+	if m.live.Level() < api.ReplicaChangesLevel {
+		t.Skip("the level is too low")
+	}
+	topic, factor := m.partition(t).Topic, rapid.IntRange(1, MaxReplicas).Draw(t, "factor")
+	r := m.apply(t, alter(&api.TopicRef{Name: topic.Name}, []*api.TopicConfig{config("replication.factor", fmt.Sprint(factor))}))
+	if tooMany := factor > len(m.live.stayingNodes()); tooMany != (r.GetError().GetCode() == api.Code_INVALID_REPLICATION_FACTOR) {
+		t.Fatalf("%d replicas on %d nodes: %v", factor, len(m.live.stayingNodes()), r.Error)
+	}
+	for _, p := range topic.Partitions {
+		if r.Error == nil && len(p.Wanted()) != factor {
+			t.Fatalf("%s is to have %d replicas: %v", p, factor, p.Replicas)
+		}
 	}
 }
 
@@ -241,13 +266,13 @@ func (m *clusterMachine) Step(t *rapid.T) {
 	})
 	switch {
 	case i >= 0:
-		g.commit(id, g.voters, append(slices.Clone(g.learners), voters[i]))
+		m.commit(id, g.voters, append(slices.Clone(g.learners), voters[i]))
 	case rapid.Bool().Draw(t, "leave learners behind"):
-		g.commit(id, voters, slices.DeleteFunc(slices.Clone(g.learners), func(l uint64) bool {
+		m.commit(id, voters, slices.DeleteFunc(slices.Clone(g.learners), func(l uint64) bool {
 			return slices.Contains(voters, l)
 		}))
 	default:
-		g.commit(id, voters, learners)
+		m.commit(id, voters, learners)
 	}
 }
 
@@ -367,8 +392,13 @@ func TestMovesAgainstRaft(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newClusterMachine(t)
 		const rounds = 10 // each t.Repeat runs about thirty actions
-		for range rounds {
+		raised := rapid.IntRange(0, rounds).Draw(t, "rounds at level 0")
+		for round := range rounds {
+			if round == raised {
+				m.enter(t, m.live.EncodeRaise(Tag{}, 0, api.HighestLevel))
+			}
 			t.Repeat(map[string]func(*rapid.T){
+				"resize":       m.Resize,
 				"move":         m.Move,
 				"step":         m.Step,
 				"another step": m.Step,
@@ -407,52 +437,3 @@ func TestPlacementIsEven(t *testing.T) {
 	})
 }
 
-// When a producer id has no higher epoch left, the producer gets a new id.
-func TestEpochsRunOut(t *testing.T) {
-	s := founded(t)
-	do(t, s, initProducer(0, 0))
-	for epoch := range int32(math.MaxInt16) {
-		if r := do(t, s, initProducer(1, epoch)).GetInitProducer(); r.ProducerId != 1 || r.Epoch != epoch+1 {
-			t.Fatalf("after epoch %d: %v", epoch, r)
-		}
-	}
-	if r := do(t, s, initProducer(1, math.MaxInt16)).GetInitProducer(); r.ProducerId != 2 || r.Epoch != 0 {
-		t.Fatalf("after the last epoch: %v", r)
-	}
-}
-
-// TestProducersAreUnique checks that no pair of producer id and epoch is given out twice. Random
-// producers ask for their next epoch, sometimes a day later.
-func TestProducersAreUnique(t *testing.T) {
-	type pair struct {
-		id    int64
-		epoch int32
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		s, now, current := founded(t), api.Milliseconds(0), map[int64]int32{}
-		given := []pair{{}}
-		for range rapid.IntRange(1, 40).Draw(t, "requests") {
-			for range rapid.SampledFrom([]int{0, 0, 0, 0, 1500}).Draw(t, "minutes") {
-				now += 60_000
-				s.Apply(encode(t, now, removeNode(99)))
-			}
-			ask := given[rapid.IntRange(0, len(given)-1).Draw(t, "who")]
-			r := s.Apply(encode(t, now, initProducer(ask.id, ask.epoch))).Response
-			if rapid.Bool().Draw(t, "restart") {
-				s = restarted(t, s)
-			}
-			if r.Error != nil {
-				if r.Error.Code != api.Code_PRODUCER_FENCED || current[ask.id] == ask.epoch {
-					t.Fatalf("%v of %v: %v", ask, current, r.Error)
-				}
-				continue
-			}
-			got := pair{r.GetInitProducer().GetProducerId(), r.GetInitProducer().GetEpoch()}
-			if slices.Contains(given, got) || ask.id != 0 && (got.id != ask.id || got.epoch <= current[ask.id]) {
-				t.Fatalf("%v asked and got %v; given before: %v", ask, got, given)
-			}
-			given = append(given, got)
-			current[got.id] = got.epoch
-		}
-	})
-}

@@ -104,36 +104,43 @@ func (s *State) metaChanged(r *api.ReplicaChangedRequest) {
 	})
 }
 
-// MetaConfig returns the configuration that the meta group should have, with both lists ascending.
-// Nodes that are being removed are left out. An odd number of nodes are voters, at most
-// MaxMetaVoters: first the present voters, then the nodes with the lowest ids. All others are
-// learners.
-func (s *State) MetaConfig() (voters, learners []api.ReplicaID) {
-	live := s.stayingNodes()
-	slices.SortFunc(live, func(a, b *Node) int {
-		if a.Voter != b.Voter {
-			return cmp.Compare(rank(a), rank(b))
-		}
-		return cmp.Compare(a.ID, b.ID)
-	})
-	n := min(MaxMetaVoters, (len(live)-1)|1)
-	for i, node := range live {
-		if i < n {
-			voters = append(voters, node.MetaReplica())
+// MetaConfig returns the configuration that the meta group should have if all nodes are live.
+func (s *State) MetaConfig() (voters, learners []api.ReplicaID) { return s.LiveMetaConfig(nil) }
+
+// LiveMetaConfig returns the configuration that the meta group should have while some nodes are
+// silent, with both lists ascending. Nodes that are being removed are left out. Those that
+// chooseVoters does not choose are learners.
+func (s *State) LiveMetaConfig(silent []api.NodeID) (voters, learners []api.ReplicaID) {
+	staying := s.stayingNodes()
+	chosen := chooseVoters(staying, silent)
+	for _, n := range staying {
+		if slices.Contains(chosen, n) {
+			voters = append(voters, n.MetaReplica())
 		} else {
-			learners = append(learners, node.MetaReplica())
+			learners = append(learners, n.MetaReplica())
 		}
 	}
-	slices.Sort(voters)
-	slices.Sort(learners)
 	return voters, learners
 }
 
-func rank(n *Node) int {
-	if n.Voter {
-		return 0
+// chooseVoters chooses the voters of the meta group. It aims at an odd number, at most MaxMetaVoters.
+// The present voters come first, so that a node's restart changes nothing. If they are too many, the
+// live ones stay. If they are too few, live nodes are added, but never to reach an even number. Ties
+// go to the lowest id. If no node is a voter or live, all count as live, and the group waits for them.
+func chooseVoters(nodes []*Node, silent []api.NodeID) []*Node {
+	live := func(n *Node) bool { return !slices.Contains(silent, n.ID) }
+	able := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !n.Voter && !live(n) })
+	if len(able) == 0 {
+		able = slices.Clone(nodes)
 	}
-	return 1
+	slices.SortFunc(able, func(a, b *Node) int {
+		return cmp.Or(before(a.Voter, b.Voter), before(live(a), live(b)), cmp.Compare(a.ID, b.ID))
+	})
+	n := min(MaxMetaVoters, (len(nodes)-1)|1, len(able))
+	if n > 0 && n%2 == 0 && !able[n-1].Voter {
+		n--
+	}
+	return able[:max(n, 0)]
 }
 
 // stayingNodes returns the nodes that are not being removed, ascending by id. There is always at

@@ -16,7 +16,11 @@ func TestConfigsPage(t *testing.T) {
 	s := founded(t)
 	for c, kind := range kinds {
 		value, _ := s.Config(&Topic{}, Config(c))
-		row := fmt.Sprintf("\n| `%s` | %d | %s | ", kind.name, value, rangeOf(Config(c)))
+		text := fmt.Sprint(value)
+		if Config(c) == ReplicationFactor {
+			text = "none"
+		}
+		row := fmt.Sprintf("\n| `%s` | %s | %s | ", kind.name, text, rangeOf(Config(c)))
 		if !strings.Contains(string(page), row) {
 			t.Errorf("docs/configuration.md has no line that begins%s", row)
 		}

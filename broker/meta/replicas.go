@@ -9,29 +9,46 @@ import (
 // maxListed limits the replicas of a partition, including those that are being removed.
 const maxListed = 2 * MaxReplicas
 
-// moveReplica adds a replica, removes one, or replaces one by another. It refuses the request while
-// another change of the partition's replicas is under way. But a new replica may be replaced before
-// it has caught up, because its node may have died.
+// moveReplica adds a replica, removes one, or replaces one by another. While another change of the
+// partition's replicas is under way, it accepts only what amends or cancels that change: a new
+// replica may go before it has caught up, and one that is being removed may stay.
 func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 	p, err := s.Resolve(r.Topic, r.Partition)
-	from, to := api.NodeID(r.From), api.NodeID(r.To)
-	renews := from != 0 && from == to
-	switch {
-	case err != nil:
-	case renews:
-		err = s.checkRenew(p, from)
-	default:
-		err = s.checkMove(p, from, to)
-	}
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	if renews {
+	from, to := api.NodeID(r.From), api.NodeID(r.To)
+	if from == to {
+		if err := s.checkRenew(p, from); err != nil {
+			return &api.Response{Error: err}
+		}
 		p.renew(from)
-	} else {
-		p.move(from, to)
+		return api.NewResponse(&api.MoveReplicaResponse{})
 	}
+	to = s.target(p, from, to)
+	if err := s.checkMove(p, from, to); err != nil {
+		return &api.Response{Error: err}
+	}
+	if to == 0 && !p.isIncomplete(from) && p.Topic.Name == api.GroupsTopic && s.level >= api.ReplicaChangesLevel {
+		// An operator wants fewer replicas. Without the config, growGroups would add them again.
+		p.Topic.configs.setTo(ReplicationFactor, int64(len(p.wanted())-1))
+	}
+	p.move(from, to)
 	return api.NewResponse(&api.MoveReplicaResponse{})
+}
+
+// target returns the node that gets the replica which the node from gives up. Usually that is to. But
+// if a request only removes the new replica of a move, then the move is cancelled: the old one stays.
+func (s *State) target(p *Partition, from, to api.NodeID) api.NodeID {
+	if to != 0 || !p.isIncomplete(from) || s.level < api.ReplicaChangesLevel {
+		return to
+	}
+	for _, r := range p.Replicas {
+		if r.Removing && !r.Adding {
+			return r.Node
+		}
+	}
+	return 0
 }
 
 func (p *Partition) move(from, to api.NodeID) {
@@ -41,11 +58,23 @@ func (p *Partition) move(from, to api.NodeID) {
 		// The new replica takes the old one's place in the order of preference.
 		at = i + 1
 	}
-	if to != 0 {
-		p.lastReplica++
-		p.Replicas = slices.Insert(p.Replicas, at, Replica{Node: to, ID: p.lastReplica, Adding: true})
+	if to == 0 {
+		return
 	}
+	p.lastReplica++
+	if i := p.replicaIndex(to); i >= 0 {
+		// The replica keeps its id and its log. It counts as being added, because the group may have
+		// removed it already. The id that stays unused makes a new Revision.
+		p.Replicas[i].Adding, p.Replicas[i].Removing = true, false
+		return
+	}
+	p.Replicas = slices.Insert(p.Replicas, at, Replica{Node: to, ID: p.lastReplica, Adding: true})
 }
+
+// Revision grows whenever the partition wants a replica that it did not want just before. Within one
+// revision the wanted replicas only become fewer. So a revision and a set of replicas together name
+// one state of the partition, even if a cancelled move brings the same set back.
+func (p *Partition) Revision() uint64 { return uint64(p.lastReplica) }
 
 // renew replaces a replica that has lost its log by a new one on the same node. The new replica
 // gets a new id, so it is not bound by the votes and acknowledgements of the old one. The old
@@ -68,14 +97,16 @@ func (s *State) checkRenew(p *Partition, node api.NodeID) *api.Error {
 		return err
 	}
 	r, _ := p.ReplicaOn(node)
+	complete := slices.DeleteFunc(p.wanted(), func(other Replica) bool { return other.Adding || other.Node == node })
 	switch {
 	case r.Removing || p.Changing() && !r.Adding:
-		return api.Errorf(api.Code_MOVE_IN_PROGRESS, "the replicas of %s are changing already; wait", p)
 	case len(p.wanted()) < minRenewable:
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"%s has %d replicas, and without the one on node %d there is no majority that could let another in", p, len(p.wanted()), node)
+	case len(complete) > len(p.wanted())/2:
+		return nil
 	}
-	return nil
+	return api.Errorf(api.Code_MOVE_IN_PROGRESS, "the replicas of %s are changing already; wait", p)
 }
 
 func (s *State) checkMove(p *Partition, from, to api.NodeID) *api.Error {
@@ -89,9 +120,9 @@ func (s *State) checkMove(p *Partition, from, to api.NodeID) *api.Error {
 			return err
 		}
 	}
-	if p.Changing() && (to == 0 || !p.replacesIncomplete(from)) || len(p.Replicas) == maxListed {
+	if p.Changing() && !s.amends(p, from, to) {
 		return api.Errorf(api.Code_MOVE_IN_PROGRESS,
-			"the replicas of %s are changing already; wait, or name another node for the new replica", p)
+			"the replicas of %s are changing already; wait, or move the new replica back or to another node", p)
 	}
 	wanted := len(p.wanted())
 	switch {
@@ -120,7 +151,7 @@ func (s *State) checkTo(p *Partition, to api.NodeID) *api.Error {
 	switch {
 	case n == nil:
 		return unknownNode(uint64(to))
-	case p.replicaIndex(to) >= 0:
+	case p.replicaIndex(to) >= 0 && !s.mayStay(p, to):
 		return api.Errorf(api.Code_NODE_IS_REPLICA, "node %d holds a replica of %s already; name another node", to, p)
 	case n.Removing:
 		return api.Errorf(api.Code_INVALID_REQUEST, "node %d is being removed; name another node", to)
@@ -128,10 +159,27 @@ func (s *State) checkTo(p *Partition, to api.NodeID) *api.Error {
 	return nil
 }
 
-// replacesIncomplete reports whether the replica to be moved away from the given node is itself
-// still being added.
-func (p *Partition) replacesIncomplete(from api.NodeID) bool {
-	r, ok := p.ReplicaOn(from)
+// amends reports whether a move alters or cancels the change that is under way.
+func (s *State) amends(p *Partition, from, to api.NodeID) bool {
+	switch {
+	case s.mayStay(p, to):
+		r, _ := p.ReplicaOn(from)
+		return !r.Removing
+	case to == 0:
+		return p.isIncomplete(from) && s.level >= api.ReplicaChangesLevel
+	}
+	return p.isIncomplete(from) && len(p.Replicas) < maxListed
+}
+
+// mayStay reports whether the replica on a node is being removed, and its removal can be cancelled.
+func (s *State) mayStay(p *Partition, node api.NodeID) bool {
+	r, _ := p.ReplicaOn(node)
+	return r.Removing && s.level >= api.ReplicaChangesLevel
+}
+
+// isIncomplete reports whether the replica on a node is still being added.
+func (p *Partition) isIncomplete(node api.NodeID) bool {
+	r, ok := p.ReplicaOn(node)
 	return ok && r.Adding && !r.Removing
 }
 
@@ -165,11 +213,14 @@ func (s *State) replicaChanged(r *api.ReplicaChangedRequest) *api.Response {
 // dropRemoved completes a move once the raft group reports exactly the wanted voters: it drops the
 // replicas marked Removing, and clears Adding. It ignores stale reports, because an old
 // configuration may happen to equal the wanted one.
+//
+// Below api.ReplicaChangesLevel a report has no revision, and its index tells whether it is stale.
+// That is not enough if moves can be cancelled: the group may not have changed at all.
 func (p *Partition) dropRemoved(r *api.ReplicaChangedRequest) {
-	if api.Index(r.Index) <= p.changed {
+	if r.Revision != p.Revision() && (r.Revision != 0 || api.Index(r.Index) <= p.changed) {
 		return
 	}
-	p.changed = api.Index(r.Index)
+	p.changed = max(p.changed, api.Index(r.Index))
 	var voters []api.ReplicaID
 	for _, v := range r.Voters {
 		voters = append(voters, api.ReplicaID(v))

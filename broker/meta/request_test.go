@@ -216,7 +216,9 @@ func (a arguments) request(name string) *api.Request {
 	case "forget":
 		return deleteAcls(&api.Acl{Principal: a.values["principal"], Name: a.values["name"]})
 	case "changed":
-		return replicaChangedRequest(api.GroupID(a.number("group")), uint64(a.number("index")), a.list("voters"), a.list("learners"))
+		q := replicaChangedRequest(api.GroupID(a.number("group")), uint64(a.number("index")), a.list("voters"), a.list("learners"))
+		q.GetReplicaChanged().Revision = uint64(a.number("revision"))
+		return q
 	}
 	a.t.Fatalf("no such command: %s", name)
 	return nil

@@ -258,6 +258,7 @@ func (r *loader) readConfigs(k *configs) {
 	for range r.Count(leastBytes) {
 		c, value := Config(r.Byte()), int64(r.Uvarint()-1)
 		r.need(c >= least && c < configCount && validConfig(c, value))
+		r.need(c != ReplicationFactor || r.state.level >= api.ReplicaChangesLevel)
 		if r.bad {
 			return
 		}

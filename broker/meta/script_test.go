@@ -38,10 +38,15 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	users                             lists the users, with their salts, and the ACLs
 //	allow principal=S name=S
 //	forget [principal=S] [name=S]
-//	changed [group=N] index=N voters=N,... [learners=N,...]
+//	changed [group=N] index=N voters=N,... [learners=N,...] [revision=N]
+//	raise                             raises the cluster level to the highest
+//	grow [silent=N,...]               the leader's command that gives __groups more replicas
+//	voters [silent=N,...]             lists the voters that the meta group should have
 //	wait minutes=N                    advances the time with one no-op command per minute
 //	restart                           saves the state, and restores it into a new State
 //	show                              lists nodes, partitions and the meta group's target members
+//
+// With silent=N,... a request that changes voters is first checked as the leader checks it.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -99,6 +104,8 @@ func (s *story) run(line string) string {
 			s.state.Apply(encode(s.t, s.now, removeNode(999)))
 		}
 		return "ok"
+	case "raise":
+		return describe(s.state.Apply(s.state.EncodeRaise(Tag{}, s.now, api.HighestLevel)).Response)
 	case "restart":
 		s.state = restarted(s.t, s.state)
 		return "ok"
@@ -118,7 +125,18 @@ func (s *story) run(line string) string {
 	for _, node := range args.list("silent") {
 		silent = append(silent, api.NodeID(node))
 	}
-	data, err := Encode(0, Tag{Origin: 1, Number: 1}, s.now, args.request(name), silent...)
+	switch name {
+	case "grow":
+		return describe(s.state.Apply(EncodeGrowGroups(Tag{}, s.now, silent)).Response)
+	case "voters":
+		voters, _ := s.state.LiveMetaConfig(silent)
+		return fmt.Sprint(voters)
+	}
+	request := args.request(name)
+	data, err := Encode(s.state.Level(), Tag{Origin: 1, Number: 1}, s.now, request, silent...)
+	if err == nil && ChangesVoters(request) {
+		err = s.state.CheckMajority(request, silent)
+	}
 	if err != nil {
 		return err.Error()
 	}

@@ -38,7 +38,7 @@ type Partition struct {
 	// Replicas lists the partition's replicas, at most one per node. The first is the preferred
 	// leader.
 	Replicas []Replica
-	// lastReplica is the last raft id given out in the group.
+	// lastReplica is the last raft id that was given out in the group, or skipped; see Revision.
 	lastReplica api.ReplicaID
 	// changed is the log index of the latest configuration that the group has reported.
 	changed api.Index
@@ -70,13 +70,9 @@ func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api
 			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
 	}
 	loads := s.loads(silent)
-	replicas := int(r.ReplicationFactor)
-	if replicas == 0 {
-		replicas = min(defaultReplicas, len(loads))
-	}
+	replicas := cmp.Or(int(r.ReplicationFactor), factorIn(r.Configs), min(defaultReplicas, len(loads)))
 	if replicas < 1 || replicas > len(loads) {
-		return refuse(api.Code_INVALID_REPLICATION_FACTOR,
-			"%d replicas need as many nodes, and there are %d; ask for fewer, or join more nodes", replicas, len(loads))
+		return &api.Response{Error: tooFewNodes(replicas, len(loads))}
 	}
 	t := s.addTopic(r, loads, replicas)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
@@ -87,7 +83,10 @@ func (s *State) addTopic(r *api.CreateTopicRequest, loads []replicaCount, replic
 	t := &Topic{ID: s.lastTopic, Name: r.Name, Level: s.level}
 	t.configs.put(r.Configs)
 	if r.SegmentBytes != 0 {
-		t.configs.set[SegmentBytes], t.configs.values[SegmentBytes] = true, int64(r.SegmentBytes)
+		t.configs.setTo(SegmentBytes, int64(r.SegmentBytes))
+	}
+	if r.Name == api.GroupsTopic && r.ReplicationFactor != 0 && s.level >= api.ReplicaChangesLevel {
+		t.configs.setTo(ReplicationFactor, int64(replicas)) // an operator's choice; see GroupsCanGrow
 	}
 	segmentBytes, _ := s.Config(t, SegmentBytes)
 	t.SegmentBytes = uint64(segmentBytes)
@@ -113,8 +112,8 @@ func (s *State) addPartitionsTo(t *Topic, loads []replicaCount, partitions, repl
 	}
 }
 
-// addPartitions gives a topic more partitions. They get as many replicas as the first partition, or
-// fewer if there are fewer nodes. Existing partitions do not change.
+// addPartitions gives a topic more partitions. They get the topic's number of replicas, or fewer
+// if there are fewer nodes. Existing partitions do not change.
 func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) *api.Response {
 	t, err := s.ResolveTopic(r.Topic)
 	if err != nil {
@@ -136,7 +135,7 @@ func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) 
 	if len(loads) == 0 {
 		return refuse(api.Code_INVALID_REPLICATION_FACTOR, "there is no node for a replica; join one")
 	}
-	s.addPartitionsTo(t, loads, int(r.Partitions), min(len(t.Partitions[0].wanted()), len(loads)))
+	s.addPartitionsTo(t, loads, int(r.Partitions), min(s.factorOf(t), len(loads)))
 	s.index(t)
 	return api.NewResponse(&api.AddPartitionsResponse{})
 }
@@ -174,7 +173,7 @@ func refuseGroupsTopic(t *Topic) *api.Error {
 		return nil
 	}
 	return api.Errorf(api.Code_INVALID_REQUEST,
-		"topic %s holds the consumer groups: it cannot be deleted, altered or given partitions; see group list", t.Name)
+		"topic %s holds the consumer groups: it cannot be deleted or given partitions, and its only config is replication.factor; see group list", t.Name)
 }
 
 // replicaCount is the number of replicas on a node.

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Move is the move of a replica from one node to another.
+// Move is the move of a replica from one node to another. To is 0 if a replica that is still being
+// added is only removed.
 type Move struct {
 	Topic     string
 	Partition int32
@@ -19,7 +20,9 @@ type Move struct {
 // the same partition. If there are several such nodes, it goes to the one with the fewest replicas.
 // If the list "to" is not empty, replicas go only to the nodes in it.
 //
-// Partitions whose replicas are changing are left out until the change is over; see canMoveReplica.
+// If the node's replica is the new one of a move, it goes back to where it came from. Where it cannot
+// go anywhere, it is only removed. Other partitions whose replicas are changing are left out until the
+// change is over; see canMoveReplica.
 // An error names the partitions that no node can take.
 func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error) {
 	load := map[uint64]int{}
@@ -45,11 +48,14 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	var stuck []string
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
-			if !canMoveReplica(p, node) {
+			replacement, found := wayBack(m, p, node, to)
+			if !found && !canMoveReplica(p, node) {
 				continue
 			}
-			replacement, found := replacementFor(m, p, node, to, load)
 			if !found {
+				replacement, found = replacementFor(m, p, node, to, load)
+			}
+			if !found && !(replicaOn(p, node).GetAdding() && canCancel(m)) {
 				stuck = append(stuck, fmt.Sprintf("%s/%d", t.GetName(), p.GetPartition()))
 				continue
 			}
@@ -63,6 +69,26 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	return moves, nil
 }
 
+func canCancel(m *api.MetadataResponse) bool {
+	return api.Level(m.GetLevel()) >= api.ReplicaChangesLevel
+}
+
+// wayBack returns a node whose replica is being removed, and can stay in the place of the given
+// node's. That cancels a move to the given node. It also ends a removal that may wait for that node.
+func wayBack(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []uint64) (back uint64, found bool) {
+	own := replicaOn(p, node)
+	adds := slices.ContainsFunc(p.GetReplicas(), (*api.ReplicaInfo).GetAdding)
+	if own == nil || own.GetRemoving() || adds && !own.GetAdding() || !canCancel(m) {
+		return 0, false
+	}
+	for _, r := range p.GetReplicas() {
+		if r.GetRemoving() && !r.GetAdding() && (len(to) == 0 || slices.Contains(to, r.GetNode())) {
+			return r.GetNode(), true
+		}
+	}
+	return 0, false
+}
+
 // replacementFor returns the node that takes over a replica: of all nodes that can, the one with
 // the fewest replicas.
 func replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []uint64, load map[uint64]int) (replacement uint64, found bool) {
@@ -70,7 +96,7 @@ func replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, 
 		id := n.GetId()
 		switch {
 		case id == node, n.GetRemoving(), len(to) > 0 && !slices.Contains(to, id):
-		case replicaOn(p, id) != nil:
+		case replicaOn(p, id) != nil && !(replicaOn(p, id).GetRemoving() && canCancel(m)):
 		case !found || load[id] < load[replacement]:
 			replacement, found = id, true
 		}

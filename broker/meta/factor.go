@@ -1,0 +1,152 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
+)
+
+// factorOf returns the number of replicas that new partitions of a topic get. Unless an operator has
+// set it, it is the number that most partitions have, and of two such numbers the higher one.
+func (s *State) factorOf(t *Topic) int {
+	switch {
+	case t.configs.set[ReplicationFactor]:
+		return int(t.configs.values[ReplicationFactor])
+	case s.level < api.ReplicaChangesLevel:
+		return len(t.Partitions[0].wanted())
+	}
+	var partitionsWith [MaxReplicas + 1]int
+	for _, p := range t.Partitions {
+		partitionsWith[len(p.wanted())]++
+	}
+	factor := 0
+	for replicas, partitions := range partitionsWith {
+		if partitions >= partitionsWith[factor] {
+			factor = replicas
+		}
+	}
+	return factor
+}
+
+// factorIn returns the replication factor that a list of configs sets, or 0.
+func factorIn(list []*api.TopicConfig) int {
+	var k configs
+	k.put(list)
+	return int(k.values[ReplicationFactor])
+}
+
+// checkFactor refuses a replication factor that the partitions of a topic cannot get now.
+func (s *State) checkFactor(t *Topic, factor int) *api.Error {
+	if nodes := len(s.stayingNodes()); factor > nodes {
+		return tooFewNodes(factor, nodes)
+	}
+	for _, p := range t.Partitions {
+		if !p.hasPlaceFor(factor) {
+			return api.Errorf(api.Code_MOVE_IN_PROGRESS, "%s has too many replicas that are being removed; wait", p)
+		}
+	}
+	return nil
+}
+
+func tooFewNodes(replicas, nodes int) *api.Error {
+	return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
+		"%d replicas need as many nodes, and there are %d; ask for fewer, or join more nodes", replicas, nodes)
+}
+
+// hasPlaceFor reports whether the partition can list this many replicas beside those being removed.
+func (p *Partition) hasPlaceFor(factor int) bool {
+	return len(p.Replicas)-len(p.wanted())+factor <= maxListed
+}
+
+// resize adds or removes replicas until the partition is to have the given number. It keeps the
+// counts in loads up to date, which must list that many nodes.
+//
+// It first takes back what is under way. So setting the former number again cancels the change.
+func (p *Partition) resize(loads []replicaCount, factor int) {
+	for len(p.wanted()) < factor {
+		l := p.choose(loads, false, func(a, b candidate) int {
+			return cmp.Or(before(!a.silent, !b.silent), before(a.Removing, b.Removing), cmp.Compare(a.replicas, b.replicas))
+		})
+		l.replicas++
+		p.move(0, l.node)
+	}
+	for len(p.wanted()) > factor {
+		leader := p.wanted()[0].Node
+		l := p.choose(loads, true, func(a, b candidate) int {
+			return cmp.Or(before(a.Adding, b.Adding), before(a.silent, b.silent),
+				before(a.Node != leader, b.Node != leader), cmp.Compare(b.replicas, a.replicas))
+		})
+		l.replicas--
+		p.move(l.node, 0)
+	}
+}
+
+// candidate is a node that could get or lose a replica of a partition. Replica is zero if the
+// partition lists none on the node.
+type candidate struct {
+	*replicaCount
+	Replica
+}
+
+// choose returns the first node by an order, among those that have a wanted replica, or among those
+// that have none. Ties go to the lowest id.
+func (p *Partition) choose(loads []replicaCount, wanted bool, order func(a, b candidate) int) *replicaCount {
+	var candidates []candidate
+	for i := range loads {
+		if r, listed := p.ReplicaOn(loads[i].node); (listed && !r.Removing) == wanted {
+			candidates = append(candidates, candidate{&loads[i], r})
+		}
+	}
+	return slices.MinFunc(candidates, order).replicaCount
+}
+
+// before orders true before false.
+func before(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// GroupsCanGrow reports whether the topic of the consumer groups should get more replicas. That topic
+// is created on demand, perhaps while the cluster has one node. It grows to the default replication
+// factor once enough nodes are live, unless an operator has set its number of replicas.
+func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
+	t := s.byName[api.GroupsTopic]
+	if t == nil || t.configs.set[ReplicationFactor] || s.level < api.ReplicaChangesLevel {
+		return false
+	}
+	if !slices.ContainsFunc(t.Partitions, (*Partition).isBelowDefault) {
+		return false
+	}
+	live := slices.DeleteFunc(s.stayingNodes(), func(n *Node) bool { return slices.Contains(silent, n.ID) })
+	return len(live) >= defaultReplicas
+}
+
+func (p *Partition) isBelowDefault() bool {
+	return len(p.wanted()) < defaultReplicas && p.hasPlaceFor(defaultReplicas)
+}
+
+// EncodeGrowGroups encodes the command that gives the topic of the consumer groups more replicas, if
+// GroupsCanGrow still holds when the command is applied.
+func EncodeGrowGroups(tag Tag, now api.Milliseconds, silent []api.NodeID) []byte {
+	return appendSilent(command.Append(nil, command.Head{Kind: kindGrowGroups, Tag: tag, Now: now}), silent)
+}
+
+func (s *State) growGroups(silent []api.NodeID) *api.Response {
+	if !s.GroupsCanGrow(silent) {
+		return refuse(api.Code_NOT_READY, "the cluster has changed since topic %s was to grow", api.GroupsTopic)
+	}
+	loads := s.loads(silent)
+	for _, p := range s.byName[api.GroupsTopic].Partitions {
+		if p.isBelowDefault() {
+			p.resize(loads, defaultReplicas)
+		}
+	}
+	return &api.Response{}
+}
