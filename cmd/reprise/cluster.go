@@ -107,7 +107,11 @@ func newMove() *cobra.Command {
 		Short: "Move a replica of a partition from one node to another, and wait until it has",
 		Long: `Move a replica of a partition from one node to another. Without --from a replica
 is only added, without --to only removed. The new replica catches up before it
-votes; the move goes on if this command is stopped.
+votes; the move goes on if this command is stopped. It is refused if the new
+replicas would have no live majority.
+
+To cancel a move, move its new replica back, or name only that one with --from.
+To cancel a removal, name the replica's node with --to.
 
 With one node for both its replica is renewed: it gets the whole log from the others.
 A node does that by itself when its disk has lost a log.`,
@@ -189,7 +193,8 @@ func newRemove() *cobra.Command {
 		Use:   "remove --node N",
 		Short: "Remove a node that holds no replicas, and wait until it is out",
 		Long: `Remove a node from the cluster, be it alive or dead. It is refused while the node
-holds replicas: drain it first. Its vote in the meta group goes before it does.`,
+holds replicas: drain it first. Its vote in the meta group goes before it does, so
+it is also refused if the other voters would have no live majority.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if node == 0 {

@@ -27,6 +27,7 @@ func newDrain() *cobra.Command {
 		Short: "Move all replicas of a node to others, and wait until they have",
 		Long: `Move all replicas of a node, be it alive or dead, to others: each to a node that answers, has
 none of its partition, and by then the fewest in all. Then 'cluster remove' can remove the node.
+A move to the node that is under way is cancelled.
 What has begun goes on if this command is stopped; started again, it goes on with the rest.
 --timeout bounds the whole drain.`,
 		Example: `  reprise cluster drain --node 2 --dry-run
@@ -80,7 +81,7 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 		}
 		table := newTable(cmd.OutOrStdout(), "PARTITION", "FROM", "TO")
 		for _, m := range moves {
-			fmt.Fprintf(table, "%s/%d\t%d\t%d\n", m.Topic, m.Partition, m.From, m.To)
+			fmt.Fprintf(table, "%s/%d\t%d\t%s\n", m.Topic, m.Partition, m.From, nodeOrNone(m.To))
 		}
 		return table.Flush()
 	})

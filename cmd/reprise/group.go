@@ -277,7 +277,7 @@ func (v *groupView) table(out io.Writer) error {
 		if p.deleted {
 			end = "-"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, orUnknown(p.Offset), end, orUnknown(p.Lag), leaderName(p.Member))
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, orUnknown(p.Offset), end, orUnknown(p.Lag), nodeOrNone(p.Member))
 	}
 	return table.Flush()
 }

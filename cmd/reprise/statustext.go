@@ -171,7 +171,7 @@ func (v *clusterView) table(out io.Writer) error {
 	table = newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END", "LAG")
 	for _, p := range v.Partitions {
 		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\t%s\n",
-			p.Topic, p.Partition, leaderName(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
+			p.Topic, p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
 	}
 	return table.Flush()
 }

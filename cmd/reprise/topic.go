@@ -86,7 +86,7 @@ func newTopicList() *cobra.Command {
 				return show(cmd.OutOrStdout(), asJSON, topics, func(out io.Writer) error {
 					table := newTable(out, "TOPIC", "PARTITIONS", "REPLICAS")
 					for _, t := range topics {
-						fmt.Fprintf(table, "%s\t%d\t%d\n", t.Name, len(t.Partitions), len(t.Partitions[0].Replicas))
+						fmt.Fprintf(table, "%s\t%d\t%s\n", t.Name, len(t.Partitions), t.replicaCounts())
 					}
 					return table.Flush()
 				})
@@ -96,6 +96,29 @@ func newTopicList() *cobra.Command {
 	c.register(cmd)
 	registerJSON(cmd, &asJSON)
 	return cmd
+}
+
+// replicaCounts returns how many replicas the topic's partitions have: "3", or "1-3" if they differ.
+// A replica that is still being added does not count.
+func (t *topicView) replicaCounts() string {
+	var counts []int
+	for _, p := range t.Partitions {
+		counts = append(counts, len(p.Replicas)-p.adding())
+	}
+	if fewest, most := slices.Min(counts), slices.Max(counts); fewest != most {
+		return fmt.Sprintf("%d-%d", fewest, most)
+	}
+	return fmt.Sprint(counts[0])
+}
+
+// adding counts the replicas that are not complete yet.
+func (p *partitionView) adding() (n int) {
+	for _, r := range p.Replicas {
+		if r.Adding {
+			n++
+		}
+	}
+	return n
 }
 
 func newTopicDescribe() *cobra.Command {
@@ -163,7 +186,7 @@ func (t *topicView) table(out io.Writer) error {
 	fmt.Fprintf(out, "topic %s, id %d, segments of %d bytes%s\n", t.Name, t.ID, t.SegmentBytes, t.setConfigs())
 	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END")
 	for _, p := range t.Partitions {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, leaderName(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))
 	}
 	return table.Flush()
 }
@@ -226,7 +249,7 @@ func newTable(out io.Writer, heading ...string) *tabwriter.Writer {
 	return table
 }
 
-func leaderName(node uint64) string {
+func nodeOrNone(node uint64) string {
 	if node == 0 {
 		return "none"
 	}

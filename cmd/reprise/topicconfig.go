@@ -61,12 +61,15 @@ func newTopicConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "config NAME", Short: "Show or change a topic's configs", Args: cli.Arguments(1, 1, "the name of a topic"),
 		Long: `Show the configs of a topic, after changing those that --set and --unset name:
-  retention.ms       how long records are kept at least, in milliseconds; -1 for ever
-  retention.bytes    how much of each partition is kept at least; -1 all
-  segment.bytes      size at which a segment is rolled
-  max.message.bytes  bound of a record batch`,
+  retention.ms        how long records are kept at least, in milliseconds; -1 for ever
+  retention.bytes     how much of each partition is kept at least; -1 all
+  segment.bytes       size at which a segment is rolled
+  max.message.bytes   bound of a record batch
+  replication.factor  replicas of each partition. They are added or removed in the background;
+                      setting the former number again takes that back`,
 		Example: `  reprise topic config orders
-  reprise topic config orders --set retention.ms=86400000 --unset retention.bytes`,
+  reprise topic config orders --set retention.ms=86400000 --unset retention.bytes
+  reprise topic config orders --set replication.factor=3`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byName, err := parseConfigs("set", set)
 			if err != nil {
@@ -82,7 +85,7 @@ func newTopicConfig() *cobra.Command {
 						return err
 					}
 					if !asJSON && !change.ValidateOnly {
-						c.reportChange(fmt.Sprintf("changed configs of topic %q", args[0]))
+						c.reportConfigs(args[0], change)
 					}
 				}
 				m, err := cl.Metadata(cmd.Context(), args[0])
@@ -101,6 +104,13 @@ func newTopicConfig() *cobra.Command {
 	flags.StringArrayVar(&change.Unset, "unset", nil, "a config to put back to its default; may be given several times")
 	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "change nothing; fail if what is asked for would be refused")
 	return cmd
+}
+
+func (c *connection) reportConfigs(topic string, change client.TopicChange) {
+	c.reportChange(fmt.Sprintf("changed configs of topic %q", topic))
+	if _, set := change.Set["replication.factor"]; set {
+		fmt.Fprintln(c.says(), "replicas change in the background; topic list shows how many are complete")
+	}
 }
 
 func configTable(out io.Writer, configs []configView) error {
