@@ -436,4 +436,3 @@ func TestPlacementIsEven(t *testing.T) {
 		}
 	})
 }
-

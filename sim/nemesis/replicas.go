@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -41,7 +42,7 @@ func (a administration) chooseNodes(f *plan.Fault, p *meta.Partition) (from, to 
 	}
 	switch f.Kind {
 	case plan.AddReplica:
-		return 0, to, to != 0
+		return 0, cmp.Or(to, from), true // if every node has a replica, the operator errs
 	case plan.DropReplica:
 		return from, 0, true
 	case plan.RenewReplica:

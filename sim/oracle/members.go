@@ -135,8 +135,8 @@ func (l *logs) checkMajority(g *group, at api.Index, voters []uint64, since env.
 // awaySince returns the replicas from whose nodes no other node has heard since a time.
 func (l *logs) awaySince(g *group, replicas []uint64, since env.Time) []uint64 {
 	return slices.DeleteFunc(slices.Clone(replicas), func(id uint64) bool {
-		home, known := g.homes[api.ReplicaID(id)]
-		return !known || l.heard[home] >= since
+		last, known := l.heard[g.homes[api.ReplicaID(id)]]
+		return !known || last >= since
 	})
 }
 

@@ -41,7 +41,7 @@ func Scenarios() []Scenario {
 	both := Families{Process: true, Network: true}
 	return []Scenario{
 		{Name: "bad-moment", families: Families{Process: true, Network: true, Membership: true}, play: script.badMoment,
-			Says: "A follower is away, and an operator adds, drops, moves and renews the replicas of its partition."},
+			Says: "A follower is away, and an operator adds, drops and renews the replicas of its partition."},
 		{Name: "bridge", families: network, play: script.bridgeHalves,
 			Says: "One node alone sees both halves of the others, which do not see each other."},
 		{Name: "crash-loop", families: process, play: script.crashLoop,

@@ -28,7 +28,7 @@ func (g *generator) addCommands() {
 // command draws a command that changes the replicas of the target partition. A plan that damages
 // disks gets no command that would make it fragile, unless it is fragile already.
 func (g script) command(s *prng.Stream, at Milliseconds, target Target) Fault {
-	kinds, fewest := []Kind{Move, AddReplica, SetReplicas}, int64(SturdyVoters)
+	kinds, fewest := []Kind{AddReplica, SetReplicas}, int64(SturdyVoters)
 	if !g.plan.Families.Disk || g.plan.Fragile() {
 		kinds, fewest = append(kinds, SetReplicas, DropReplica, DropReplica, RenewReplica), 1
 	}
@@ -39,16 +39,18 @@ func (g script) command(s *prng.Stream, at Milliseconds, target Target) Fault {
 	return f
 }
 
-// secondThoughts changes the replicas of a partition, and cancels the change at any of its steps.
-// Sometimes the operator cancels the cancellation, too.
+// secondThoughts moves a replica of a partition, and later gives another command for it. It cancels
+// each at any of its steps, and sometimes cancels the cancellation, too.
 func (g script) secondThoughts(s *prng.Stream, at Milliseconds) {
 	g.joinNode()
 	target := g.partition(s)
 	at = max(at, 12_000)
-	g.schedule(g.command(s, at, target))
-	for range s.Between(1, 3) {
-		at += between(s, 200, 900)
-		g.schedule(Fault{Kind: CancelMove, At: at, Target: target})
+	for _, f := range []Fault{{Kind: Move, At: at, Target: target}, g.command(s, at+4_000, target)} {
+		g.schedule(f)
+		for range s.Between(1, 3) {
+			f.At += between(s, 150, 600)
+			g.schedule(Fault{Kind: CancelMove, At: f.At, Target: target})
+		}
 	}
 }
 
