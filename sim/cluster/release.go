@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// firstLevel returns the highest cluster level that a newly added node supports. The result is 0
-// for the initial nodes of a plan that begins with an older release.
+// firstLevel returns the highest cluster level that a newly added node supports. Only the
+// initial nodes of a plan may run an older release.
 func (c *Cluster) firstLevel() api.Level {
 	if c.run.Plan.Config.Older && len(c.Nodes) < c.run.Plan.Nodes {
-		return 0
+		return api.Level(c.run.Plan.Config.OlderLevel)
 	}
 	return api.HighestLevel
 }

@@ -35,9 +35,8 @@ func fields(id api.GroupID, data []byte) ([]field, error) {
 type fieldReader struct {
 	in   *codec.Reader
 	list []field
-	// hasLevel is true if the state's format includes the cluster level, as it does from level 1
-	// on.
-	hasLevel bool
+	// stateLevel is the cluster level at which the state was saved. It decides which fields there are.
+	stateLevel api.Level
 }
 
 func (r *fieldReader) add(name string, value any) {
@@ -91,11 +90,10 @@ func (r *fieldReader) count(things string) int {
 // level reads the format version of a saved state. From the version in the argument since on, the
 // cluster level follows, and is read too. Older formats imply cluster level 0.
 func (r *fieldReader) level(since byte) {
-	level := uint64(0)
-	if r.hasLevel = r.in.Byte() >= since; r.hasLevel {
-		level = r.in.Uvarint()
+	if r.in.Byte() >= since {
+		r.stateLevel = api.Level(r.in.Uvarint())
 	}
-	r.add("level", level)
+	r.add("level", r.stateLevel)
 }
 
 func (r *fieldReader) clock() { r.millis(" of the log's clock", "last reading", "elapsed time") }
@@ -138,7 +136,7 @@ func (r *fieldReader) meta() {
 	for range r.count("nodes") {
 		of := fmt.Sprintf(" of node %d", r.in.Uvarint())
 		r.texts(of, "address", "token")
-		if r.hasLevel {
+		if r.stateLevel > 0 {
 			r.numbers(of, "address revision")
 		}
 		r.flags(of, "Voter", "Removing")
@@ -153,16 +151,24 @@ func (r *fieldReader) meta() {
 		r.numbers(of, "epoch")
 	}
 	r.access()
+	if r.stateLevel >= api.IdempotencyLevel {
+		for i := range r.count("recorded answers") {
+			of := fmt.Sprintf(" of recorded answer %d", i+1)
+			r.texts(of, "key")
+			r.numbers(of, "code")
+			r.texts(of, "result")
+		}
+	}
 }
 
 // configNames are the configs of a topic, by their numbers in a saved state.
-var configNames = map[byte]string{0: "max.message.bytes", 1: "retention.bytes", 2: "retention.ms", 3: "segment.bytes"}
+var configNames = map[byte]string{0: "max.message.bytes", 1: "retention.bytes", 2: "retention.ms", 3: "segment.bytes", 4: "replication.factor"}
 
 func (r *fieldReader) topic() {
 	id, name := r.in.Uvarint(), r.in.String()
 	of := " of topic " + name
 	r.add("id"+of, id)
-	if r.hasLevel {
+	if r.stateLevel > 0 {
 		r.numbers(of, "level")
 	}
 	r.numbers(of, "first segment size", "config version")
@@ -207,7 +213,7 @@ func (r *fieldReader) shard() {
 	r.numbers("", "segment size", "next offset", "log start", "next log start", "size of the log's tail")
 	r.clock()
 	r.numbers("", "last member id")
-	if r.hasLevel {
+	if r.stateLevel > 0 {
 		r.numbers("", "last member epoch")
 	}
 	for range r.count("consumer groups") {
@@ -236,7 +242,7 @@ func (r *fieldReader) consumerGroup(of string) {
 		r.numbers(of, "committed offset")
 		r.texts(of, "commit metadata")
 	}
-	if r.hasLevel {
+	if r.stateLevel > 0 {
 		r.numbers(of, "last raft group id at the beginning")
 		for _, topic := range topics {
 			r.numbers(topic, "number of added partitions")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories/textfile"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -151,6 +152,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("copy_rate %d: it is from 0 to %d", c.CopyRate, maxBytes)
 	case c.TickMillis < 1 || c.TickMillis > maxMillis || c.LateIn < 0 || c.LateMicros < 0 || c.LateMicros > maxMillis*1000:
 		return fmt.Errorf("tick_ms %d, late_in %d, late_us %d: out of range", c.TickMillis, c.LateIn, c.LateMicros)
+	case c.OlderLevel < 0 || c.OlderLevel > int(api.HighestLevel):
+		return fmt.Errorf("older_level %d: it is from 0 to %d", c.OlderLevel, api.HighestLevel)
 	case c.DiskFactor < 0 || c.DiskFactor > maxMillis:
 		return fmt.Errorf("disk_factor %d: it is from 0 to %d", c.DiskFactor, maxMillis)
 	}

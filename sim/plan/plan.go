@@ -95,8 +95,9 @@ type Config struct {
 	Quiesce bool `json:"quiesce,omitempty"`
 	// Mixed gives each node its own tick interval and size settings, such as the journal size.
 	Mixed bool `json:"mixed,omitempty"`
-	// Older: the initial nodes run the oldest release, which supports only api.Level 0.
-	Older bool `json:"older,omitempty"`
+	// Older: the initial nodes run an older release, which supports cluster levels up to OlderLevel.
+	Older      bool `json:"older,omitempty"`
+	OlderLevel int  `json:"older_level,omitempty"`
 	// DiskFactor multiplies the delays of a good disk.
 	DiskFactor int64          `json:"disk_factor"`
 	Network    netsim.Profile `json:"network"`

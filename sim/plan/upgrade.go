@@ -21,6 +21,9 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	g.plan.Config.Older = true
+	if g.seed.Split("older level").Chance(1, 3) { // the release before, instead of the first one
+		g.plan.Config.OlderLevel = int(api.HighestLevel) - 1
+	}
 	nodes := int64(g.plan.Nodes)
 	first := s.Below(nodes)
 	order := func(i int64) Target { return Target{Node: int((first+i)%nodes) + 1} }
@@ -33,7 +36,7 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		at += between(s, 1_500, 7_000)
 	}
 	if s.Chance(1, 3) { // downgrade the first node early, and upgrade it again at the end
-		upgrade(g.plan.Faults[len(g.plan.Faults)-int(last)].At+1_000, order(0), 0)
+		upgrade(g.plan.Faults[len(g.plan.Faults)-int(last)].At+1_000, order(0), api.Level(g.plan.Config.OlderLevel))
 		upgrade(at, order(0), api.HighestLevel)
 	}
 }
