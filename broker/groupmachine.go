@@ -75,6 +75,9 @@ func (g *group) onlyAppends(data []byte) bool {
 	return isProduce
 }
 
+// rolls implements replica.Config.Rolls.
+func (g *group) rolls(data []byte) bool { return g.partition != nil && g.partition.state.Rolls(data) }
+
 // LogStart implements replica.Machine.
 func (m groupMachine) LogStart() api.Offset {
 	start, _ := m.group.bounds()

@@ -164,10 +164,6 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 // work.
 func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 	g.replica = r
-	if g.id != api.MetaGroup {
-		start, _ := g.bounds()
-		r.DropBefore(start)
-	}
 	if g.campaigns > 0 {
 		r.Campaign()
 	}
@@ -189,6 +185,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		// need it at once, because they answer clients from their own state.
 		cfg.HoldCommits = k.cfg.HoldCommits
 		cfg.DirectBytes, cfg.OnlyAppends = k.cfg.DirectBytes, g.onlyAppends
+		cfg.Rolls = g.rolls
 	}
 	return cfg
 }

@@ -13,8 +13,9 @@ import (
 
 // proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
 // Otherwise, when State.Due asks for it, it proposes an entry that advances the log's age, the
-// clock by which all replicas expire records.
+// clock by which all replicas expire records. It also frees the space of expired records.
 func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
+	r.proposeRoll(g)
 	if g.retentionProposed {
 		return
 	}
@@ -34,6 +35,31 @@ func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
 	g.retentionProposed = true
 	g.propose(encode, func(*api.Response) { g.retentionProposed = false })
 }
+
+// proposeRoll proposes to end the active segment if it holds records below the log start. Only
+// whole segments leave the disk, and never the active one. The next segment begins at the log's
+// end, so an idle partition is rolled once.
+//
+// A roll costs each replica a file and several syncs. So each partition gets a turn only every
+// rollEvery ticks, or less often on a node with many replicas. The turns are spread over the ticks.
+func (r *reconciler) proposeRoll(g *group) {
+	rounds := max(rollEvery, len(r.local.order)/rollsPerTick) / reconcileEvery
+	if (r.clock.ticks+uint64(g.id))/reconcileEvery%uint64(rounds) != 0 {
+		return
+	}
+	if g.level() >= partition.RollLevel && g.partition.state.LogStart() > g.replica.Store().ActiveStart() {
+		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return partition.EncodeRoll(tag, now), nil
+		}, nil)
+	}
+}
+
+const (
+	// rollEvery is the least number of ticks between two rolls that a leader proposes for a partition.
+	rollEvery = 100
+	// rollsPerTick is how many of a node's replicas get their turn in a tick, at most, on average.
+	rollsPerTick = 4
+)
 
 // settingsOf returns the settings that a topic gives its partitions.
 func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {

@@ -14,7 +14,11 @@ const (
 	kindTrim     = 2
 	kindAge      = 3
 	kindSettings = 4
+	kindRoll     = 5
 )
+
+// RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
+const RollLevel api.Level = 3
 
 // toEnd, as the offset in EncodeTrim, deletes all records that exist when the command is applied.
 const toEnd api.Offset = -1
@@ -51,6 +55,17 @@ func EncodeSettings(tag Tag, now api.Milliseconds, settings Settings) []byte {
 	return settings.append(command.Append(nil, command.Head{Kind: kindSettings, Tag: tag, Now: now}))
 }
 
+// EncodeRoll makes the command after which every replica begins a new segment.
+func EncodeRoll(tag Tag, now api.Milliseconds) []byte {
+	return command.Append(nil, command.Head{Kind: kindRoll, Tag: tag, Now: now})
+}
+
+// Rolls reports whether data is a command after which this log begins a new segment.
+func (s *State) Rolls(data []byte) bool {
+	c, ok := decode(data)
+	return ok && c.head.Kind == kindRoll && s.level >= RollLevel
+}
+
 // Batch returns the record batch of a produce command. It returns false if data is something else.
 // The batch is a part of data, not a copy.
 func Batch(data []byte) ([]byte, bool) {
@@ -84,6 +99,7 @@ func decode(data []byte) (decoded, bool) {
 	case kindSettings:
 		settings, sound := readSettings(r)
 		c.settings, ok = settings, ok && sound
+	case kindRoll:
 	case command.KindLevel:
 		c.level = api.Level(r.Uvarint())
 	default:

@@ -1,9 +1,12 @@
 package partition
 
 import (
+	"bytes"
+	"encoding/hex"
 	"errors"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 )
 
@@ -26,5 +29,21 @@ func TestLevel(t *testing.T) {
 	saved[0]++
 	if err := back.Restore(saved); !errors.Is(err, command.ErrNewer) {
 		t.Error(err)
+	}
+}
+
+// Below its level, a roll is refused and changes nothing, as in the releases that do not know it.
+func TestRollNeedsItsLevel(t *testing.T) {
+	s, roll := New(RollLevel-1, 1<<20), EncodeRoll(Tag{Origin: 1, Number: 2}, 1000)
+	if got, want := hex.EncodeToString(roll), "01050102e807"; got != want {
+		t.Errorf("a roll is %s, want %s", got, want)
+	}
+	before := s.Save()
+	if out := s.Apply(roll); !out.Above || out.Code != api.Code_INVALID_REQUEST || s.Rolls(roll) || !bytes.Equal(s.Save(), before) {
+		t.Errorf("below its level: %+v", out)
+	}
+	s.Apply(command.EncodeLevel(Tag{}, 0, RollLevel))
+	if out := s.Apply(roll); out.Above || out.Code != api.Code_OK || !s.Rolls(roll) || s.Rolls(append(roll, 0)) {
+		t.Errorf("at its level: %+v", out)
 	}
 }

@@ -19,6 +19,7 @@
 //	            uvarint  segment bytes
 //	            uvarint  retention in milliseconds, + 1; 0: without limit
 //	            uvarint  retention in bytes, + 1; 0: without limit
+//	5 roll      nothing; the active segment ends with this entry. From cluster level 3 on
 //	200 level   see package command
 //
 // A saved state is
@@ -118,6 +119,9 @@ type Outcome struct {
 	Duplicate bool
 	// LogStart is the log start after the command.
 	LogStart api.Offset
+	// Above is set if the command requires a higher cluster level than the log has, so no replica
+	// carries it out. A leader must not write such a command.
+	Above bool
 }
 
 // Apply carries out one entry of the log. raft's own empty entries change nothing. If data is not a
@@ -136,8 +140,8 @@ func (s *State) ApplySummed(data []byte, sum uint32) Outcome {
 
 func (s *State) apply(data []byte, sum uint32, out *Outcome) {
 	c, ok := decode(data)
-	out.Tag = c.head.Tag
-	if !ok {
+	out.Tag, out.Above = c.head.Tag, ok && c.head.Kind == kindRoll && s.level < RollLevel
+	if !ok || out.Above {
 		out.refuse(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 		return
 	}

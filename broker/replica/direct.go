@@ -34,7 +34,8 @@ type directWrites struct {
 const maxEntriesAhead = 256
 
 // write writes the large entries of an update directly, and adds their extents to the update. It
-// stops at the first entry that belongs in the next segment, or may change the segment size.
+// stops at the first entry that belongs in the next segment, or may end this one
+// earlier.
 func (d *directWrites) write(u *journal.Update) {
 	if d.cfg.DirectBytes == 0 || d.cuts > 0 || d.store == nil || !slices.ContainsFunc(u.Entries, d.isLarge) {
 		return
@@ -59,7 +60,8 @@ func (d *directWrites) isLarge(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= d.cfg.DirectBytes
 }
 
-// keepsSegmentBytes reports whether an entry is sure not to change Machine.SegmentBytes.
+// keepsSegmentBytes reports whether an entry is sure neither to change Machine.SegmentBytes, nor to
+// roll the segment.
 func (d *directWrites) keepsSegmentBytes(e *raftpb.Entry) bool {
 	return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || d.cfg.OnlyAppends(e.GetData())
 }

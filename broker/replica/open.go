@@ -207,13 +207,14 @@ func (p replayer) RestoreState(st segment.State) error {
 		return err
 	}
 	r.conf, r.confIndex, r.appliedTerm = st.Conf, st.Index, st.Term
+	r.rollDue = false
 	return nil
 }
 
 // ApplyFrame implements segment.Replayer.
 func (p replayer) ApplyFrame(frame segment.Frame) error {
 	r := p.r
-	r.appliedTerm = frame.Term
+	r.noteApplied(&frame)
 	if frame.Type == raftpb.EntryNormal {
 		if n := r.machine.Apply(frame.Index, frame.Data, frame.Sum()); n != frame.Count {
 			return fmt.Errorf("entry %d gives %d records, its frame has %d", frame.Index, n, frame.Count)
@@ -246,6 +247,8 @@ func (r *Replica) replay(tail segment.Tail) error {
 
 // replayed is called once the state machine has applied the whole log.
 func (r *Replica) replayed() {
+	// The files may include segments that are no longer needed, and no entry may come to say so.
+	r.DropBefore(r.machine.LogStart())
 	// A crash may have interrupted the start of the next segment, so start it again.
 	r.rollIfFull()
 }

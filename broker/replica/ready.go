@@ -163,15 +163,25 @@ func (r *Replica) applyEntry(entry *raftpb.Entry) {
 		r.applyingConf = false
 		r.confIndex = frame.Index
 	}
-	r.appliedTerm = frame.Term
+	r.noteApplied(&frame)
 	r.store.Append(frame)
 	r.rollIfFull()
 }
 
-// rollIfFull starts a new segment, with the present state, if the last segment is full. Only the
-// applied entries decide that, so every replica does it at the same entry.
+// noteApplied notes the term of an entry, and whether it ends its segment.
+func (r *Replica) noteApplied(frame *segment.Frame) {
+	r.appliedTerm = frame.Term
+	r.rollDue = frame.Type == raftpb.EntryNormal && r.cfg.Rolls != nil && r.cfg.Rolls(frame.Data)
+}
+
+// rollIfFull starts a new segment, with the present state, if the last segment is full or its last
+// entry ends it. Only the applied entries decide that, so every replica does it at the same entry.
 func (r *Replica) rollIfFull() {
-	if !r.store.Full(r.machine.SegmentBytes()) {
+	switch {
+	case r.rollDue:
+		r.rollDue = false
+		r.traceEvent(trace.Mark, "segment rolled by an entry", r.store.Last())
+	case !r.store.Full(r.machine.SegmentBytes()):
 		return
 	}
 	r.store.Roll(segment.State{

@@ -98,9 +98,12 @@ type Config struct {
 	// to the journal first. 0 turns this off.
 	DirectBytes int
 	// OnlyAppends reports whether a command may be written directly, or precede one that is. It may
-	// return true only for commands that do not change Machine.SegmentBytes. OnlyAppends is nil if
-	// the group never had and never will have direct writes.
+	// return true only for commands that neither change Machine.SegmentBytes nor roll the segment.
+	// OnlyAppends is nil if the group never had and never will have direct writes.
 	OnlyAppends func(command []byte) bool
+	// Rolls reports whether the command that was just applied ends its segment, however small that
+	// is. The answer must be the same on every replica. Rolls is nil if no command does so.
+	Rolls func(command []byte) bool
 }
 
 // Limits and timeouts of one raft group. Timeouts are in ticks of the node (see broker.Config).
@@ -153,6 +156,8 @@ type Replica struct {
 	// applyingConf is true while a configuration change is being applied. The log and the
 	// configuration do not match then, so the replica offers no snapshot.
 	applyingConf bool
+	// rollDue: the last applied entry ends its segment, and the next segment is not begun yet.
+	rollDue bool
 	// The next checkpoint may remove the segments that lie wholly below this offset.
 	dropBefore api.Offset
 	// closed is set by Close. Disk results and peers' responses that arrive later are ignored.

@@ -163,6 +163,9 @@ func (s *Store) Last() api.Index { return s.last }
 // removes only whole files.
 func (s *Store) Start() api.Offset { return s.segments[0].base }
 
+// ActiveStart is the first offset of the active segment.
+func (s *Store) ActiveStart() api.Offset { return s.active().base }
+
 // Next is the offset that the next record takes.
 func (s *Store) Next() api.Offset { return s.next }
 

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
 // wantedGroups returns the meta group and the raft groups of all existing topics.
@@ -32,6 +33,11 @@ func (c *Check) missingInGroups() string {
 		}
 		if what := c.run.Oracle.PendingRetention(id); what != "" && id != api.MetaGroup {
 			return what
+		}
+		for _, r := range all[id] {
+			if what := c.run.Oracle.PendingRemoval(id, oracle.Place{Host: r.node.Host.Name, Folder: r.Folder}); what != "" {
+				return what
+			}
 		}
 	}
 	return ""

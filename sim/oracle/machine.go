@@ -74,7 +74,9 @@ func (m *machine) apply(data []byte) int32 {
 	case m.groups != nil:
 		return m.groups.Apply(data).Count
 	}
-	return m.partition.Apply(data).Count
+	out := m.partition.Apply(data)
+	m.above = out.Above
+	return out.Count
 }
 
 // level returns the cluster level (the feature version) that the group's log has reached.

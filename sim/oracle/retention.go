@@ -2,6 +2,8 @@ package oracle
 
 import (
 	"fmt"
+	"path"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -142,6 +144,35 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	age := api.Milliseconds((now - k.batches[0].at) / env.Millisecond)
 	if most := want.RetentionTime + want.RetentionTime/8 + ageSlack; want.RetentionTime != partition.NoLimit && age > most {
 		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.RetentionTime)
+	}
+	return ""
+}
+
+// PendingRemoval describes deleted records that a replica must still remove from its disk. It
+// returns "" if there are none. Such records may stay only in a closed segment that has other
+// records too. Below partition.RollLevel they may also stay in the active segment.
+func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
+	p, d := o.group(id).machine.partition, o.hosts.byName[at.Host].disk
+	if p == nil || p.LogStart() == 0 {
+		return ""
+	}
+	// previous is the file before the one that is looked at, and base is its first offset.
+	previous, base := "", p.LogStart()
+	for _, name := range d.Names() {
+		if !strings.HasPrefix(name, at.Folder) {
+			continue
+		}
+		f, _, err := segment.DecodeFrame(id, d.Contents(name))
+		if err != nil {
+			return "" // damage is judged elsewhere
+		}
+		if previous != "" && f.Base <= p.LogStart() {
+			return fmt.Sprintf("group %d: %s still has %s, although all its records are deleted", id, at.Host, previous)
+		}
+		previous, base = path.Base(name), f.Base
+	}
+	if base < p.LogStart() && p.Level() >= partition.RollLevel {
+		return fmt.Sprintf("group %d: the active segment on %s still has the deleted records from offset %d to %d", id, at.Host, base, p.LogStart()-1)
 	}
 	return ""
 }
