@@ -105,8 +105,9 @@ func BenchmarkRead(b *testing.B) {
 			n.fetched, _ = batch.Encode(slices.Repeat([]batch.Record{{Value: make([]byte, size)}}, 900_000/(size+10)), batch.NoProducer, batch.Plain{})
 			r := n.client.Read(core.ReadRequest{Topic: "t"})
 			b.ReportAllocs()
-			for read := 0; read < b.N; n.settle() {
+			for read := 0; read < b.N; {
 				r.Poll(0, env.Second, func(result core.ReadResult) { read += len(result.Records) })
+				n.settle()
 			}
 		})
 	}
