@@ -6,7 +6,7 @@ import "github.com/reprise-mq/reprise/sim/plan"
 // replaced by the fault's numeric parameter, plan.Fault.Strength.
 var effects = map[plan.Kind]string{
 	plan.Crash:         "it loses power, and with it what was not synced",
-	plan.Kill:          "its process ends, and its disk keeps all writes",
+	plan.Kill:          "its process ends, and its disk keeps the writes that had reached it",
 	plan.Pause:         "its process stands still, and then goes on",
 	plan.Freeze:        "its clock stands still",
 	plan.Isolate:       "it is cut off from the other nodes, but not from clients",
