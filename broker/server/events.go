@@ -40,6 +40,7 @@ var eventNames = []string{
 	"piece requested again",
 	"preferred leader spread",
 	"replica renewed",
+	"segment rolled by an entry",
 	"snapshot copy begun",
 	"snapshot copy goes on",
 	"snapshot installed",
@@ -51,4 +52,5 @@ var eventNames = []string{
 	"the node has founded a second cluster and stands aside",
 	"the node is ready although replicas are behind",
 	"the node waits to join",
+	"the node waits to take its new address",
 }
