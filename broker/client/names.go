@@ -85,6 +85,8 @@ const (
 type (
 	// MetadataResponse lists nodes and topics.
 	MetadataResponse = api.MetadataResponse
+	// NodeAddress is where a node is reached.
+	NodeAddress = api.NodeAddress
 	// NodeInfo describes a node.
 	NodeInfo = api.NodeInfo
 	// TopicInfo describes a topic.
