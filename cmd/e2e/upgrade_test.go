@@ -21,6 +21,7 @@ func rollingUpgrade(t *testing.T, old *release) {
 	c := newCluster(t, old, setup{founder: []string{"--segment-bytes", "65536"}})
 	c.run(old, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
 	c.run(old, "topic", "create", "lines")
+	features := prepareFeatures(c, old, topic)
 	l := newLoad(c, topic, partitions)
 	for _, r := range []*release{old, today, old, today} {
 		l.begin(r)
@@ -28,7 +29,7 @@ func rollingUpgrade(t *testing.T, old *release) {
 	l.goesOn()
 	lines := &lineUsers{c: c, releases: []*release{old, today}}
 	lines.use()
-	for i, step := range []struct {
+	steps := []struct {
 		node int
 		to   *release
 		how  syscall.Signal
@@ -39,15 +40,21 @@ func rollingUpgrade(t *testing.T, old *release) {
 		// The last three steps upgrade every node. Then the cluster level (the log format version)
 		// rises, which rules out a downgrade.
 		{3, today, syscall.SIGTERM}, {1, today, syscall.SIGKILL}, {2, today, syscall.SIGTERM},
-	} {
+	}
+	for i, step := range steps {
 		if level := c.level(); level != old.level {
 			t.Errorf("before step %d the cluster's level is %d", i+1, level)
+		}
+		features.expectHeldBack()
+		if i == len(steps)-1 {
+			features.awaitExpiry()
 		}
 		c.replace(c.nodes[step.node-1], step.to, step.how)
 		l.goesOn()
 		lines.use()
 	}
 	c.awaitLevel(today.level)
+	features.expectWorking()
 	l.goesOn()
 	lines.use()
 	c.refusesOld(old)

@@ -1,0 +1,108 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// expiring is the value of every record in the topic "brief".
+const expiring = "a record that expires"
+
+// factorRefused matches the refusal of replication.factor by a meta leader of today's release, or of
+// an old one.
+var factorRefused = regexp.MustCompile(`INVALID_CONFIG: (config replication.factor needs cluster level 3|there is no config "replication.factor")`)
+
+// newFeatures asks a cluster for what cluster level 3 brings. Old nodes cannot apply these log
+// entries, so the cluster must not write them while such a node remains.
+type newFeatures struct {
+	c *cluster
+	// topic has three replicas, and is in use.
+	topic string
+}
+
+func prepareFeatures(c *cluster, old *release, topic string) newFeatures {
+	c.t.Helper()
+	c.run(old, "topic", "create", "brief", "--config", "retention.ms=100")
+	return newFeatures{c, topic}
+}
+
+// expectHeldBack checks a cluster with an old node. Today's commands change meta without their
+// tokens, and records expire without an entry that rolls their segment. Either entry would stop the
+// old node.
+func (f newFeatures) expectHeldBack() {
+	c := f.c
+	c.t.Helper()
+	c.run(today, "topic", "create", "passing")
+	c.run(today, "topic", "delete", "passing")
+	c.run(today, "produce", "--topic", "brief", expiring)
+	_, err := run(c.t, "", today.reprise, "--bootstrap", strings.Join(c.addresses(), ","),
+		"topic", "config", f.topic, "--set", "replication.factor=2")
+	if err == nil || !factorRefused.MatchString(err.Error()) {
+		c.t.Errorf("a change of replication.factor beside an old node: %v", err)
+	}
+}
+
+// awaitExpiry waits until the topic "brief" has no record left.
+func (f newFeatures) awaitExpiry() {
+	f.c.t.Helper()
+	f.c.await("the expiry of all records", func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), patience/4)
+		defer cancel()
+		start, err := f.c.client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_EARLIEST)
+		if err != nil {
+			return err
+		}
+		if end, err := f.c.client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_LATEST); err != nil || start != end {
+			return fmt.Errorf("the log is from %d to %d, %v", start, end, err)
+		}
+		return nil
+	})
+}
+
+// expectWorking checks a cluster whose level has risen. The topic loses a replica and gains one, and
+// the records that expired beside old nodes leave the disks.
+func (f newFeatures) expectWorking() {
+	c := f.c
+	c.t.Helper()
+	for _, factor := range []int{2, 3} {
+		c.run(today, "topic", "config", f.topic, "--set", fmt.Sprint("replication.factor=", factor))
+		c.await(fmt.Sprint(factor, " replicas"), func() error { return f.hasReplicas(factor) })
+	}
+	for _, n := range c.nodes {
+		c.await("the removal of expired records", func() error {
+			if paths := segmentsWith(n, expiring); len(paths) > 0 {
+				return fmt.Errorf("%v has them in %v", n, paths)
+			}
+			return nil
+		})
+	}
+}
+
+func (f newFeatures) hasReplicas(count int) error {
+	m, err := f.c.look(f.topic)
+	if err != nil {
+		return err
+	}
+	for _, p := range m.Topics[0].Partitions {
+		if len(p.Replicas) != count || slices.ContainsFunc(p.Replicas, func(r *api.ReplicaInfo) bool { return r.Adding || r.Removing }) {
+			return fmt.Errorf("a partition has %v", p.Replicas)
+		}
+	}
+	return nil
+}
+
+// segmentsWith lists the segment files of a running node that contain a text.
+func segmentsWith(n *node, text string) []string {
+	paths, _ := filepath.Glob(filepath.Join(n.data, "groups", "*", "*", "*.seg"))
+	return slices.DeleteFunc(paths, func(path string) bool {
+		data, _ := os.ReadFile(path) // the node may have removed the file meanwhile
+		return !strings.Contains(string(data), text)
+	})
+}
