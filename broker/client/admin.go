@@ -143,9 +143,10 @@ type TopicChange struct {
 	ValidateOnly bool
 }
 
-// AlterTopic changes configs of a topic: max.message.bytes, retention.bytes, retention.ms and
-// segment.bytes. Partitions apply the change within about a second. Metadata shows the configs that
-// are set. An unknown name or an invalid value is refused with INVALID_CONFIG.
+// AlterTopic changes configs of a topic: max.message.bytes, replication.factor, retention.bytes,
+// retention.ms and segment.bytes. Partitions apply the change within about a second, but new replicas
+// first copy their logs. Metadata shows the configs that are set. An unknown name or an invalid value
+// is refused with INVALID_CONFIG.
 func (c *Client) AlterTopic(ctx context.Context, topic string, change TopicChange) error {
 	_, err := c.do(ctx, request{
 		op: "alter topic " + topic,
@@ -202,7 +203,8 @@ func (c *Client) Metadata(ctx context.Context, topics ...string) (*api.MetadataR
 
 // MoveReplica moves a replica of a partition from one node to another. With from == 0 it only adds
 // a replica, and with to == 0 it only removes one. It returns once the move is decided; Metadata
-// shows the progress.
+// shows the progress. To cancel a move, move its new replica back. A move after which the replicas
+// would have no live majority is refused with NO_LIVE_MAJORITY.
 func (c *Client) MoveReplica(ctx context.Context, topic string, partition int32, from, to uint64) error {
 	_, err := c.do(ctx, request{
 		op: fmt.Sprintf("move a replica of %s partition %d from node %d to node %d", topic, partition, from, to),

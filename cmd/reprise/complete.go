@@ -33,7 +33,7 @@ var (
 )
 
 // topicConfigs are the names of a topic's configs.
-var topicConfigs = []string{"max.message.bytes", "retention.bytes", "retention.ms", "segment.bytes"}
+var topicConfigs = []string{"max.message.bytes", "replication.factor", "retention.bytes", "retention.ms", "segment.bytes"}
 
 // addCompletions lets a shell complete names in the arguments of a command and its subcommands.
 func addCompletions(cmd *cobra.Command) {

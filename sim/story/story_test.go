@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
@@ -44,7 +45,7 @@ func TestWayOfARecord(t *testing.T) {
 	}
 	call := r.History.Events[i].Call
 	r.Verdict = checker.Fail
-	r.Violation = &oracle.Violation{Name: oracle.AckNotDurable, Message: "n2:9092 acknowledges it", At: r.Recording.Events[len(r.Recording.Events)-1].At}
+	r.Violation = &oracle.Violation{Name: oracle.AckNotDurable, Message: "n2:9092 acknowledges it", At: r.Recording.Ready + env.Second}
 	r.Concerned = &sim.Concerned{
 		Key:    checker.Key{Topic: call.Topic, Partition: call.Partition},
 		Record: histories.Record{Offset: answer.Answer.Offset, Value: call.Values[0]},
