@@ -29,19 +29,24 @@ var (
 // output is a pipe, socket or terminal that does not keep the program from stopping.
 type output struct {
 	file     *os.File
+	isPipe   bool
 	stopping <-chan struct{}
 	mu       sync.Mutex
 	// text is a copy of what is being written, because a blocked write outlives the call of Write.
 	text    []byte
 	blocked bool // a write was left behind, and no other may follow it
+	// room is how many more bytes the pipe takes, as of the time polled.
+	room   int
+	polled time.Time
 }
 
 // newOutput returns a writer to file whose writes block for outputPatience at most once ctx has ended.
 func newOutput(ctx context.Context, file *os.File) io.Writer {
-	if info, err := file.Stat(); err != nil || info.Mode().IsRegular() {
+	info, err := file.Stat()
+	if err != nil || info.Mode().IsRegular() {
 		return file // it has no reader to wait for
 	}
-	return &output{file: file, stopping: ctx.Done()}
+	return &output{file: file, isPipe: info.Mode()&fs.ModeNamedPipe != 0, stopping: ctx.Done()}
 }
 
 // Write writes text. Its errors include ErrUnread and ErrBlocked.
@@ -51,14 +56,15 @@ func (o *output) Write(text []byte) (int, error) {
 	if o.blocked {
 		return 0, ErrBlocked
 	}
+	if o.takeRoom(len(text)) { // a goroutine for each record would double the cost of printing
+		return o.write(text)
+	}
 	o.text = append(o.text[:0], text...)
 	var n int
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		if n, err = o.file.Write(o.text); errors.Is(err, syscall.EPIPE) {
-			err = ErrUnread
-		}
+		n, err = o.write(o.text)
 		done <- err
 	}()
 	select {
@@ -73,6 +79,24 @@ func (o *output) Write(text []byte) (int, error) {
 		o.blocked = true
 		return 0, ErrBlocked
 	}
+}
+
+// takeRoom reports whether the file is a pipe that takes so many bytes without blocking.
+func (o *output) takeRoom(bytes int) bool {
+	// Other writers may share the pipe, so what is known of its room soon expires.
+	if o.isPipe && (o.room < bytes || time.Since(o.polled) > time.Millisecond) {
+		o.room, o.polled = roomIn(o.file), time.Now()
+	}
+	o.room -= bytes
+	return o.room >= 0
+}
+
+func (o *output) write(text []byte) (int, error) {
+	n, err := o.file.Write(text)
+	if errors.Is(err, syscall.EPIPE) {
+		err = ErrUnread
+	}
+	return n, err
 }
 
 // Stat describes the file, for IsTerminal.

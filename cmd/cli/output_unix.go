@@ -5,6 +5,7 @@ package cli
 import (
 	"errors"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,4 +20,16 @@ func awaitNoReader(file *os.File) bool {
 			return err == nil && watched[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 		}
 	}
+}
+
+// roomIn returns how many bytes a pipe takes now, at least. One that is ready for writing has room
+// for PIPE_BUF bytes.
+func roomIn(pipe *os.File) int {
+	if ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(pipe.Fd()), Events: unix.POLLOUT}}, 0); ready != 1 {
+		return 0
+	}
+	if runtime.GOOS == "linux" {
+		return 4096
+	}
+	return 512
 }
