@@ -57,21 +57,27 @@ func (s *State) checkMovedMajority(r *api.MoveReplicaRequest, silent []api.NodeI
 	switch {
 	case err != nil:
 		return nil
-	case from == to && len(p.wanted()) >= minRenewable && p.replicaIndex(from) >= 0:
-		// The old replica goes at once, and the others must be a majority without it.
-		others := slices.DeleteFunc(nodesOf(p.wanted()), func(n api.NodeID) bool { return n == from })
-		if away := among(others, silent); len(others)-len(away) <= len(p.wanted())/2 {
-			return api.Errorf(api.Code_NO_LIVE_MAJORITY,
-				"%s would have no majority without its replica on node %d, because nodes %v do not answer; start them first", p, from, away)
-		}
-		return nil
 	case from == to:
-		return nil
+		return s.checkRenewedMajority(p, from, silent)
 	}
 	if to = s.target(p, from, to); s.checkMove(p, from, to) != nil {
 		return nil
 	}
 	return p.checkChange(silent, func(next *Partition) { next.move(from, to) })
+}
+
+// checkRenewedMajority checks a renewal. The old replica goes at once, so unlike other changes it
+// cannot wait for a node, and must not slip past this check when a change ends just before Apply.
+func (s *State) checkRenewedMajority(p *Partition, node api.NodeID, silent []api.NodeID) *api.Error {
+	r, _ := p.ReplicaOn(node)
+	switch err := s.checkRenew(p, node); {
+	case err.GetCode() == api.Code_MOVE_IN_PROGRESS:
+		return err
+	case err != nil || p.outlivesRenewal(r, silent):
+		return nil
+	}
+	return api.Errorf(api.Code_NO_LIVE_MAJORITY, "%s would have no majority without its replica on node %d, because nodes %v do not answer; start them first",
+		p, node, among(nodesOf(p.wanted()), silent))
 }
 
 // checkChange tries a change on a copy of the partition. A change that brings back the present voters

@@ -324,6 +324,9 @@ func (m *clusterMachine) checkPartition(t *rapid.T, p *Partition) {
 			t.Fatalf("replica %d of %s is in the configuration %v %v, and not in %v", id, p, g.voters, g.learners, p.Replicas)
 		}
 	}
+	if kept := slices.DeleteFunc(slices.Clone(g.voters), func(id uint64) bool { return p.NodeOf(api.ReplicaID(id)) == 0 }); len(kept) <= len(g.voters)/2 {
+		t.Fatalf("of the voters %v of %s only %v are not discarded", g.voters, p, kept)
+	}
 	seen := map[api.NodeID]bool{}
 	for _, r := range p.Replicas {
 		if seen[r.Node] || m.live.Node(r.Node) == nil {

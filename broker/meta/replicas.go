@@ -97,16 +97,31 @@ func (s *State) checkRenew(p *Partition, node api.NodeID) *api.Error {
 		return err
 	}
 	r, _ := p.ReplicaOn(node)
-	complete := slices.DeleteFunc(p.wanted(), func(other Replica) bool { return other.Adding || other.Node == node })
 	switch {
 	case r.Removing || p.Changing() && !r.Adding:
 	case len(p.wanted()) < minRenewable:
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"%s has %d replicas, and without the one on node %d there is no majority that could let another in", p, len(p.wanted()), node)
-	case len(complete) > len(p.wanted())/2:
+	case p.outlivesRenewal(r, nil):
 		return nil
 	}
 	return api.Errorf(api.Code_MOVE_IN_PROGRESS, "the replicas of %s are changing already; wait", p)
+}
+
+// outlivesRenewal reports whether the group keeps a majority of complete replicas on live nodes if a
+// replica is discarded, whichever step a change under way has reached.
+//
+// The newest replica can vote only among the wanted ones. An older one may be a voter of any earlier
+// step, beside replicas that were discarded before. Each of those has left a listed successor.
+func (p *Partition) outlivesRenewal(r Replica, silent []api.NodeID) bool {
+	voters := len(p.Replicas)
+	if r.ID == p.lastReplica {
+		voters = len(p.wanted())
+	}
+	staying := slices.DeleteFunc(p.wanted(), func(other Replica) bool {
+		return other.Adding || other.ID == r.ID || slices.Contains(silent, other.Node)
+	})
+	return len(staying) > voters/2
 }
 
 func (s *State) checkMove(p *Partition, from, to api.NodeID) *api.Error {
