@@ -1,6 +1,8 @@
 package nemesis
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -21,7 +23,7 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	allowed := n.damage.canDamage(node)
 	switch f.Kind {
 	case plan.Leave:
-		allowed = n.cluster.Staying() > n.run.Plan.Nodes // the cluster keeps its size
+		allowed = n.mayLeave(node)
 	case plan.LostJournal:
 		// A node that has not stored its id yet has promised nothing, and may begin a new journal.
 		allowed = allowed && node.Joined
@@ -49,6 +51,14 @@ func (n *Nemesis) removeNode(i *injection) bool {
 		node.Decommission()
 	}
 	return true
+}
+
+// mayLeave reports whether the cluster keeps its size without a node. A small cluster also keeps one of
+// its initial nodes. They could all be gone before an idle client has heard of any other.
+func (n *Nemesis) mayLeave(node *cluster.Node) bool {
+	stays := func(other *cluster.Node) bool { return other != node && !other.Decommissioning() }
+	initial := n.cluster.Nodes[:n.run.Plan.Nodes]
+	return n.cluster.Staying() > len(initial) && (len(initial) >= plan.SturdyVoters || slices.ContainsFunc(initial, stays))
 }
 
 // postpone handles a fault that would remove a node while another node is leaving. In workloads
