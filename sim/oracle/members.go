@@ -17,6 +17,8 @@ type change struct {
 	since env.Time
 	// fewest is the lowest number of voters that the meta group has wanted since.
 	fewest int
+	// wanted lists every replica that the meta group has wanted since.
+	wanted []api.ReplicaID
 }
 
 // renewal is an operator's request to replace a replica by an empty one on the same node.
@@ -52,12 +54,12 @@ func (l *logs) noteCommand(q *api.MoveReplicaRequest) {
 func (l *logs) noteChanges() {
 	m := l.Meta()
 	voters, _ := m.MetaConfig()
-	l.noteChange(api.MetaGroup, len(voters), slices.ContainsFunc(m.Nodes(), func(n *meta.Node) bool {
+	l.noteChange(api.MetaGroup, voters, slices.ContainsFunc(m.Nodes(), func(n *meta.Node) bool {
 		return n.Voter != slices.Contains(voters, n.MetaReplica())
 	}))
 	for _, t := range m.Topics() {
 		for _, p := range t.Partitions {
-			l.noteChange(p.Group, len(p.Wanted()), p.Changing())
+			l.noteChange(p.Group, p.Wanted(), p.Changing())
 		}
 	}
 	l.renewals = slices.DeleteFunc(l.renewals, func(r renewal) bool {
@@ -70,14 +72,16 @@ func (l *logs) noteChanges() {
 	})
 }
 
-func (l *logs) noteChange(id api.GroupID, wanted int, changing bool) {
-	switch c, known := l.changes[id]; {
+func (l *logs) noteChange(id api.GroupID, wanted []api.ReplicaID, changing bool) {
+	c, known := l.changes[id]
+	switch {
 	case !changing:
 		delete(l.changes, id)
 	case known:
-		l.changes[id] = change{c.since, min(c.fewest, wanted)}
+		all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.wanted, wanted))))
+		l.changes[id] = change{c.since, min(c.fewest, len(wanted)), all}
 	default:
-		l.changes[id] = change{l.world.Now(), wanted}
+		l.changes[id] = change{l.world.Now(), len(wanted), wanted}
 	}
 }
 
@@ -112,10 +116,12 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 		l.fail(TooFewVoters, "entry %d of group %d changes the voters from %s to %s, but there must always be at least %d",
 			at, g.id, g.replicaNames(before.GetVoters()), g.replicaNames(after.GetVoters()), c.fewest)
 	}
-	// A removed replica must not return, because its node may delete its data at any time.
+	// A removed replica must not return, because its node may delete its data at any time. But a new
+	// replica may be renewed while the entry that adds it is on its way.
 	old := members(before)
 	for _, id := range members(after) {
-		if r := api.ReplicaID(id); !slices.Contains(old, id) && r <= p.LastReplica() && p.NodeOf(r) == 0 {
+		r := api.ReplicaID(id)
+		if !slices.Contains(old, id) && r <= p.LastReplica() && p.NodeOf(r) == 0 && !slices.Contains(c.wanted, r) {
 			l.fail(BroughtBack, "entry %d of group %d adds %s again, although meta has recorded its removal; the replicas were %s",
 				at, g.id, g.replicaName(r), g.replicaNames(old))
 		}
