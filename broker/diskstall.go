@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -26,7 +29,8 @@ type diskStall struct {
 func (s *diskStall) watch() {
 	batch, waiting := s.journal.Oldest()
 	if !waiting || batch != s.batch {
-		s.batch, s.ticks, s.frozen = batch, 0, nil
+		s.batch, s.ticks = batch, 0
+		s.thaw()
 		return
 	}
 	s.ticks++
@@ -58,4 +62,18 @@ func (s *diskStall) freeze(g *group) {
 	g.replica.FailReads()
 	g.stepDown()
 	s.trace(trace.Event{Level: trace.Warn, Name: "journal sync stalled, group frozen", Group: g.id})
+}
+
+// thaw lets the frozen groups run again. A replica may still lead in the same term, as a sole voter
+// always does. No change of role tells its coordinator so, which freeze has made step down.
+func (s *diskStall) thaw() {
+	if s.frozen == nil {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.frozen)) {
+		if g := s.local.groups[id]; g != nil && g.leads && g.shard != nil {
+			g.shard.Lead()
+		}
+	}
+	s.frozen = nil
 }
