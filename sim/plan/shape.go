@@ -24,9 +24,10 @@ func (p *Plan) Fragile() bool {
 }
 
 // damaging lists the kinds of faults that destroy or falsify what a disk has synced, and those that
-// depend on such a fault.
+// depend on such a fault. A failed write counts, too. The oracle reads committed entries from
+// segments, so it would miss one that a sole voter has failed to write there.
 var damaging = []Kind{
-	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, SecondCluster, JournalRot, LostJournal, OldImage,
+	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite,
 }
 
 // drawShape gives a third of the plans 1 to 7 nodes, and 1, 2, 3 or 5 replicas. The others keep the
@@ -52,8 +53,11 @@ func (g *generator) fitFaultsToShape() {
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return slices.Contains(damaging, f.Kind) })
 	}
 	for i := range p.Faults {
-		if f := &p.Faults[i]; p.Nodes == 1 && f.Kind == Isolate {
+		switch f := &p.Faults[i]; {
+		case f.Kind == Isolate && p.Nodes == 1:
 			f.Kind = CutOff
+		case f.Kind == FullDisk && p.Fragile():
+			f.Strength = max(f.Strength, ReserveBytes/kibi*3/4) // records are refused before writes fail
 		}
 	}
 }
