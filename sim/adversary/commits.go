@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -47,12 +48,15 @@ func (m *rogueMember) commit(c commitment, what string, allowed ...api.Code) {
 		} else {
 			m.adversary.recordError(process, answer)
 		}
+		about := r.AboutPartition(topic, api.Partition(c.partition), oracle.Consumers).On(rawName).Of(c.member)
 		switch {
 		case answer == nil || code.Retriable() || slices.Contains(allowed, code):
 		case code == api.Code_OK:
-			r.Fail(BadInputTaken, "%s. The commit must be refused, but is accepted. %s", c.describe(topic, what), m.standing(c))
+			r.FailAbout(BadInputTaken, about,
+				"%s. The commit must be refused, but is accepted. %s", c.describe(topic, what), m.standing(c))
 		default:
-			r.Fail(GoodInputRefused, "%s. The answer must be one of %v, but is %v. %s", c.describe(topic, what), allowed, answer.GetError(), m.standing(c))
+			r.FailAbout(GoodInputRefused, about,
+				"%s. The answer must be one of %v, but is %v. %s", c.describe(topic, what), allowed, answer.GetError(), m.standing(c))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -30,7 +31,8 @@ func (a *Adversary) SendMalformed(node env.Endpoint, f *plan.Fault) {
 		q, what := makeBad(draw, &api.TopicRef{Name: topic}, f.Target.Partition)
 		client.ask(node, q, func(answer *api.Response) {
 			if answer != nil && answer.GetError() == nil {
-				a.run.Fail(BadInputTaken, "%s gets %s from the client raw and must refuse it, but answers without an error: %v", node, what, answer)
+				a.run.FailAbout(BadInputTaken, oracle.About().On(node, rawName),
+					"%s gets %s from the client raw and must refuse it, but answers without an error: %v", node, what, answer)
 			}
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -224,7 +225,8 @@ func (m *rogueMember) joinAs(s *ownership.Membership, joined func(env.Time, *api
 // codes.
 func (m *rogueMember) expect(answer *api.Response, what string, may ...api.Code) {
 	if code := answer.GetError().GetCode(); code != api.Code_OK && !code.Retriable() && !slices.Contains(may, code) {
-		m.run.Fail(GoodInputRefused, "the client raw, a member of group %q, %s, and gets an error that this request must not get: %v", plan.GroupName, what, answer.GetError())
+		m.run.FailAbout(GoodInputRefused, oracle.About(oracle.Consumers).On(rawName),
+			"the client raw, a member of group %q, %s, and gets an error that this request must not get: %v", plan.GroupName, what, answer.GetError())
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
@@ -148,18 +149,25 @@ func (p *rogueProducer) produce(producer batch.Producer, wrong string, sequence 
 		}
 		switch {
 		case done != nil && code == api.Code_OK && wrong != "":
-			p.run.Fail(BadInputTaken, "%s %s (expected: %s), but is appended at offset %d",
+			p.run.FailAbout(BadInputTaken, p.about(),
+				"%s %s (expected: %s), but is appended at offset %d",
 				p.describe(producer), wrong, p.expected(producer), done.GetBaseOffset())
 		case wrong != "":
 		case done != nil && code == api.Code_OK:
 			p.sent = append(p.sent, sent{data, done.GetBaseOffset()})
 			p.identity.Sequence += api.Sequence(len(values))
 		case answer != nil && code.Definite() && !code.Retriable():
-			p.run.Fail(GoodInputRefused, "%s has the expected epoch and sequence, but is refused with %v", p.describe(producer), answer.GetError())
+			p.run.FailAbout(GoodInputRefused, p.about(),
+				"%s has the expected epoch and sequence, but is refused with %v", p.describe(producer), answer.GetError())
 		case !code.Definite():
 			p.identity = batch.Producer{} // it is unknown whether the batch was appended
 		}
 	})
+}
+
+// about returns the subject of a wrong answer to the producer.
+func (p *rogueProducer) about(aspects ...oracle.Aspect) oracle.Subject {
+	return p.run.AboutPartition(p.topic.GetName(), api.Partition(p.fault.Target.Partition), aspects...).On(rawName)
 }
 
 // describe formats a batch's producer, epoch, sequence number and partition for a failure message.
@@ -192,10 +200,12 @@ func (p *rogueProducer) repeat(nth int) {
 		done, e := answer.GetProduce(), answer.GetError()
 		switch {
 		case done != nil && e == nil && done.GetBaseOffset() != old.base:
-			p.run.Fail(BadInputTaken, "a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset, but gets offset %d",
+			p.run.FailAbout(BadInputTaken, p.about(oracle.Retries),
+				"a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset, but gets offset %d",
 				old.base, p.topic.GetName(), p.fault.Target.Partition, done.GetBaseOffset())
 		case e != nil && !(e.GetCode() == api.Code_DUPLICATE_SEQUENCE && nth < len(p.sent)-remembered) && !e.GetCode().Retriable():
-			p.run.Fail(GoodInputRefused, "a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset (later batches: %d), but is refused with %v",
+			p.run.FailAbout(GoodInputRefused, p.about(oracle.Retries),
+				"a batch that was acknowledged at offset %d of %s/%d is sent again and must get the same offset (later batches: %d), but is refused with %v",
 				old.base, p.topic.GetName(), p.fault.Target.Partition, len(p.sent)-1-nth, e)
 		}
 	})

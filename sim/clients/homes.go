@@ -54,6 +54,7 @@ func (h *Homes) check(from, to env.Endpoint, q *api.Request) {
 		h.clusters[host] = q.GetClusterId()
 	}
 	if home := h.clusters[host]; home != q.GetClusterId() {
-		h.run.Fail(WentOver, "%s belongs to cluster %s, and asks %s for cluster %s", host, home, to, q.GetClusterId())
+		h.run.FailAbout(WentOver, oracle.About(oracle.Clusters).On(env.Endpoint(host), to),
+			"%s belongs to cluster %s, and asks %s for cluster %s", host, home, to, q.GetClusterId())
 	}
 }

@@ -80,7 +80,8 @@ func (c *Clients) JudgeRoaming(logs [][]histories.Record) {
 		for _, record := range records {
 			at := roamingPlace{api.Partition(p), record.Offset}
 			if before, twice := found[record.Value]; twice {
-				c.run.Fail(Strayed, "record %d is at offset %d of partition %d and at offset %d of partition %d", record.Value, before.offset, before.partition, at.offset, at.partition)
+				c.run.FailAbout(Strayed, c.run.AboutPartition(RoamingTopic, at.partition),
+					"record %d is at offset %d of partition %d and at offset %d of partition %d", record.Value, before.offset, before.partition, at.offset, at.partition)
 			}
 			found[record.Value] = at
 		}
@@ -88,7 +89,8 @@ func (c *Clients) JudgeRoaming(logs [][]histories.Record) {
 	for i := range c.roamer.sent {
 		value := histories.Value(i)
 		if at, acked := c.roamer.acked[value]; acked && found[value] != at {
-			c.run.Fail(Strayed, "record %d was acknowledged at offset %d of partition %d, and is not there", value, at.offset, at.partition)
+			c.run.FailAbout(Strayed, c.run.AboutPartition(RoamingTopic, at.partition),
+				"record %d was acknowledged at offset %d of partition %d, and is not there", value, at.offset, at.partition)
 		}
 	}
 }

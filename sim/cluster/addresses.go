@@ -150,14 +150,16 @@ func (a *addressRevisions) check(from *world.Host, m *api.Message) {
 			a.addresses[own] = q.GetAddress()
 		}
 		if before := a.addresses[own]; before != q.GetAddress() {
-			a.run.Fail(StaleAddress, "%s announces revision %d for its address %s, but has used that revision for %s before; each address needs a higher one",
+			a.run.FailAbout(StaleAddress, oracle.About(oracle.Revisions, oracle.Addresses).On(from.Name),
+				"%s announces revision %d for its address %s, but has used that revision for %s before; each address needs a higher one",
 				from.Name, own.number, q.GetAddress(), before)
 		}
 	}
 	for _, named := range m.GetResponse().GetUpdateNode().GetAddresses() {
 		by := namedBy{from.Name, from.Life(), api.NodeID(named.GetNodeId())}
 		if named.GetRevision() < a.named[by] {
-			a.run.Fail(StaleAddress, "%s takes revision %d of the address of node %d, %s, for the latest, although it already knew revision %d",
+			a.run.FailAbout(StaleAddress, oracle.About(oracle.Addresses).On(from.Name),
+				"%s takes revision %d of the address of node %d, %s, for the latest, although it already knew revision %d",
 				from.Name, named.GetRevision(), by.node, named.GetAddress(), a.named[by])
 		}
 		a.named[by] = named.GetRevision()

@@ -198,7 +198,8 @@ func (n *Node) traced(e trace.Event) {
 	n.run.LogTrace(n.Host.Name, e)
 	n.reports.traced(e)
 	if e.Name == testbed.NodeServes && n.JournalDamaged {
-		n.run.Fail(DamageIgnored, "%s serves, but must refuse to start, because a synced part of its journal is damaged or missing", n.Host.Name)
+		n.run.FailAbout(DamageIgnored, oracle.About().On(n.Host.Name),
+			"%s serves, but must refuse to start, because a synced part of its journal is damaged or missing", n.Host.Name)
 	}
 	if e.Name == testbed.Installed {
 		n.run.Oracle.Installed(n.Host.Name, e.Group)

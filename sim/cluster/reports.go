@@ -73,11 +73,17 @@ func (r *reports) traced(e trace.Event) {
 	case testbed.DamageFound:
 		r.damaged[e.File] = r.host.Disk.DamageCount()
 		if r.host.Disk.Untouched() {
-			r.run.Fail(OwnDamage, "%s finds %s damaged, but no fault has touched its disk", r.host.Name, e.File)
+			r.run.FailAbout(OwnDamage, r.about().In(e.Group).File(e.File),
+				"%s finds %s damaged, but no fault has touched its disk", r.host.Name, e.File)
 		}
 	case "damaged segment restored":
 		r.checkRestored(e)
 	}
+}
+
+// about returns the subject of a false report of the node.
+func (r *reports) about(aspects ...oracle.Aspect) oracle.Subject {
+	return oracle.About(aspects...).On(r.host.Name)
 }
 
 // Alarms lists the node's current alarms. An alarm says that a majority is lost.
@@ -87,7 +93,8 @@ func (n *Node) Alarms() []string { return slices.Sorted(maps.Values(n.reports.al
 // the disk was damaged again meanwhile.
 func (r *reports) checkRestored(e trace.Event) {
 	if r.damaged[e.File] == r.host.Disk.DamageCount() && r.host.Disk.Damaged(e.File, e.Bytes) {
-		r.run.Fail(NotRestored, "%s says that it has restored %s, whose first %d bytes are not as they were written", r.host.Name, e.File, e.Bytes)
+		r.run.FailAbout(NotRestored, r.about().In(e.Group).File(e.File),
+			"%s says that it has restored %s, whose first %d bytes are not as they were written", r.host.Name, e.File, e.Bytes)
 	}
 }
 
@@ -100,7 +107,8 @@ func (r *reports) checkProgress(views []broker.GroupView) {
 			continue
 		}
 		if before := r.copied[v.Group]; v.Copied < before || v.Copied > v.CopyBytes {
-			r.run.Fail(CopyWentBack, "%s reports %d of %d bytes of group %d as copied, and reported %d of the same copy before", r.host.Name, v.Copied, v.CopyBytes, v.Group, before)
+			r.run.FailAbout(CopyWentBack, r.about().In(v.Group),
+				"%s reports %d of %d bytes of group %d as copied, and reported %d of the same copy before", r.host.Name, v.Copied, v.CopyBytes, v.Group, before)
 		}
 		r.copied[v.Group] = v.Copied
 	}
@@ -119,7 +127,8 @@ func (r *reports) checkLag(b *broker.Node) {
 	}
 	for _, g := range b.ConsumerGroups() {
 		if g.Lag > there {
-			r.run.Fail(PhantomLag, "%s says that group %q is behind by %d records, but all its partitions hold only %d%s",
+			r.run.FailAbout(PhantomLag, r.about(oracle.Consumers),
+				"%s says that group %q is behind by %d records, but all its partitions hold only %d%s",
 				r.host.Name, g.Group, g.Lag, there, r.describeOffsets(b, g.Group))
 		}
 	}
@@ -154,7 +163,8 @@ func (r *reports) checkCopyRate(length, piece int64) {
 		most += rate / 4
 	}
 	if ahead := r.requested.bytes; ahead > most {
-		r.run.Fail(CopiedTooFast, "%s may copy %d bytes a second, and has asked for %d bytes beyond that rate; %d are tolerated", r.host.Name, limit, ahead, most)
+		r.run.FailAbout(CopiedTooFast, r.about(),
+			"%s may copy %d bytes a second, and has asked for %d bytes beyond that rate; %d are tolerated", r.host.Name, limit, ahead, most)
 	}
 }
 

@@ -38,7 +38,8 @@ func (n *Node) checkAfterStep() {
 func (n *Node) handleStop(err error) {
 	switch {
 	case errors.Is(err, command.ErrNewer):
-		n.run.Fail(oracle.AboveLevel, "%s stops: %s. Its error: %v", n.Host.Name, n.cluster.describeReleases(), err)
+		n.run.FailAbout(oracle.AboveLevel, oracle.About(oracle.Releases, oracle.Levels).On(n.Host.Name),
+			"%s stops: %s. Its error: %v", n.Host.Name, n.cluster.describeReleases(), err)
 		n.Kill()
 	case n.lowSpace && errors.Is(err, env.ErrNoSpace) || n.Host.Disk.Failed() && errors.Is(err, env.ErrIO):
 		n.run.LogEvent(string(n.Host.Name), "stops: %v", err)
@@ -56,7 +57,8 @@ func (n *Node) handleStop(err error) {
 		n.Kill()
 		n.run.World.Agenda.After(restartPause, n.Boot)
 	default:
-		n.run.Fail(NodeFailed, "%s stops with an error that no fault justifies: %v", n.Host.Name, err)
+		n.run.FailAbout(NodeFailed, oracle.About().On(n.Host.Name),
+			"%s stops with an error that no fault justifies: %v", n.Host.Name, err)
 		n.Kill()
 		if n.run.BlackBox {
 			n.run.World.Agenda.After(restartPause, n.Boot)

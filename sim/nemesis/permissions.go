@@ -102,7 +102,8 @@ func (all *permissions) check(n *cluster.Node) {
 		_, allowed := slices.BinarySearchFunc(view.Rules, p.rule(), access.Rule.Compare)
 		second := there && view.Users[i].StoredKey[0] == 2
 		if what := p.contradiction(there, second, allowed); what != "" {
-			all.run.Fail(AccessLost, "%s on %s, after the restart at the end of the run", what, n.Host.Name)
+			all.run.FailAbout(AccessLost, oracle.Subject{User: p.user}.On(n.Host.Name),
+				"%s on %s, after the restart at the end of the run", what, n.Host.Name)
 		}
 	}
 }

@@ -107,10 +107,12 @@ func (c *secondClusters) checkAnswer(s *secondNode, request testbed.RequestKey, 
 	}
 	switch own, _ := s.broker.Identity(); {
 	case named != "" && named != own:
-		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a request for cluster %s, but belongs to cluster %s",
+		c.run.FailAbout(Misled, oracle.About(oracle.Clusters, oracle.Addresses).On(s.host.Name),
+			"%s, the node of a second cluster at %s, carries out a request for cluster %s, but belongs to cluster %s",
 			s.host.Name, s.host.Address, named, own)
 	case s.knowsFirst:
-		c.run.Fail(Misled, "%s, the node of a second cluster at %s, carries out a client's request, but must refuse it, because it has heard from the first cluster: from %s, %d ms ago",
+		c.run.FailAbout(Misled, oracle.About(oracle.Addresses).On(s.host.Name, s.heardFrom),
+			"%s, the node of a second cluster at %s, carries out a client's request, but must refuse it, because it has heard from the first cluster: from %s, %d ms ago",
 			s.host.Name, s.host.Address, s.heardFrom, (c.run.World.Agenda.Now()-s.heardAt)/env.Millisecond)
 	}
 }

@@ -126,7 +126,8 @@ func (t *ackTracker) noteResponse(from, to env.Endpoint, r *api.Response) {
 	case part == nil && t.topic(api.TopicID(q.GetTopic().GetId())) != nil:
 		return // the topic has been deleted, and the leader does not know yet
 	case part == nil:
-		t.fail(AckNotCommitted, "%s acknowledges a produce to %v/%d, a partition that meta does not know",
+		t.fail(AckNotCommitted, About().On(from),
+			"%s acknowledges a produce to %v/%d, a partition that meta does not know",
 			from, q.GetTopic().GetName(), q.GetPartition())
 		return
 	}
@@ -144,11 +145,13 @@ func (t *ackTracker) checkAck(a *ack) {
 	g := t.group(a.group)
 	index, ok := g.find(a.offset)
 	if !ok {
-		t.fail(AckNotCommitted, "%s acknowledges offset %d of group %d, which no replica has applied", a.from, a.offset, g.id)
+		t.fail(AckNotCommitted, About().On(a.from).In(g.id),
+			"%s acknowledges offset %d of group %d, which no replica has applied", a.from, a.offset, g.id)
 		return
 	}
 	if f := &g.at(index).frame; f.Base != a.offset || !sameBatch(f.Data, a.batch) {
-		t.fail(AckMismatch, "%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
+		t.fail(AckMismatch, About().On(a.from).In(g.id).At(index),
+			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
 	var tried *raftpb.ConfState
@@ -164,7 +167,8 @@ func (t *ackTracker) checkAck(a *ack) {
 			break
 		}
 	}
-	t.fail(AckNotDurable, "%s acknowledges offset %d of group %d, entry %d of term %d, before a majority has synced it: it is synced on %v only, and there are %s",
+	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
+		"%s acknowledges offset %d of group %d, entry %d of term %d, before a majority has synced it: it is synced on %v only, and there are %s",
 		a.from, a.offset, g.id, index, g.term(index), t.holders(g, index), g.confNames(g.conf(g.last())))
 }
 

@@ -54,8 +54,9 @@ func (l *logs) checkBound(leader *host, g *group, index api.Index, data []byte) 
 		if heard >= last.index {
 			known = ", which includes that change"
 		}
-		l.fail(BatchTooLarge, "%s: entry %d of group %d is a batch of %d bytes, and topic %s allows %d. "+
-			"Its max.message.bytes became %d in meta's entry %d, %d ms ago, and %s has applied meta up to %d%s",
+		l.fail(BatchTooLarge, leader.about(g.id).At(index),
+			"%s: entry %d of group %d is a batch of %d bytes, and topic %s allows %d. "+
+				"Its max.message.bytes became %d in meta's entry %d, %d ms ago, and %s has applied meta up to %d%s",
 			leader.name, index, g.id, len(data), p.Topic.Name, most, last.bytes, last.index, millis(l.world.Now()-last.from), leader.name, heard, known)
 	}
 }

@@ -35,7 +35,8 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	g := o.group(v.Group)
 	before := h.seen[v.Group]
 	if before.replica == v.Replica && (v.Commit < before.commit || v.Applied < before.applied) {
-		o.fail(CommitRegress, "%s: replica %d of group %d went back from commit %d, applied %d to commit %d, applied %d",
+		o.fail(CommitRegress, h.about(g.id),
+			"%s: replica %d of group %d went back from commit %d, applied %d to commit %d, applied %d",
 			h.name, v.Replica, v.Group, before.commit, before.applied, v.Commit, v.Applied)
 	}
 	h.seen[v.Group] = replicaState{v.Replica, v.Commit, v.Applied}
@@ -45,15 +46,18 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	case v.Applied > g.last() && h.disk.HadFault():
 		return // a disk fault kept the last entries out of the segments that the oracle reads
 	case v.Applied > g.last():
-		o.fail(LogMismatch, "%s: replica %d of group %d has applied entry %d, but no segment on any node goes beyond entry %d",
+		o.fail(LogMismatch, h.about(g.id, Segments).At(v.Applied),
+			"%s: replica %d of group %d has applied entry %d, but no segment on any node goes beyond entry %d",
 			h.name, v.Replica, v.Group, v.Applied, g.last())
 	case fingerprint(v.State) != g.state(v.Applied):
-		o.fail(LiveReplay, "%s: the state of replica %d of group %d after entry %d does not follow from the log: %s. %s",
+		o.fail(LiveReplay, h.about(g.id).At(v.Applied),
+			"%s: the state of replica %d of group %d after entry %d does not follow from the log: %s. %s",
 			h.name, v.Replica, v.Group, v.Applied,
 			stateDifference(g.id, labelled{"in memory", v.State}, labelled{"by the log", g.stateAfter(v.Applied)}),
 			o.origin(h, g.id)+g.lostBySaving())
 	case !sameConf(v.Conf, g.conf(v.Applied)):
-		o.fail(ConfMismatch, "%s: replica %d of group %d after entry %d has %s, but by the log it has %s. %s",
+		o.fail(ConfMismatch, h.about(g.id, Replicas).At(v.Applied),
+			"%s: replica %d of group %d after entry %d has %s, but by the log it has %s. %s",
 			h.name, v.Replica, v.Group, v.Applied, g.confNames(v.Conf), g.confNames(g.conf(v.Applied)), o.origin(h, g.id))
 	default:
 		o.checkFirstFile(h, g, v)
@@ -75,7 +79,8 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 		}
 		f, _, err := segment.DecodeFrame(v.Group, h.disk.Contents(name))
 		if err == nil && f.Base > start {
-			o.fail(RecordsMissing, "%s: the files of replica %d of group %d begin at offset %d, but must reach back to the log start, offset %d",
+			o.fail(RecordsMissing, h.about(g.id).File(v.Folder),
+				"%s: the files of replica %d of group %d begin at offset %d, but must reach back to the log start, offset %d",
 				h.name, v.Replica, v.Group, f.Base, start)
 		}
 		return // the first file is the oldest
@@ -140,12 +145,14 @@ func (o *Oracle) CompareFiles(id api.GroupID, places []Place) {
 			if !ok {
 				first[base] = owned{p.Host, data}
 			} else if !bytes.Equal(other.data, data) {
-				o.fail(ReplicaMismatch, "group %d: %s is %d bytes on %s and %d on %s, and differs at byte %d",
+				o.fail(ReplicaMismatch, h.about(id).On(other.host).File(name),
+					"group %d: %s is %d bytes on %s and %d on %s, and differs at byte %d",
 					id, base, len(other.data), other.host, len(data), p.Host, firstDifference(other.data, data))
 			}
 		}
 		if newest == "" {
-			o.fail(ReplicaMismatch, "group %d: %s has no segments in %q", id, p.Host, p.Folder)
+			o.fail(ReplicaMismatch, h.about(id, Segments).File(p.Folder),
+				"group %d: %s has no segments in %q", id, p.Host, p.Folder)
 		}
 	}
 }

@@ -21,7 +21,8 @@ func (o *Oracle) checkExtents(h *host, u *journal.Update) {
 		return
 	}
 	if level := o.Level(api.MetaGroup); level < directLevel {
-		o.fail(AboveLevel, "%s writes entry %d of group %d directly, which needs level %d, but the cluster has level %d",
+		o.fail(AboveLevel, h.about(u.Group, DirectWrites, Levels).At(u.Extents[0].Index),
+			"%s writes entry %d of group %d directly, which needs level %d, but the cluster has level %d",
 			h.name, u.Extents[0].Index, u.Group, directLevel, level)
 	}
 	im := h.written.image(u.Group)
@@ -30,7 +31,8 @@ func (o *Oracle) checkExtents(h *host, u *journal.Update) {
 			continue
 		}
 		if name := im.fileOf(u.Group, x); !holds(h.disk.Platter(name), x) {
-			o.fail(MarkNotDurable, "%s: the journal says that entry %d of group %d is durable from byte %d of its segment on, but %s",
+			o.fail(MarkNotDurable, h.about(u.Group, Syncs).At(x.Index).File(name),
+				"%s: the journal says that entry %d of group %d is durable from byte %d of its segment on, but %s",
 				h.name, x.Index, u.Group, x.Position, cmp.Or(unsynced(h.disk, name), name+" has other bytes there"))
 		}
 	}
@@ -50,7 +52,8 @@ func (o *Oracle) checkExtentsKept(h *host, op disk.Operation) {
 	for _, x := range im.extents {
 		apart := op.Kind == disk.Write && (op.Position >= x.Position+x.Length || op.Position+int64(len(op.Data)) <= x.Position)
 		if !apart && im.fileOf(group, x) == op.Name && !holds(h.disk.Contents(op.Name), x) {
-			o.fail(PromiseBroken, "%s: a %v of %s destroys entry %d of group %d, which the journal on the disk still has there",
+			o.fail(PromiseBroken, h.about(group, DirectWrites).At(x.Index).File(op.Name),
+				"%s: a %v of %s destroys entry %d of group %d, which the journal on the disk still has there",
 				h.name, op.Kind, op.Name, x.Index, group)
 		}
 	}
@@ -72,7 +75,8 @@ func (o *Oracle) checkNothingFollows(h *host, op disk.Operation) {
 	old = old[min(op.Position, int64(len(old))):]
 	for i := range min(len(old), len(op.Data)) {
 		if old[i] != 0 && old[i] != op.Data[i] {
-			o.fail(MarkNotDurable, "%s writes a frame to %s at %d, where the disk still has the data of an entry that was replaced",
+			o.fail(MarkNotDurable, h.about(group, DirectWrites).File(op.Name),
+				"%s writes a frame to %s at %d, where the disk still has the data of an entry that was replaced",
 				h.name, op.Name, op.Position)
 			return
 		}

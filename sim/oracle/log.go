@@ -165,7 +165,8 @@ func (l *logs) readSegment(h *host, name string, live bool) {
 			if h.disk.HadFault() {
 				return // writing the first frame failed; the node learns of it at its next sync
 			}
-			l.fail(LogMismatch, "%s: %s does not begin with a state frame", h.name, name)
+			l.fail(LogMismatch, h.about(id, Segments).File(name),
+				"%s: %s does not begin with a state frame", h.name, name)
 			return
 		}
 		l.checkFrame(h, g, &frame, live)
@@ -187,7 +188,8 @@ func (l *logs) rewrite(h *host, op disk.Operation) {
 	for data := op.Data; len(data) > 0 && !l.hasStoppedChecks(); {
 		frame, rest, err := segment.DecodeFrame(id, data)
 		if err != nil {
-			l.fail(LogMismatch, "%s: what is written over %s at %d is no frame: %v", h.name, op.Name, op.Position, err)
+			l.fail(LogMismatch, h.about(id, Segments).File(op.Name),
+				"%s: what is written over %s at %d is no frame: %v", h.name, op.Name, op.Position, err)
 			return
 		}
 		l.checkFrame(h, l.group(id), &frame, false)
@@ -199,7 +201,8 @@ func (l *logs) rewrite(h *host, op disk.Operation) {
 func (l *logs) noteSameSegment(h *host, g *group, index api.Index) {
 	g.at(index).inner = true
 	if known, ok := g.stateFrames[index-1]; ok {
-		l.fail(ReplicaMismatch, "%s: group %d has entry %d and entry %d in one segment, but %s began a new segment between them",
+		l.fail(ReplicaMismatch, h.about(g.id).On(known.host.name).At(index),
+			"%s: group %d has entry %d and entry %d in one segment, but %s began a new segment between them",
 			h.name, g.id, index-1, index, known.host.name)
 	}
 }
@@ -215,14 +218,16 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 	}
 	switch last := g.last(); {
 	case last == 0:
-		l.fail(LogMismatch, "%s has entry %d of group %d in a segment, but no replica has written the first state frame", h.name, f.Index, g.id)
+		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+			"%s has entry %d of group %d in a segment, but no replica has written the first state frame", h.name, f.Index, g.id)
 	case f.Index <= last:
 		l.compareEntry(h, g, f)
 	case f.Index > last+1 && h.disk.HadFault():
 		// The previous frame is missing because the disk failed to store it. This is no bug of the
 		// node, which learns of the failure at its next sync.
 	case f.Index > last+1 || !live:
-		l.fail(LogMismatch, "%s has entry %d of group %d in a segment, but the committed log ends at entry %d", h.name, f.Index, g.id, last)
+		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+			"%s has entry %d of group %d in a segment, but the committed log ends at entry %d", h.name, f.Index, g.id, last)
 	default:
 		l.appendEntry(h, g, f)
 	}
@@ -231,17 +236,20 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 // compareEntry compares a frame with the entry that the reference log has at the same index.
 func (l *logs) compareEntry(h *host, g *group, f *segment.Frame) {
 	if f.Index <= firstIndex {
-		l.fail(LogMismatch, "%s has an entry of group %d at index %d, but entries begin at index 2", h.name, g.id, f.Index)
+		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+			"%s has an entry of group %d at index %d, but entries begin at index 2", h.name, g.id, f.Index)
 		return
 	}
 	known := &g.at(f.Index).frame
 	if known.Term != f.Term || known.Type != f.Type || !bytes.Equal(known.Data, f.Data) {
-		l.fail(LogMismatch, "%s: entry %d of group %d differs from the entry that was committed there before: %s",
+		l.fail(LogMismatch, h.about(g.id).At(f.Index),
+			"%s: entry %d of group %d differs from the entry that was committed there before: %s",
 			h.name, f.Index, g.id, entryDifference(f, known))
 		return
 	}
 	if known.Kind != f.Kind || known.Base != f.Base || known.Count != f.Count {
-		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but when it was first applied it held %d from offset %d",
+		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
+			"%s: entry %d of group %d holds %d records from offset %d, but when it was first applied it held %d from offset %d",
 			h.name, f.Index, g.id, f.Count, f.Base, known.Count, known.Base)
 	}
 }
@@ -250,7 +258,8 @@ func (l *logs) compareEntry(h *host, g *group, f *segment.Frame) {
 // offsets continue that log.
 func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	if f.Term < g.term(g.last()) {
-		l.fail(LogMismatch, "%s: entry %d of group %d is of term %d, after one of term %d", h.name, f.Index, g.id, f.Term, g.term(g.last()))
+		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+			"%s: entry %d of group %d is of term %d, after one of term %d", h.name, f.Index, g.id, f.Term, g.term(g.last()))
 	}
 	kept := *f
 	kept.Data = bytes.Clone(f.Data)
@@ -260,19 +269,22 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	if f.Type == raftpb.EntryNormal {
 		count = g.machine.apply(kept.Data)
 		if g.machine.above {
-			l.fail(AboveLevel, "%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.level())
+			l.fail(AboveLevel, h.about(g.id, Levels).At(f.Index),
+				"%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.level())
 		}
 	} else {
 		next, err := applyConfChange(conf, &kept)
 		if err != nil {
-			l.fail(ConfMismatch, "%s: entry %d of group %d changes the configuration in an impossible way: %v", h.name, f.Index, g.id, err)
+			l.fail(ConfMismatch, h.about(g.id, Replicas).At(f.Index),
+				"%s: entry %d of group %d changes the configuration in an impossible way: %v", h.name, f.Index, g.id, err)
 			return
 		}
 		l.checkMembers(g, f.Index, conf, next)
 		conf = next
 	}
 	if f.Base != base || f.Count != count || (f.Kind == segment.KindRecords) != (count > 0) {
-		l.fail(OffsetMismatch, "%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
+		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
+			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
 			h.name, f.Index, g.id, f.Count, f.Base, count, base, g.lostBySaving())
 	}
 	if count > 0 {
@@ -295,12 +307,14 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 	if g.machine.isNew() {
 		if f.Index != firstIndex || f.Term != 1 {
-			l.fail(LogMismatch, "%s: group %d begins with a state frame at index %d of term %d, but both must be 1", h.name, g.id, f.Index, f.Term)
+			l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+				"%s: group %d begins with a state frame at index %d of term %d, but both must be 1", h.name, g.id, f.Index, f.Term)
 			return
 		}
 		g.kept.began = l.world.Now()
 		if err := g.machine.begin(g.id, f); err != nil {
-			l.fail(LiveReplay, "%s: the first state frame of group %d cannot be restored: %v", h.name, g.id, err)
+			l.fail(LiveReplay, h.about(g.id, SavedState).At(f.Index),
+				"%s: the first state frame of group %d cannot be restored: %v", h.name, g.id, err)
 			return
 		}
 	}
@@ -308,12 +322,14 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		return // a disk fault has kept the oracle from seeing the preceding entry
 	}
 	if f.Index > g.last() {
-		l.fail(LogMismatch, "%s has a state frame of group %d at index %d, but the committed log ends at entry %d", h.name, g.id, f.Index, g.last())
+		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
+			"%s has a state frame of group %d at index %d, but the committed log ends at entry %d", h.name, g.id, f.Index, g.last())
 		return
 	}
 	if known, ok := g.stateFrames[f.Index]; ok {
 		if !bytes.Equal(known.data, f.Data) {
-			l.fail(ReplicaMismatch, "%s: the state frame of group %d at index %d differs from that on %s: %s. %s; %s",
+			l.fail(ReplicaMismatch, h.about(g.id, SavedState).On(known.host.name).At(f.Index),
+				"%s: the state frame of group %d at index %d differs from that on %s: %s. %s; %s",
 				h.name, g.id, f.Index, known.host.name,
 				g.frameDifference(labelled{"on " + string(h.name), f.Data}, labelled{"on " + string(known.host.name), known.data}),
 				l.origin(h, g.id), l.origin(known.host, g.id))
@@ -322,23 +338,28 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 	}
 	g.stateFrames[f.Index] = stateFrame{data: bytes.Clone(f.Data), host: h}
 	if f.Index < g.last() && g.at(f.Index+1).inner {
-		l.fail(ReplicaMismatch, "%s: group %d begins a segment after entry %d, but another replica continues its old segment there",
+		l.fail(ReplicaMismatch, h.about(g.id).At(f.Index),
+			"%s: group %d begins a segment after entry %d, but another replica continues its old segment there",
 			h.name, g.id, f.Index)
 		return
 	}
 	st, err := decodeState(f.Data)
 	switch {
 	case err != nil:
-		l.fail(LiveReplay, "%s: the state frame of group %d at index %d does not decode", h.name, g.id, f.Index)
+		l.fail(LiveReplay, h.about(g.id, SavedState).At(f.Index),
+			"%s: the state frame of group %d at index %d does not decode", h.name, g.id, f.Index)
 	case f.Term != g.term(f.Index) || f.Base != g.nextAfter(f.Index):
-		l.fail(OffsetMismatch, "%s: the state frame of group %d at index %d has term %d and next offset %d, but the log has term %d and next offset %d",
+		l.fail(OffsetMismatch, h.about(g.id, SavedState).At(f.Index),
+			"%s: the state frame of group %d at index %d has term %d and next offset %d, but the log has term %d and next offset %d",
 			h.name, g.id, f.Index, f.Term, f.Base, g.term(f.Index), g.nextAfter(f.Index))
 	case fingerprint(st.machine) != g.state(f.Index):
-		l.fail(LiveReplay, "%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
+		l.fail(LiveReplay, h.about(g.id, SavedState).At(f.Index),
+			"%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
 			stateDifference(g.id, labelled{"in the frame", st.machine}, labelled{"by the log", g.stateAfter(f.Index)}),
 			l.origin(h, g.id)+g.lostBySaving())
 	case !sameConf(st.conf, g.conf(f.Index)):
-		l.fail(ConfMismatch, "%s: the state frame of group %d at index %d has %s, but by the log it has %s",
+		l.fail(ConfMismatch, h.about(g.id, SavedState, Replicas).At(f.Index),
+			"%s: the state frame of group %d at index %d has %s, but by the log it has %s",
 			h.name, g.id, f.Index, g.confNames(st.conf), g.confNames(g.conf(f.Index)))
 	}
 }

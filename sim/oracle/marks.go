@@ -20,7 +20,8 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 	if in := u.Install; in != nil && in.Index > 0 && !h.disk.HadDamage() {
 		folder := folderName(u.Group, in.Replica, in.Folder)
 		if last := lastOnPlatter(h, u.Group, folder); last < in.Index {
-			o.fail(MarkNotDurable, "%s: the journal says that group %d is durable in its segments up to index %d, but %s",
+			o.fail(MarkNotDurable, h.about(u.Group, Syncs).At(in.Index).File(folder),
+				"%s: the journal says that group %d is durable in its segments up to index %d, but %s",
 				h.name, u.Group, in.Index, unsyncedInFolder(h, folder, last))
 		}
 	}
@@ -29,12 +30,14 @@ func (o *Oracle) checkMarks(h *host, u journal.Update) {
 		folder := folderName(u.Group, im.replica, im.folder)
 		name := fmt.Sprintf("%s%020d.seg", folder, uint64(c.Segment))
 		if !isSynced(h.disk, name, c.Length) {
-			o.fail(MarkNotDurable, "%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
+			o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
+				"%s: the journal says that a segment of group %d is durable up to byte %d, but %s", h.name, u.Group,
 				c.Length, cmp.Or(unsynced(h.disk, name), fmt.Sprintf("%s has only %d bytes", name, len(h.disk.Contents(name)))))
 		}
 		for _, older := range h.disk.Names() {
 			if strings.HasPrefix(older, folder) && older < name && !isSynced(h.disk, older, int64(len(h.disk.Contents(older)))) {
-				o.fail(MarkNotDurable, "%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
+				o.fail(MarkNotDurable, h.about(u.Group, Syncs).File(folder),
+					"%s: a checkpoint of group %d has synced segment %d, but not an older segment that it covers too: %s",
 					h.name, u.Group, c.Segment, unsynced(h.disk, older))
 			}
 		}

@@ -94,7 +94,8 @@ func (l *logs) checkRenewal(r renewal) {
 	}
 	others := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return id == uint64(r.replica) })
 	if away := l.awaySince(g, others, r.asked); len(others)-len(away) <= len(voters)/2 {
-		l.fail(MajorityLost, "meta discards %s of group %d for an operator, which leaves no majority of the voters %s: no node has heard from %s since before the command",
+		l.fail(MajorityLost, g.about(away, Replicas),
+			"meta discards %s of group %d for an operator, which leaves no majority of the voters %s: no node has heard from %s since before the command",
 			g.replicaName(r.replica), g.id, g.replicaNames(voters), g.replicaNames(away))
 	}
 }
@@ -113,7 +114,8 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 		c.fewest = len(p.Wanted())
 	}
 	if len(after.GetVoters()) < min(c.fewest, len(before.GetVoters())) {
-		l.fail(TooFewVoters, "entry %d of group %d changes the voters from %s to %s, but there must always be at least %d",
+		l.fail(TooFewVoters, g.about(members(before), Replicas).At(at),
+			"entry %d of group %d changes the voters from %s to %s, but there must always be at least %d",
 			at, g.id, g.replicaNames(before.GetVoters()), g.replicaNames(after.GetVoters()), c.fewest)
 	}
 	// A removed replica must not return, because its node may delete its data at any time. But a new
@@ -122,7 +124,8 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 	for _, id := range members(after) {
 		r := api.ReplicaID(id)
 		if !slices.Contains(old, id) && r <= p.LastReplica() && p.NodeOf(r) == 0 && !slices.Contains(c.wanted, r) {
-			l.fail(BroughtBack, "entry %d of group %d adds %s again, although meta has recorded its removal; the replicas were %s",
+			l.fail(BroughtBack, g.about([]uint64{id}, Replicas).At(at),
+				"entry %d of group %d adds %s again, although meta has recorded its removal; the replicas were %s",
 				at, g.id, g.replicaName(r), g.replicaNames(old))
 		}
 	}
@@ -133,7 +136,8 @@ func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfSt
 // cluster. So only those count as away that were away before it, and have been ever since.
 func (l *logs) checkMajority(g *group, at api.Index, voters []uint64, since env.Time) {
 	if away := l.awaySince(g, voters, since); len(voters)-len(away) <= len(voters)/2 {
-		l.fail(MajorityLost, "entry %d of group %d changes the voters to %s, which have no majority: no node has heard from %s since before the command, %d ms ago",
+		l.fail(MajorityLost, g.about(away, Replicas).At(at),
+			"entry %d of group %d changes the voters to %s, which have no majority: no node has heard from %s since before the command, %d ms ago",
 			at, g.id, g.replicaNames(voters), g.replicaNames(away), millis(l.world.Now()-since))
 	}
 }
@@ -159,6 +163,17 @@ func (l *logs) FewestVoters() int {
 		}
 	}
 	return fewest
+}
+
+// about returns the subject of a violation that involves some replicas of the group.
+func (g *group) about(replicas []uint64, aspects ...Aspect) Subject {
+	s := About(aspects...).In(g.id)
+	for _, id := range replicas {
+		if home, known := g.homes[api.ReplicaID(id)]; known {
+			s = s.On(home)
+		}
+	}
+	return s
 }
 
 // members are all replicas of a configuration.

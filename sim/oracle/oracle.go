@@ -23,7 +23,6 @@
 package oracle
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -37,7 +36,7 @@ type Name string
 // Names of violations.
 const (
 	// PromiseBroken: a node sends a vote or acknowledges an append before the vote or the entries
-	// are durable.
+	// are durable, or it destroys what it had made durable.
 	PromiseBroken Name = "promise-broken"
 	// VotedTwice: a replica voted for two candidates in one term.
 	VotedTwice Name = "voted-twice"
@@ -89,9 +88,12 @@ const (
 
 // Violation is a broken invariant of the cluster.
 type Violation struct {
-	Name    Name     `json:"name"`
+	Name Name `json:"name"`
+	// Message is for people. Its wording may change.
 	Message string   `json:"message"`
 	At      env.Time `json:"at"`
+	// About is nil in the saved runs of earlier releases.
+	About *Subject `json:"about,omitempty"`
 	// Record is the record that the violation is about, nil if there is none.
 	Record *Record `json:"record,omitempty"`
 }
@@ -174,6 +176,11 @@ type host struct {
 	writesAhead bool
 }
 
+// about returns the subject of a violation in the host's replica of a group.
+func (h *host) about(id api.GroupID, aspects ...Aspect) Subject {
+	return About(aspects...).On(h.name).In(id)
+}
+
 // extent says how much of a segment file the oracle has read, and whether there was an entry in it.
 type extent struct {
 	bytes   int64
@@ -215,9 +222,9 @@ func (f *findings) Violation() *Violation { return f.first }
 func (f *findings) Stats() Stats { return f.stats }
 
 // fail keeps the first violation.
-func (f *findings) fail(name Name, format string, args ...any) {
+func (f *findings) fail(name Name, about Subject, format string, args ...any) {
 	if f.first == nil {
-		f.first = &Violation{Name: name, Message: fmt.Sprintf(format, args...), At: f.world.Now()}
+		f.first = about.Violation(name, f.world.Now(), format, args...)
 	}
 }
 
@@ -288,7 +295,8 @@ func (o *Oracle) Durable(name env.Endpoint, op disk.Operation) {
 	}
 	for _, u := range h.durable.take(op.Data) {
 		if im := h.durable.image(u.Group); im != nil && im.forgot {
-			o.fail(PromiseBroken, "%s: the journal takes back a vote or a term of group %d: it had %s, and now has %s",
+			o.fail(PromiseBroken, h.about(u.Group, Votes),
+				"%s: the journal takes back a vote or a term of group %d: it had %s, and now has %s",
 				h.name, u.Group, voteText(im.earlier), voteText(im.hard))
 		}
 		if u.Install != nil {

@@ -67,7 +67,8 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
-		l.fail(AgeLeapt, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
+		l.fail(AgeLeapt, About(Retention).In(g.id).At(f.Index),
+			"entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
 			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond, g.clockReadings())
 	}
 	trimmed := isTrim(f.Data)
@@ -75,7 +76,8 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 		b := k.batches[0]
 		k.batches, k.bytes = k.batches[1:], k.bytes-b.bytes
 		if what := k.tooEarly(b, p.Settings(), now); what != "" && !trimmed {
-			l.fail(GivenUp, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
+			l.fail(GivenUp, About(Retention).In(g.id).At(f.Index),
+				"entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
 		}
 	}
 	k.start, k.age = p.LogStart(), p.Age()

@@ -88,11 +88,13 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 	index, term := api.Index(m.GetIndex()), api.Term(m.GetTerm())
 	im := h.durable.image(id)
 	if im == nil {
-		p.fail(PromiseBroken, "%s answers an append of group %d, and its synced journal has nothing of the group", h.name, id)
+		p.fail(PromiseBroken, h.about(id, Syncs),
+			"%s answers an append of group %d, and its synced journal has nothing of the group", h.name, id)
 		return
 	}
 	if im.hard.Term < term {
-		p.fail(PromiseBroken, "%s answers an append of group %d in term %d, and its synced journal has term %d",
+		p.fail(PromiseBroken, h.about(id, Syncs, Votes),
+			"%s answers an append of group %d in term %d, and its synced journal has term %d",
 			h.name, id, term, im.hard.Term)
 	}
 	if index == 0 || index <= im.lastInSegments() {
@@ -108,7 +110,8 @@ func (p *promises) checkAppendResponse(h *host, id api.GroupID, m *raftpb.Messag
 		if have > 0 {
 			there = fmt.Sprintf("has one of term %d there", have)
 		}
-		p.fail(PromiseBroken, "%s acknowledges group %d up to index %d (an entry of term %d) to the leader of term %d, but its synced journal %s",
+		p.fail(PromiseBroken, h.about(id, Syncs).At(index),
+			"%s acknowledges group %d up to index %d (an entry of term %d) to the leader of term %d, but its synced journal %s",
 			h.name, id, index, want, term, there)
 	}
 }
@@ -132,17 +135,20 @@ func (p *promises) checkVote(h *host, id api.GroupID, m *raftpb.Message) {
 	g := p.group(id)
 	key := ballot{api.ReplicaID(m.GetFrom()), term}
 	if other, ok := g.ballots[key]; ok && other != to {
-		p.fail(VotedTwice, "%s votes for %s in term %d of group %d, and has voted for %s in that term before. %s",
+		p.fail(VotedTwice, g.about([]uint64{uint64(to), uint64(other)}, Votes).On(h.name),
+			"%s votes for %s in term %d of group %d, and has voted for %s in that term before. %s",
 			h.name, g.replicaName(to), term, id, g.replicaName(other), p.origin(h, id))
 	}
 	g.ballots[key] = to
 	im := h.durable.image(id)
 	switch {
 	case im == nil:
-		p.fail(PromiseBroken, "%s votes for %s as leader of group %d in term %d, and its synced journal has nothing of the group",
+		p.fail(PromiseBroken, g.about([]uint64{m.GetTo()}, Votes).On(h.name),
+			"%s votes for %s as leader of group %d in term %d, and its synced journal has nothing of the group",
 			h.name, g.replicaName(to), id, term)
 	case im.hard.Term < term || im.hard.Term == term && im.hard.Vote != to:
-		p.fail(PromiseBroken, "%s votes for %s as leader of group %d in term %d, and its synced journal has %s",
+		p.fail(PromiseBroken, g.about([]uint64{m.GetTo()}, Votes).On(h.name),
+			"%s votes for %s as leader of group %d in term %d, and its synced journal has %s",
 			h.name, g.replicaName(to), id, term, voteText(im.hard))
 	}
 }
@@ -154,7 +160,8 @@ func (p *promises) checkCandidate(h *host, id api.GroupID, m *raftpb.Message) {
 	term, own := api.Term(m.GetTerm()), api.ReplicaID(m.GetFrom())
 	im := h.durable.image(id)
 	if im == nil || im.hard.Term < term || im.hard.Term == term && im.hard.Vote != own {
-		p.fail(PromiseBroken, "%s asks for votes in group %d in term %d, before its vote for itself is in its synced journal", h.name, id, term)
+		p.fail(PromiseBroken, h.about(id, Votes),
+			"%s asks for votes in group %d in term %d, before its vote for itself is in its synced journal", h.name, id, term)
 	}
 }
 
@@ -168,10 +175,12 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 			terms: make(map[api.Index]api.Term), taken: make(map[api.Index]env.Time)})
 	}
 	if r.replica != replica {
-		p.fail(TwoLeaders, "%s and %s both lead group %d in term %d", g.replicaName(r.replica), g.replicaName(replica), id, r.term)
+		p.fail(TwoLeaders, h.about(id, Votes).On(r.host),
+			"%s and %s both lead group %d in term %d", g.replicaName(r.replica), g.replicaName(replica), id, r.term)
 	}
 	if r.replica == replica && (r.host != h.name || r.life != h.life) {
-		p.fail(TwoLeaders, "%s: replica %d of group %d leads in term %d, in which it led before it was started again", h.name, replica, id, r.term)
+		p.fail(TwoLeaders, h.about(id, Votes),
+			"%s: replica %d of group %d leads in term %d, in which it led before it was started again", h.name, replica, id, r.term)
 	}
 	r.commit = max(r.commit, api.Index(m.GetCommit()))
 	if m.GetType() == raftpb.MsgSnap {
@@ -198,13 +207,16 @@ func (p *promises) checkSnapshot(h *host, g *group, m *raftpb.SnapshotMetadata) 
 	case index > g.last() && h.disk.HadFault():
 		// The disk failed to write the last entries. The node learns of this only at its next sync.
 	case index < firstIndex || index > g.last():
-		p.fail(LogMismatch, "%s offers a snapshot of group %d up to entry %d of term %d, and the log has %d entries",
+		p.fail(LogMismatch, h.about(g.id, Snapshots).At(index),
+			"%s offers a snapshot of group %d up to entry %d of term %d, and the log has %d entries",
 			h.name, g.id, index, term, g.last())
 	case term != g.term(index):
-		p.fail(LogMismatch, "%s offers a snapshot of group %d up to entry %d of term %d, but that entry is of term %d",
+		p.fail(LogMismatch, h.about(g.id, Snapshots).At(index),
+			"%s offers a snapshot of group %d up to entry %d of term %d, but that entry is of term %d",
 			h.name, g.id, index, term, g.term(index))
 	case !sameConf(m.GetConfState(), g.conf(index)):
-		p.fail(ConfMismatch, "%s offers a snapshot of group %d up to entry %d with %s, but there the log has %s",
+		p.fail(ConfMismatch, h.about(g.id, Snapshots, Replicas).At(index),
+			"%s offers a snapshot of group %d up to entry %d with %s, but there the log has %s",
 			h.name, g.id, index, g.confNames(m.GetConfState()), g.confNames(g.conf(index)))
 	}
 }
@@ -244,7 +256,8 @@ func (p *promises) checkCompleteness(h *host, g *group, m *raftpb.Message) {
 	}
 	check := func(index api.Index, term api.Term) {
 		if index >= firstIndex && index <= g.last() && term != g.term(index) {
-			p.fail(LeaderIncomplete, "%s leads group %d in term %d with an entry %d of term %d, but the committed entry there is of term %d",
+			p.fail(LeaderIncomplete, h.about(g.id, Votes).At(index),
+				"%s leads group %d in term %d with an entry %d of term %d, but the committed entry there is of term %d",
 				h.name, g.id, m.GetTerm(), index, term, g.term(index))
 		}
 	}

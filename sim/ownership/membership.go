@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -75,7 +76,8 @@ func (m *Membership) Answered(sent env.Time, answer *api.MembershipResponse) {
 	keeps, gives := SharedPartitions(run, answer.GetKeeps()), SharedPartitions(run, answer.GetGives())
 	for _, p := range m.owned() {
 		if _, given := m.givenIn[p]; !given && !keeps[p] && !gives[p] {
-			run.Fail(LeaseBroken, "member %d loses partition %d of %s without having given it up: the coordinator lists it in epoch %d, and not in epoch %d",
+			run.FailAbout(LeaseBroken, m.judge.about(p, oracle.Sessions).Of(m.ID),
+				"member %d loses partition %d of %s without having given it up: the coordinator lists it in epoch %d, and not in epoch %d",
 				m.ID, p, run.Plan.Workload.Topic, m.Epoch, answer.GetEpoch())
 		}
 	}
@@ -168,7 +170,8 @@ func (m *Membership) isSessionOpen() bool {
 // neither the session timeout nor the rebalance timeout can have expired yet.
 func (m *Membership) Unknown(what *api.Error) {
 	if m.isSessionOpen() {
-		m.judge.run.Fail(LeaseBroken, "member %d is removed only %d ms after a confirmed heartbeat, although its session timeout is %d ms: it is told %v",
+		m.judge.run.FailAbout(LeaseBroken, oracle.About(oracle.Sessions, oracle.Consumers).Of(m.ID),
+			"member %d is removed only %d ms after a confirmed heartbeat, although its session timeout is %d ms: it is told %v",
 			m.ID, (m.judge.run.World.Agenda.Now()-m.LastAnswered)/env.Millisecond, m.Session/env.Millisecond, what)
 	}
 }
@@ -188,7 +191,8 @@ func (m *Membership) Fenced(what *api.Error) {
 func (m *Membership) JoinedAnew(id uint64) {
 	retaken := m.replaces && restartsMembers(m.judge.run.Plan)
 	if m.isSessionOpen() && !retaken {
-		m.judge.run.Fail(LeaseBroken, "member %d repeats its join with the same token and must keep its id, but becomes member %d", m.ID, id)
+		m.judge.run.FailAbout(LeaseBroken, oracle.About(oracle.Retries, oracle.Sessions, oracle.Consumers).Of(m.ID, id),
+			"member %d repeats its join with the same token and must keep its id, but becomes member %d", m.ID, id)
 	}
 }
 

@@ -79,7 +79,8 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 	j.latest[p] = member
 	for _, m := range j.memberships {
 		if m.ID != member && m.Owns(p) {
-			j.run.Fail(LeaseBroken, "member %d begins to read partition %d of %s, which member %d still owns and has not given up: %s",
+			j.run.FailAbout(LeaseBroken, j.about(p).Of(member, m.ID),
+				"member %d begins to read partition %d of %s, which member %d still owns and has not given up: %s",
 				member, p, j.run.Plan.Workload.Topic, m.ID, j.Contacts.Describe(m.ID))
 		}
 	}
@@ -91,9 +92,15 @@ func (j *Judge) checkNewReader(member uint64, p int32) {
 func (j *Judge) checkRecordReceiver(member uint64, p int32) {
 	latest, known := j.latest[p]
 	if known && latest != member && !j.isStatic(member) {
-		j.run.Fail(LeaseBroken, "member %d is still handed records of partition %d of %s, which member %d has begun to read: %s",
+		j.run.FailAbout(LeaseBroken, j.about(p).Of(member, latest),
+			"member %d is still handed records of partition %d of %s, which member %d has begun to read: %s",
 			member, p, j.run.Plan.Workload.Topic, latest, j.Contacts.Describe(member))
 	}
+}
+
+// about returns the subject of a failure in a partition of the shared topic.
+func (j *Judge) about(p int32, aspects ...oracle.Aspect) oracle.Subject {
+	return j.run.AboutPartition(j.run.Plan.Workload.Topic, api.Partition(p), append(aspects, oracle.Consumers)...)
 }
 
 // Assigned checks the epoch and the offset at which a member starts to read a partition.
@@ -109,7 +116,8 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	before := j.owners[p.TopicPartition]
 	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && equalClocks(j.run.Plan) {
-		j.run.Fail(Unfenced, "member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
+		j.run.FailAbout(Unfenced, j.run.AboutPartition(p.Topic, p.Partition, oracle.Consumers).Of(member, before.member),
+			"member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)
 	}
 	j.owners[p.TopicPartition] = owner{member, p.Epoch}
@@ -128,7 +136,8 @@ func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 	}
 	group := t.Partitions[p.Partition].Group
 	if start := j.run.Oracle.LogStart(group); group > j.newestAtStart && p.Offset > start {
-		j.run.Fail(LateStart, "member %d begins to read partition %d of %s at offset %d: the partition is newer than the consumer group, and begins at offset %d",
+		j.run.FailAbout(LateStart, oracle.About(oracle.Consumers).In(group).Of(member),
+			"member %d begins to read partition %d of %s at offset %d: the partition is newer than the consumer group, and begins at offset %d",
 			member, p.Partition, p.Topic, p.Offset, start)
 	}
 }

@@ -6,8 +6,6 @@
 package testbed
 
 import (
-	"fmt"
-
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -53,16 +51,21 @@ func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	return r
 }
 
-// Fail records the run's first failure. With BlackBox set, a panic replaces an earlier failure,
+// FailAbout records the run's first failure. With BlackBox set, a panic replaces an earlier failure,
 // because only panics end such a run. Failures from StopAt on are ignored, because the early stop
 // cuts waits short and would make them look like timeouts.
-func (r *Run) Fail(name oracle.Name, format string, args ...any) {
+func (r *Run) FailAbout(name oracle.Name, about oracle.Subject, format string, args ...any) {
 	if r.Stopped() {
 		return
 	}
 	if r.failure == nil || r.BlackBox && name == Panicked {
-		r.failure = &oracle.Violation{Name: name, Message: fmt.Sprintf(format, args...), At: r.World.Agenda.Now()}
+		r.failure = about.Violation(name, r.World.Agenda.Now(), format, args...)
 	}
+}
+
+// Fail is FailAbout for a failure that is about no host, group or member.
+func (r *Run) Fail(name oracle.Name, format string, args ...any) {
+	r.FailAbout(name, oracle.About(), format, args...)
 }
 
 // Violation is the failure that ends the run, nil if there is none.
@@ -96,7 +99,8 @@ func (r *Run) Until(limit env.Time, done func() bool) bool {
 	}
 	r.World.Run(end, func() bool {
 		if r.World.Agenda.Taken() >= maxEvents {
-			r.Fail(Stuck, "the run has not ended after %d events, so something probably repeats without end", maxEvents)
+			r.FailAbout(Stuck, oracle.About(oracle.Endless),
+				"the run has not ended after %d events, so something probably repeats without end", maxEvents)
 			return true
 		}
 		came = came || done()

@@ -2,9 +2,11 @@ package testbed
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -27,6 +29,18 @@ func (r *Run) Partition(t plan.Target) *meta.Partition {
 		return nil
 	}
 	return p
+}
+
+// AboutPartition returns the subject of a failure in a partition. If several topics have had the
+// name, it takes the latest. The subject has no group if the partition does not exist.
+func (r *Run) AboutPartition(topic string, p api.Partition, aspects ...oracle.Aspect) oracle.Subject {
+	about := oracle.About(aspects...)
+	for _, t := range slices.Backward(r.Oracle.Topics()) {
+		if (t.Name == topic || r.RecordedTopic(t.Name, t.Nth) == topic) && p >= 0 && int(p) < len(t.Groups) {
+			return about.In(t.Groups[p])
+		}
+	}
+	return about
 }
 
 // SharedTopic is the id of the topic that all clients use, 0 if it does not exist.
