@@ -153,7 +153,8 @@ func (a *assignment) pump(now env.Time) {
 // fetchBytes limits a fetch from one partition. All fetches share half of the buffer. The other
 // half is for records that wait to be handed out.
 func (a *assignment) fetchBytes() int {
-	return min(int(a.options.FetchBytes), max(minFetchBytes, a.options.BufferedBytes/2/max(1, len(a.partitions))))
+	share := a.options.BufferedBytes / 2 / max(1, len(a.partitions))
+	return min(int(a.options.FetchBytes), max(a.client.config.Limits.MinFetchBytes, share))
 }
 
 // take returns up to limit records for a poll, spread evenly over the partitions that have any. Each
@@ -163,18 +164,18 @@ func (a *assignment) fetchBytes() int {
 // as much again as the buffer. Beyond that, partitions wait for their turn.
 func (a *assignment) take(limit int) []ConsumedRecord {
 	result := pollResult{spareBytes: max(1, a.options.BufferedBytes/2)}
-	ready, buffered := 0, 0
+	ready, buffered, maxParts := 0, 0, a.client.config.Limits.PollParts
 	for _, o := range a.partitions {
 		if o.hasRecords() {
 			ready++
-			buffered += int(min(max(0, o.fetchFrom-o.delivered), maxPollParts))
+			buffered += int(min(max(0, o.fetchFrom-o.delivered), api.Offset(maxParts)))
 			result.spareBytes -= o.fetched.current.Decompressed()
 		}
 	}
 	if ready == 0 {
 		return nil
 	}
-	limit = min(limit, maxPollParts)
+	limit = min(limit, maxParts)
 	result.records = make([]ConsumedRecord, 0, min(limit, buffered))
 	quota := 1 + (limit-1)/ready
 	for at, idle := a.next, 0; len(result.records) < limit && idle < len(a.partitions); at++ {

@@ -8,19 +8,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-const (
-	// grownBatchBytes is the default ceiling for a writer's adaptive batch size; see adjustLimit.
-	// Such a batch still fits into one fetch and one raft message of 1 MiB.
-	grownBatchBytes = 1_000_000
-	// growTime is the longest time that a record waits for its batch to grow. Without this bound, a
-	// record could wait a whole round trip to a distant cluster.
-	growTime = 10 * env.Millisecond
-)
-
 // dueAt is when the queued records are sent even if they do not fill a batch. The queue must not be
 // empty.
 //
-// While fewer bytes are queued than in flight, the writer waits up to growTime for more records,
+// While fewer bytes are queued than in flight, the writer waits up to Limits.GrowTime for more records,
 // because a small batch costs the cluster nearly as much as a large one. A lone caller that awaits
 // each result is never delayed, because nothing is in flight when it produces.
 func (w *partitionWriter) dueAt() env.Time {
@@ -29,7 +20,7 @@ func (w *partitionWriter) dueAt() env.Time {
 		inflightBytes += b.bytes
 	}
 	if w.queuedBytes < inflightBytes {
-		wait = max(wait, growTime)
+		wait = max(wait, w.client.config.Limits.GrowTime)
 	}
 	return w.queue[0].queuedAt + wait
 }

@@ -1,19 +1,17 @@
 package core
 
-// Bounds on the capacity of a kept buffer. Smaller ones are cheap to allocate, and larger ones are
-// rare.
-const (
-	minKeptBytes = 32 << 10
-	maxKeptBytes = 2 * grownBatchBytes
-)
+import "github.com/reprise-mq/reprise/broker/limits"
 
-// batchBuffers keeps the memory of up to maxInflight acknowledged batches for the next ones.
+// batchBuffers keeps the memory of up to Limits.Inflight acknowledged batches for the next ones.
 // Otherwise a stream would make as much garbage as it sends.
-type batchBuffers struct{ free [][]byte }
+type batchBuffers struct {
+	limits *limits.Client
+	free   [][]byte
+}
 
 // put keeps the memory of a batch that nobody uses any more.
 func (b *batchBuffers) put(data []byte) {
-	if len(b.free) < maxInflight && minKeptBytes <= cap(data) && cap(data) <= maxKeptBytes {
+	if len(b.free) < b.limits.Inflight && b.limits.MinRecycledBytes <= cap(data) && cap(data) <= b.limits.MaxRecycledBytes {
 		b.free = append(b.free, data)
 	}
 }

@@ -81,7 +81,7 @@ func New(config Config, clock env.Clock, network env.Network, random *prng.Strea
 		nextWake: noWake,
 	}
 	c.operations.config = &c.config
-	c.producer = producer{client: c, writers: map[writerKey]*partitionWriter{}}
+	c.producer = producer{client: c, writers: map[writerKey]*partitionWriter{}, buffers: batchBuffers{limits: &c.config.Limits}}
 	c.network = networkClient{
 		config: &c.config, clock: clock, network: network, timers: &c.timers, cluster: c.cluster,
 		inflight: map[uint64]*attempt{},
@@ -92,9 +92,11 @@ func New(config Config, clock env.Clock, network env.Network, random *prng.Strea
 	}
 	c.silence = silence{clock: clock, timers: &c.timers, cluster: c.cluster, network: &c.network, checkAt: never}
 	c.silence.timer.Do = c.silence.check
-	c.metadata = metadata{clock: clock, timers: &c.timers, cluster: c.cluster, run: c.run, writtenTopics: c.producer.topics}
+	c.metadata = metadata{
+		limits: &c.config.Limits, clock: clock, timers: &c.timers, cluster: c.cluster, run: c.run, writtenTopics: c.producer.topics,
+	}
 	c.metadata.refreshTimer.Do = c.metadata.refreshNodes
-	c.timers.Set(&c.metadata.refreshTimer, clock.Now()+idleMetadataAge)
+	c.timers.Set(&c.metadata.refreshTimer, clock.Now()+config.Limits.IdleMetadataAge)
 	return c
 }
 

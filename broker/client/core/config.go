@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -46,36 +47,23 @@ type Config struct {
 	Trace trace.Sink
 	// Observer has optional callbacks for finished requests and broken connections.
 	Observer Observer
+	// Limits are set only by simulations (default limits.DefaultClient).
+	Limits limits.Client
 
 	// maxBatchBytes is the size to which a writer may raise BatchBytes.
 	maxBatchBytes int
 }
 
 const (
-	// maxInflight is how many batches of a partition are in flight at the same time. The broker
-	// detects duplicates only among the last 5 batches of a producer.
-	maxInflight = 5
 	// maxWriters bounds the partitions a client writes to at the same time.
 	maxWriters = 65_536
-	// writerIdleTime is how long the client keeps an unused partitionWriter, and with it the
-	// producer id. It is well below the 24 hours after which brokers forget an idle producer.
-	writerIdleTime = 10 * 60 * env.Second
 	// maxTopics limits the number of topics in the client's metadata cache.
 	maxTopics = 65_536
-	// maxRedirects is how many redirects in a row a request follows without a pause.
-	maxRedirects = 3
 	// leaderMaxAge is how often a writer in mode Unacknowledged looks up the partition's leader.
 	// Such a writer gets no answers that could name a new leader.
 	leaderMaxAge = env.Second
-	// metadataMaxAge is the age at which a client with traffic refreshes its view of the nodes,
-	// even if there was no error.
-	metadataMaxAge = 5 * env.Second
-	// idleMetadataAge is how much longer than metadataMaxAge an idle client waits before it
-	// refreshes its list of nodes.
-	idleMetadataAge = 10 * env.Second
-	// maxOffsetsPerRequest limits the partitions in a request that reads or commits offsets. Each
-	// offset may have 4 KiB of metadata, and the size of an answer is limited.
-	maxOffsetsPerRequest = 500
+	// refreshTimeout limits a refresh of the metadata that no operation waits for.
+	refreshTimeout = 5 * env.Second
 	// expirySlack is the shortest interval between two scans of a writer's queue for timed-out
 	// Produce calls. A timeout may therefore be reported this much too late.
 	expirySlack = 10 * env.Millisecond
@@ -89,8 +77,9 @@ func (config Config) withDefaults() Config {
 	// Without arguments, NewCodecs accepts only uncompressed batches.
 	set(&config.Codecs, batch.NewCodecs())
 	config.BatchBytes = min(config.BatchBytes, maxProduceBytes)
-	config.maxBatchBytes = cmp.Or(config.BatchBytes, grownBatchBytes)
-	set(&config.BatchBytes, 256<<10)
+	set(&config.Limits, limits.DefaultClient())
+	config.maxBatchBytes = cmp.Or(config.BatchBytes, config.Limits.GrownBatchBytes)
+	set(&config.BatchBytes, min(config.Limits.FirstBatchBytes, config.maxBatchBytes))
 	set(&config.AttemptTimeout, 2*env.Second)
 	config.AttemptTimeout = maxTime(config.AttemptTimeout)
 	set(&config.OperationTimeout, 30*env.Second)

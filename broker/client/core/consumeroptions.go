@@ -95,8 +95,6 @@ const (
 	// partitions. Together they span about 3 s, long enough for the present owners to learn from a
 	// regular heartbeat that they must give partitions up.
 	maxEarlyHeartbeats = 16
-	// The fetch size shrinks as more partitions share the buffer, but not below minFetchBytes.
-	minFetchBytes = 4 << 10
 	// closeTimeout limits the last commit of a closing consumer, and its request to leave the
 	// group.
 	closeTimeout = 5 * env.Second

@@ -61,10 +61,6 @@ func (b *fetchBuffer) decode(r *Record) error {
 	return err
 }
 
-// maxPollParts limits the records and headers of one poll together, because each takes memory even
-// if it is empty.
-const maxPollParts = 1 << 17
-
 // pollResult gathers the records of one poll.
 type pollResult struct {
 	records []ConsumedRecord

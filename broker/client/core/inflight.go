@@ -108,14 +108,14 @@ func (w *partitionWriter) readyToSend(now env.Time) bool {
 }
 
 // hasRoom reports whether one more batch may be in flight. The broker remembers only a producer's
-// last maxInflight batches, and must recognize a retry of the oldest one in flight. So every later
-// batch counts against maxInflight, even if it is already answered.
+// last five batches, and must recognize a retry of the oldest one in flight. So every later
+// batch counts against Limits.Inflight, even if it is already answered.
 func (w *partitionWriter) hasRoom() bool {
 	switch {
 	case len(w.inflight) == 0:
 		return true
 	case w.key.mode == Idempotent:
-		return w.batches-w.inflight[0].number+1 < maxInflight
+		return w.batches-w.inflight[0].number+1 < uint64(w.client.config.Limits.Inflight)
 	}
 	return false
 }
@@ -241,7 +241,7 @@ func (w *partitionWriter) handleGap(b *inflightBatch) {
 // scheduleRetry sets the time of the next attempt: now after a redirect, and after a pause
 // otherwise. Too many redirects in a row lead to a pause, too.
 func (w *partitionWriter) scheduleRetry(from env.Endpoint, err *api.Error) {
-	if hint := env.Endpoint(err.LeaderAddress); hint != "" && hint != from && w.redirects < maxRedirects {
+	if hint := env.Endpoint(err.LeaderAddress); hint != "" && hint != from && w.redirects < w.client.config.Limits.Redirects {
 		w.redirects++
 		w.retryAt = 0
 		return
@@ -272,7 +272,7 @@ func (w *partitionWriter) failBatch(b *inflightBatch, err *api.Error) {
 	if b.attempt != nil {
 		w.client.network.drop(b.attempt)
 		err = api.Errorf(api.Code_TIMED_OUT, "no answer from %s before the time of the records was over", b.attempt.to)
-		if w.client.clock.Now() >= b.sentAt+linkTimeout {
+		if w.client.clock.Now() >= b.sentAt+w.client.config.Limits.LinkTimeout {
 			w.avoidPartition(err)
 		}
 		b.attempt = nil
@@ -354,12 +354,12 @@ func (w *partitionWriter) removeInflight(b *inflightBatch) {
 	w.inflight = slices.DeleteFunc(w.inflight, func(other *inflightBatch) bool { return other == b })
 }
 
-// avoidPartition steers records with ProduceOptions.Anywhere to other partitions for avoidTime,
+// avoidPartition steers records with ProduceOptions.Anywhere to other partitions for a while,
 // after a retriable error from this partition. After a redirect it does nothing, because the new
 // leader may take the records.
 func (w *partitionWriter) avoidPartition(err *api.Error) {
 	p := w.client.cluster.topics[w.key.topic].partition(w.key.partition)
 	if p != nil && err.Code.Retriable() && err.LeaderAddress == "" {
-		p.avoidUntil = w.client.clock.Now() + avoidTime
+		p.avoidUntil = w.client.clock.Now() + w.client.config.Limits.AvoidTime
 	}
 }

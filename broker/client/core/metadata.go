@@ -6,11 +6,13 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/timers"
 )
 
 // metadata keeps the client's view of the cluster up to date.
 type metadata struct {
+	limits  *limits.Client
 	clock   env.Clock
 	timers  *timers.Queue
 	cluster *cluster
@@ -73,7 +75,7 @@ func (m *metadata) refreshIfStale(name string, at env.Endpoint) {
 	if t == nil || now < m.cluster.refreshAt {
 		return
 	}
-	m.cluster.refreshAt = now + metadataMaxAge
+	m.cluster.refreshAt = now + m.limits.MetadataAge
 	m.lookUpTopic(t, false, at)
 }
 
@@ -81,8 +83,8 @@ func (m *metadata) refreshIfStale(name string, at env.Endpoint) {
 // Otherwise all nodes that an idle client knows could be replaced before its next request.
 func (m *metadata) refreshNodes() {
 	now := m.clock.Now()
-	m.timers.Set(&m.refreshTimer, now+idleMetadataAge)
-	if now < m.cluster.refreshAt+idleMetadataAge {
+	m.timers.Set(&m.refreshTimer, now+m.limits.IdleMetadataAge)
+	if now < m.cluster.refreshAt+m.limits.IdleMetadataAge {
 		return
 	}
 	// Ask another node each time, because a removed node that still runs answers too, with old
@@ -107,10 +109,10 @@ func (m *metadata) refreshNodes() {
 func (m *metadata) refreshMetadata(topics []*api.TopicRef, done func(Result)) {
 	m.run(m.request(&api.MetadataRequest{Topics: topics}, func(r Result) {
 		if r.Err == nil {
-			m.cluster.refreshAt = m.clock.Now() + metadataMaxAge
+			m.cluster.refreshAt = m.clock.Now() + m.limits.MetadataAge
 		}
 		done(r)
-	}), metadataMaxAge)
+	}), refreshTimeout)
 }
 
 // request returns an operation that asks any node for metadata, and updates the metadata cache with
@@ -152,7 +154,7 @@ func (m *metadata) topicLookedUp(t *topic, r Result) {
 	switch {
 	case r.Err == nil:
 		confirmed = t.linearizable
-		m.cluster.refreshAt = m.clock.Now() + metadataMaxAge
+		m.cluster.refreshAt = m.clock.Now() + m.limits.MetadataAge
 		m.cluster.update(r.Response.GetMetadata(), t.linearizable)
 		found := slices.ContainsFunc(r.Response.GetMetadata().Topics, func(i *api.TopicInfo) bool { return i.Name == t.name })
 		if confirmed && !found {

@@ -7,15 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
-const (
-	// avoidTime is how long records with ProduceOptions.Anywhere avoid a partition after a produce
-	// to it has failed. If metadata names a newer leader, this time ends early.
-	avoidTime = 5 * env.Second
-	// linkTimeout is how long the link to a partition's leader may take to open. After that,
-	// records that may go to any partition avoid this partition.
-	linkTimeout = 250 * env.Millisecond
-)
-
 // isAvailable reports whether the partition takes records, as far as the client knows. p is nil for
 // an unknown partition.
 func (p *partition) isAvailable(now env.Time) bool {
@@ -77,7 +68,7 @@ func (w *partitionWriter) linkDeadline() (at env.Time, ok bool) {
 	if !w.movable || len(w.inflight) == 0 || w.inflight[0].attempt == nil || !w.inflight[0].attempt.held {
 		return 0, false
 	}
-	return w.inflight[0].sentAt + linkTimeout, true
+	return w.inflight[0].sentAt + w.client.config.Limits.LinkTimeout, true
 }
 
 // availablePartition returns a partition that takes records, or -1. It tries all partitions in

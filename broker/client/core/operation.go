@@ -358,7 +358,7 @@ func (o *operation) noteDoubt(err *api.Error) {
 func (o *operation) retry(from env.Endpoint, err *api.Error) {
 	c := o.client
 	hint := env.Endpoint(err.LeaderAddress)
-	if o.target != targetNode && hint != "" && hint != from && o.redirects < maxRedirects {
+	if o.target != targetNode && hint != "" && hint != from && o.redirects < c.config.Limits.Redirects {
 		o.redirects++
 		o.redirect = hint
 		o.sendNow()

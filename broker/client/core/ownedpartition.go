@@ -119,7 +119,7 @@ func (p *ownedPartition) hasRecords() bool { return !p.revoked && !p.fetched.isE
 
 // canGive reports whether the partition has records for which a poll has memory left.
 func (p *ownedPartition) canGive(to *pollResult) bool {
-	return p.hasRecords() && to.parts < maxPollParts && (p.fetched.current.More() || to.spareBytes > 0)
+	return p.hasRecords() && to.parts < p.client.config.Limits.PollParts && (p.fetched.current.More() || to.spareBytes > 0)
 }
 
 // give moves up to n records from the buffer to a poll, and marks them as delivered to the

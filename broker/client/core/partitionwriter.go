@@ -15,7 +15,7 @@ import (
 // partitionWriter sends the records of one partition and mode. Calls of Produce put records into a
 // queue, and the writer makes batches from it.
 //
-// In mode Idempotent, up to maxInflight batches are in flight, with consecutive sequence numbers. A
+// In mode Idempotent, up to five batches are in flight, with consecutive sequence numbers. A
 // batch is retried with the same sequence number until it is answered, or until the deadlines of
 // all its calls have passed.
 //
@@ -132,12 +132,13 @@ func (w *partitionWriter) isIdle() bool {
 
 // removeIfIdle removes the writer after a long idle time.
 func (w *partitionWriter) removeIfIdle(now env.Time) {
-	if now >= w.usedAt+writerIdleTime && w.idState != idRequested && !w.lookingUp {
+	idleTime := w.client.config.Limits.WriterIdleTime
+	if now >= w.usedAt+idleTime && w.idState != idRequested && !w.lookingUp {
 		w.client.timers.Stop(&w.timer) // otherwise the timer could later remove a new writer for the same partition
 		w.remove()
 		return
 	}
-	w.client.timers.Set(&w.timer, now+writerIdleTime)
+	w.client.timers.Set(&w.timer, now+idleTime)
 }
 
 // resolveTopic looks up the topic's id, and reports whether the writer may send to the partition.

@@ -77,7 +77,11 @@ func (p *producer) encode(calls []*produceCall, bytes int, identity batch.Produc
 	for _, call := range calls {
 		records = append(records, call.records...)
 	}
-	data, err := batch.EncodeInto(p.buffers.take(bytes), records, identity, p.client.config.Codec)
+	buffer := p.buffers.take(bytes)
+	if buffer != nil {
+		p.client.config.traceMark("client recycled the buffer of a batch")
+	}
+	data, err := batch.EncodeInto(buffer, records, identity, p.client.config.Codec)
 	if err != nil {
 		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), maxProduceBytes))
 	}

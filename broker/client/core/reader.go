@@ -85,20 +85,15 @@ type ReadResult struct {
 	End bool
 }
 
-const (
-	// readWait is how long a fetch of a Reader waits at the leader for records.
-	readWait = 5 * env.Second
-	// topicMaxAge is the interval at which a Reader looks its topic up to find added partitions.
-	// troubledMaxAge is the interval after an error, which may mean that the topic was deleted.
-	topicMaxAge    = 30 * env.Second
-	troubledMaxAge = env.Second
-)
+// troubledMaxAge is how soon a Reader looks its topic up after an error, which may mean that the
+// topic was deleted.
+const troubledMaxAge = env.Second
 
 // Read makes a reader, which starts to fetch at once.
 func (c *Client) Read(request ReadRequest) *Reader {
 	r := &Reader{request: request, consumerBase: consumerBase{client: c}}
 	// With ResetLatest, a Reader whose position is beyond the end of the log continues at the end.
-	r.options = ConsumerOptions{FetchWait: readWait, BufferedBytes: request.BufferedBytes, Reset: ResetLatest}.withDefaults()
+	r.options = ConsumerOptions{FetchWait: c.config.Limits.ReadWait, BufferedBytes: request.BufferedBytes, Reset: ResetLatest}.withDefaults()
 	r.events.Displaced = r.reportDisplaced
 	r.checkLease, r.resume, r.timer.Do = func(env.Time) {}, r.pump, r.pump
 	r.partitionFailed = r.noteFailure

@@ -20,7 +20,7 @@ func (r *Reader) lookUpTopic(now env.Time) {
 		if answer.Err != nil {
 			r.lookUpFailed(answer.Err)
 		} else {
-			r.lookUpAt = r.now() + topicMaxAge
+			r.lookUpAt = r.now() + r.client.config.Limits.TopicAge
 			r.applyTopic(answer.Response.GetMetadata().Topics[0])
 		}
 		r.pump()

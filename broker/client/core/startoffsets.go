@@ -27,7 +27,7 @@ func (s *startOffsets) fetchCommitted(now env.Time) {
 	var list []*ownedPartition
 	var asked []*api.GroupPartition
 	for _, p := range s.assignment.partitions {
-		if p.start == startUnknown && !p.revoked && len(list) < maxOffsetsPerRequest {
+		if p.start == startUnknown && !p.revoked && len(list) < s.client.config.Limits.OffsetsPerRequest {
 			list = append(list, p)
 			asked = append(asked, groupPartition(p.key))
 		}
@@ -83,7 +83,7 @@ func (s *startOffsets) notifyAssigned(list []AssignedPartition) {
 func (s *startOffsets) chosenOffsets(now env.Time) []position {
 	var list []position
 	for _, p := range s.assignment.partitions {
-		if p.start == startChosen && !p.revoked && now >= p.retryAt && len(list) < maxOffsetsPerRequest {
+		if p.start == startChosen && !p.revoked && now >= p.retryAt && len(list) < s.client.config.Limits.OffsetsPerRequest {
 			list = append(list, position{partition: p, offset: p.fetchFrom})
 		}
 	}

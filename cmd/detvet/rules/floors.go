@@ -40,6 +40,7 @@ var plan = map[string]int{
 	"broker/batch/zstd":  2,
 	"broker/env/envtest": 2,
 	"broker/files":       2,
+	"broker/limits":      2,
 	"broker/liveness":    2,
 	"broker/timers":      2,
 	"checker":            2,
