@@ -21,7 +21,6 @@ func TestMissingIsExplained(t *testing.T) {
 	p.Nodes, p.Faults, p.Safety = 3, nil, 2000
 	r := &run{}
 	w := world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r})
-	defer w.Close()
 	r.setUp(p, w, Options{})
 	want := func(pattern string) {
 		t.Helper()

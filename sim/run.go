@@ -7,7 +7,7 @@
 // be there. The same plan gives the same run, bit for bit, in any process.
 //
 // Package sim owns the order of the phases and their time limits. What happens in the phases
-// belongs to its subpackages. One process runs one simulation at a time (see package world).
+// belongs to its subpackages. Runs share nothing, so tests may call Run in parallel.
 package sim
 
 import (
@@ -72,7 +72,6 @@ func Run(p *plan.Plan, o Options) *Result {
 	d := tracehash.New(o.Text)
 	r := &run{asked: o}
 	w := world.New(p.Seed, p.Config.Network, d, watcher{r})
-	defer w.Close()
 	r.setUp(p, w, o)
 	if stopsBeforeReady {
 		r.stopAt(o.Until)
@@ -157,7 +156,6 @@ func (r *run) stopAt(last env.Time) {
 func becomesReady(p *plan.Plan, blackBox bool) bool {
 	r := &run{}
 	w := world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r})
-	defer w.Close()
 	r.setUp(p, w, Options{BlackBox: blackBox})
 	r.foundCluster()
 	return r.Ready()

@@ -203,6 +203,9 @@ func (r *Replica) updateRole() {
 	}
 	was := r.role
 	r.role = now
+	if now.Term != was.Term || now.State != was.State && now.State != raft.StatePreCandidate {
+		r.election.restart()
+	}
 	if was.State == raft.StateLeader && (now.State != raft.StateLeader || now.Term != was.Term) {
 		r.reads.FailReads()
 		r.snapshots.sent = nil

@@ -84,7 +84,7 @@ type Config struct {
 	Cache   *segment.Cache
 	Trace   trace.Sink
 	// Nonce is different each time the node starts. It marks the node's reads, so that a late answer
-	// to a read from before a restart is ignored.
+	// to a read from before a restart is ignored. It also seeds the election timeouts.
 	Nonce uint64
 	// CheckpointBytes is how many bytes of this raft group's entries the journal may hold. When
 	// there are more, a checkpoint is due.
@@ -140,12 +140,12 @@ type Replica struct {
 	state
 	followers
 	reads
-	snapshots     snapshots
-	deferredTicks deferredTicks
-	entryCache    entryCache
-	heldCommits   heldCommits
-	direct        directWrites
-	probe         probe
+	snapshots   snapshots
+	election    electionTimer
+	entryCache  entryCache
+	heldCommits heldCommits
+	direct      directWrites
+	probe       probe
 
 	// Each log of the replica is stored in a numbered folder. folder is the number of the one in
 	// use, and lastFolder the highest number ever used.
@@ -286,7 +286,6 @@ func (r *Replica) Propose(data []byte) error {
 
 // Campaign starts an election without waiting for a timeout.
 func (r *Replica) Campaign() {
-	r.runDeferredTicks()
 	_ = r.raft.Campaign()
 	r.NeedPump()
 }
@@ -295,7 +294,6 @@ func (r *Replica) Campaign() {
 // its leader votes for no other candidate. After this call the replica may vote for another one,
 // until it hears from the leader again.
 func (r *Replica) ForgetLeader() {
-	r.runDeferredTicks()
 	_ = r.raft.ForgetLeader()
 	r.NeedPump()
 }

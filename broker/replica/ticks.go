@@ -8,21 +8,20 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// deferredTicks saves work in idle groups. On a follower, ticks only drive the election clock, and
-// each heartbeat resets this clock. So a follower holds its ticks back until the next heartbeat,
-// and then drops them. If the heartbeat is late, or if anything else happens first, raft gets the
-// ticks after all.
-type deferredTicks struct {
-	// afterHeartbeat: the last input of raft was a heartbeat from the leader.
-	afterHeartbeat bool
-	ticks          int
+// electionTimer decides when a replica that does not lead starts an election. It replaces raft's
+// own timer, which draws its timeouts from crypto/rand and so cannot be replayed from a seed.
+type electionTimer struct {
+	// elapsed counts the ticks since the replica heard from a leader, voted or changed its role.
+	elapsed int
+	// restarts counts the timeouts that were drawn before the current one.
+	restarts uint64
 }
 
-// maxDeferredTicks is how many ticks a follower may hold back: just over two heartbeat intervals.
-// That is below the election timeout, so deferring never delays an election.
-const maxDeferredTicks = 2*heartbeatTicks + 1
+// restart begins a new timeout.
+func (t *electionTimer) restart() { t.elapsed, t.restarts = 0, t.restarts+1 }
 
 // cacheTicks is the interval between checks for an idle log. If the log was not used for a whole
 // interval, its caches are dropped.
@@ -30,31 +29,45 @@ const cacheTicks = 600
 
 // Tick tells the replica that a number of ticks have passed.
 func (r *Replica) Tick(ticks int) {
-	deferred := r.deferredTicks.afterHeartbeat && r.deferredTicks.ticks+ticks <= maxDeferredTicks
-	if deferred {
-		r.deferredTicks.ticks += ticks
-	} else {
-		r.runDeferredTicks()
-	}
 	if r.role.State == raft.StateLeader {
 		r.sampleCommit(ticks)
 		r.sendHeldCommits()
 	}
 	for range ticks {
-		if !deferred {
-			r.raft.Tick()
-		}
+		r.tickRaft()
 		r.reads.expireReads()
 		r.expireSnapshots()
 		r.expireCopy()
 	}
-	if !deferred {
+	if r.role.State == raft.StateLeader {
 		r.pumpIfReady()
 	}
 	if r.cacheAge += ticks; r.cacheAge >= cacheTicks {
 		r.cacheAge = 0
 		r.dropCaches()
 	}
+}
+
+// tickRaft moves raft's clock on by one tick. Only a leader gets RawNode.Tick, for its heartbeats
+// and its check of the quorum. The others get TickQuiesced, which ages the leader's lease but never
+// starts an election.
+func (r *Replica) tickRaft() {
+	if r.role.State == raft.StateLeader && r.Leads() {
+		r.raft.Tick()
+		return
+	}
+	r.raft.TickQuiesced()
+	if r.election.elapsed++; r.election.elapsed >= electionTicks && r.election.elapsed >= r.electionTimeout() {
+		r.election.restart()
+		r.Campaign()
+	}
+}
+
+// electionTimeout is from electionTicks to just under twice that, as in raft. It differs between
+// replicas and between attempts, so that a split vote seldom repeats.
+func (r *Replica) electionTimeout() int {
+	draw := prng.Hash(r.cfg.Nonce, uint64(r.cfg.Group), uint64(r.cfg.ID), r.election.restarts)
+	return electionTicks + int(prng.Scale(draw, electionTicks))
 }
 
 // TickSlowly is Tick for a quiescent group. It moves raft's clock on by just one heartbeat interval,
@@ -75,15 +88,6 @@ func (r *Replica) dropCaches() {
 	r.entryCache.used = false
 }
 
-// runDeferredTicks gives raft the deferred ticks. Call it before anything that depends on raft's
-// election clock or that may change the replica's role.
-func (r *Replica) runDeferredTicks() {
-	for range r.deferredTicks.ticks {
-		r.raft.Tick()
-	}
-	r.deferredTicks = deferredTicks{}
-}
-
 // step hands a message to raft. It ignores raft's errors: they only say that raft dropped the
 // message.
 func (r *Replica) step(m *raftpb.Message) {
@@ -94,20 +98,22 @@ func (r *Replica) step(m *raftpb.Message) {
 			r.cfg.Group, m.GetCommit(), r.image.Last(), journal.ErrDamaged))
 		return
 	}
-	beat := r.isLeaderHeartbeat(m)
-	if !beat {
-		r.runDeferredTicks()
-	}
 	_ = r.raft.Step(m)
-	if beat {
-		r.deferredTicks = deferredTicks{afterHeartbeat: true}
+	if r.delaysElection(m) {
+		r.election.elapsed = 0
 	}
 	r.pumpIfReady()
 }
 
-// isLeaderHeartbeat reports whether a message is a heartbeat from this replica's leader. It returns
-// false while raft may have an unprocessed Ready (r.dirty), because r.role may be outdated then.
-func (r *Replica) isLeaderHeartbeat(m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgHeartbeat && !r.dirty &&
-		r.role == Role{raft.StateFollower, api.Term(m.GetTerm()), api.ReplicaID(m.GetFrom())}
+// delaysElection reports whether a message that raft has just handled came from the leader, or from
+// a candidate for which this replica has voted.
+func (r *Replica) delaysElection(m *raftpb.Message) bool {
+	switch m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
+		return api.Term(m.GetTerm()) >= r.role.Term
+	case raftpb.MsgVote:
+		status := r.raft.BasicStatus()
+		return status.GetTerm() == m.GetTerm() && status.GetVote() == m.GetFrom()
+	}
+	return false
 }

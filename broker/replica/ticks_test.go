@@ -59,8 +59,7 @@ func deliverMessage(r *Replica, kind raftpb.MessageType, from, term uint64) []*r
 func beat(r *Replica) { deliverMessage(r, raftpb.MsgHeartbeat, 2, 1) }
 
 // While heartbeats come in time, a follower keeps its leader: it starts no election, and votes for
-// no other replica. When they stop, it gives up the leader. This must hold even though the replica
-// saves up ticks and passes them to raft late.
+// no other replica. When they stop, it gives up the leader.
 func TestFollowerMissesItsLeader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := follower(t)
@@ -101,22 +100,45 @@ func TestFollowerMissesItsLeader(t *testing.T) {
 }
 
 // After ForgetLeader, a follower votes for another replica immediately, even if it has just heard
-// from its leader. It does not matter how many ticks the replica has yet to pass on to raft.
+// from its leader.
 func TestForgottenLeaderHasNoLease(t *testing.T) {
-	for owed := range electionTicks {
+	for silent := range electionTicks {
 		r := follower(t)
-		r.Tick(owed)
+		r.Tick(silent)
 		r.ForgetLeader()
 		pump(r)
 		if r.role.Leader != 0 {
 			t.Fatalf("%+v", r.role)
 		}
 		if sent := deliverMessage(r, raftpb.MsgPreVote, 3, 2); len(sent) != 1 || sent[0].GetReject() {
-			t.Fatalf("%d ticks after a beat the leader is forgotten, and the answer is %v", owed, sent)
+			t.Fatalf("%d ticks after a beat the leader is forgotten, and the answer is %v", silent, sent)
 		}
 		beat(r)
 		if r.role != (Role{raft.StateFollower, 1, 2}) {
 			t.Fatalf("%+v", r.role)
 		}
+	}
+}
+
+// Election timeouts depend only on the replica's config, and spread over their whole range.
+func TestElectionTimeoutsAreSeeded(t *testing.T) {
+	timeout := func(nonce uint64) (ticks int) {
+		r := follower(t)
+		for r.cfg.Nonce = nonce; r.role.State == raft.StateFollower; ticks++ {
+			r.Tick(1)
+			pump(r)
+		}
+		return ticks
+	}
+	seen := map[int]bool{}
+	for nonce := range uint64(200) {
+		ticks := timeout(nonce)
+		if again := timeout(nonce); again != ticks || ticks < electionTicks || ticks >= 2*electionTicks {
+			t.Fatalf("nonce %d: elections after %d and %d ticks", nonce, ticks, again)
+		}
+		seen[ticks] = true
+	}
+	if len(seen) != electionTicks {
+		t.Errorf("%d different timeouts, want %d", len(seen), electionTicks)
 	}
 }

@@ -26,7 +26,6 @@ func newGroup(t *testing.T, faults ...plan.Fault) *group {
 	t.Helper()
 	p := &plan.Plan{Faults: faults}
 	w := world.New(1, p.Config.Network, tracehash.New(nil), nil)
-	t.Cleanup(w.Close)
 	g := &group{Run: testbed.New(p, w, oracle.New(nil))}
 	g.judge = New(g.Run, func(uint64) bool { return false })
 	g.first = g.judge.NewMembership(false, 10*env.Second, 10*env.Second)

@@ -36,7 +36,7 @@ type Cluster struct {
 // calm is a network without faults.
 var calm = netsim.Profile{Latency: netsim.Time(100 * env.Microsecond), Jitter: netsim.Time(100 * env.Microsecond)}
 
-// New returns a cluster without nodes, which ends with the test.
+// New returns a cluster without nodes. A panic in one of its processes fails the test.
 func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
 	c := &Cluster{
 		World: world.New(seed, calm, tracehash.New(nil), watcher),
@@ -45,7 +45,6 @@ func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
 		Listening: make(map[env.Endpoint]bool),
 	}
 	c.World.Failed = func(h *world.Host, what string) { t.Errorf("%s panicked: %s", h.Name, what) }
-	t.Cleanup(c.World.Close)
 	return c
 }
 

@@ -27,7 +27,6 @@ type testHost struct {
 func newTestWorld(t *testing.T, seed uint64, profile netsim.Profile) *testWorld {
 	w := &testWorld{World: New(seed, profile, tracehash.New(nil), Unwatched{}), t: t}
 	w.Failed = func(h *Host, what string) { t.Fatalf("%s panicked: %s", h.Name, what) }
-	t.Cleanup(w.Close)
 	return w
 }
 

@@ -1,8 +1,6 @@
 package world
 
 import (
-	"crypto/rand" //detvet:allow world raft's election jitter reads its Reader, which is set to the host's own stream
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -29,10 +27,9 @@ type Host struct {
 	// After is called after every Flush, while the process is up.
 	After func()
 
-	world   *World
-	config  Config
-	seed    uint64
-	entropy *prng.Stream // the source of crypto/rand while the process runs
+	world  *World
+	config Config
+	seed   uint64
 
 	process env.Process // nil: down
 	life    uint64
@@ -100,7 +97,6 @@ func (h *Host) Start(boot func(Place) env.Process) {
 	w.Digest.Note(w.Agenda.Now(), "start", string(h.Name), life, nil)
 	w.processes.Started(h.Name)
 	defer w.guard(h)
-	rand.Reader = h.entropy
 	h.process = boot(place)
 	h.flushLater()
 }
@@ -174,7 +170,6 @@ func (h *Host) call(life uint64, f func(env.Process)) {
 
 func (h *Host) enter(f func(env.Process)) {
 	defer h.world.guard(h)
-	rand.Reader = h.entropy
 	f(h.process)
 	h.world.processes.Returned(h.Name)
 }

@@ -7,9 +7,7 @@
 package world
 
 import (
-	"crypto/rand" //detvet:allow world raft's election jitter reads its Reader, which is put back when a world ends
 	"fmt"
-	"io"
 	"runtime/debug" //detvet:allow world the stack of a panic is told to people and is no part of the trace
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -20,8 +18,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/tracehash"
 )
 
-// World is a set of machines under one virtual time. An operating system process can run only one
-// world at a time, because a world sets crypto/rand.Reader.
+// World is a set of machines under one virtual time. Worlds share nothing, so a process may run
+// several at the same time.
 type World struct {
 	Agenda *eventqueue.Agenda
 	Digest *tracehash.Digest
@@ -34,21 +32,17 @@ type World struct {
 	hosts     map[env.Endpoint]*Host // by their names
 	at        map[env.Endpoint]*Host // by current address
 	network   *network
-	reader    io.Reader // the original crypto/rand.Reader, which Close restores
 }
 
-// New makes an empty world. Close must be called, because it restores crypto/rand.Reader.
+// New makes an empty world.
 func New(seed uint64, profile netsim.Profile, d *tracehash.Digest, watcher Watcher) *World {
 	w := &World{
 		Agenda: eventqueue.New(), Digest: d, seed: seed, disks: watcher, processes: watcher,
-		hosts: make(map[env.Endpoint]*Host), at: make(map[env.Endpoint]*Host), reader: rand.Reader,
+		hosts: make(map[env.Endpoint]*Host), at: make(map[env.Endpoint]*Host),
 	}
 	w.network = newNetwork(w, profile, watcher)
 	return w
 }
-
-// Close ends the world, and restores crypto/rand.Reader.
-func (w *World) Close() { rand.Reader = w.reader }
 
 // Run runs events up to a virtual time. It ends earlier if the function stop returns true.
 func (w *World) Run(t env.Time, stop func() bool) {
@@ -62,10 +56,7 @@ func (w *World) Host(name env.Endpoint, c Config) *Host {
 		panic(fmt.Sprintf("world: two hosts named %s", name))
 	}
 	seed := prng.Hash(w.seed, prng.HashString(string(name)))
-	h := &Host{
-		Name: name, Address: name, world: w, config: c, seed: seed,
-		entropy: prng.New(seed).Split("crypto/rand"),
-	}
+	h := &Host{Name: name, Address: name, world: w, config: c, seed: seed}
 	h.Disk = disk.New(w.Agenda, prng.Hash(seed, drawDisk), c.Disk, watched{h})
 	w.hosts[name], w.at[name] = h, h
 	return h
