@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
 // observer informs the program's hooks and log of what the client does.
@@ -48,7 +47,7 @@ func (o *observer) ended(a core.EndedAttempt) {
 	if a.Request.Body == nil || o.hooks.Requested == nil && a.Code == api.Code_OK {
 		return
 	}
-	e := RequestEvent{Node: string(a.To), Request: rpc.KindOf(a.Request), Code: a.Code, Took: time.Duration(a.Took), Retry: a.Retry}
+	e := RequestEvent{Node: string(a.To), Request: a.Request.Kind(), Code: a.Code, Took: time.Duration(a.Took), Retry: a.Retry}
 	o.log.logFailedRequest(e)
 	call(o.hooks.Requested, e)
 }

@@ -42,32 +42,13 @@ func (w *watch) begin(q *api.Request) {
 	if w.observer == nil || !wantsAnswer(q) {
 		return
 	}
-	b := begun{at: time.Now(), kind: KindOf(q), patience: time.Duration(q.GetFetch().GetMaxWaitMs()) * time.Millisecond}
+	b := begun{at: time.Now(), kind: q.Kind(), patience: time.Duration(q.GetFetch().GetMaxWaitMs()) * time.Millisecond}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.begun == nil {
 		w.begun = make(map[uint64]begun)
 	}
 	w.begun[q.GetId()] = b
-}
-
-// KindOf returns the kind of a request, such as "produce". It returns "" for a ping.
-func KindOf(q *api.Request) string {
-	m := q.ProtoReflect()
-	if field := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); field != nil {
-		return string(field.Name())
-	}
-	return ""
-}
-
-// Kinds lists what KindOf returns for requests that are no pings.
-func Kinds() []string {
-	fields := (&api.Request{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
-	kinds := make([]string, fields.Len())
-	for i := range kinds {
-		kinds[i] = string(fields.Get(i).Name())
-	}
-	return kinds
 }
 
 func (w *watch) end(r *api.Response) {

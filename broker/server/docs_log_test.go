@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // TestLogIsDocumented checks the log lines in docs/monitoring.md. The page must list every line
@@ -33,17 +35,17 @@ func TestLogIsDocumented(t *testing.T) {
 	}
 }
 
-// eventNames has every event that the code reports, so that each has a counter from the start.
+// trace.Names has every event that the code reports, so that each has a counter from the start.
 func TestEveryEventIsCounted(t *testing.T) {
 	code := readLogLines(t)
 	for _, name := range slices.Sorted(maps.Keys(code.events)) {
-		if !slices.Contains(eventNames, name) {
-			t.Errorf("add %q to eventNames in events.go", name)
+		if !slices.Contains(trace.Names(), name) {
+			t.Errorf("add %q to broker/trace/names.go", name)
 		}
 	}
-	for _, name := range eventNames {
+	for _, name := range trace.Names() {
 		if !code.texts[name] {
-			t.Errorf("remove %q from eventNames in events.go", name)
+			t.Errorf("remove %q from broker/trace/names.go", name)
 		}
 	}
 }
@@ -71,7 +73,7 @@ type logLines struct {
 }
 
 func (l logLines) read(path string, _ fs.DirEntry, err error) error {
-	if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "server/events.go") {
+	if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "trace/names.go") {
 		return err
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)

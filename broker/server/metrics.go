@@ -55,10 +55,10 @@ func newMetrics(s *Server) *metrics {
 // startAtZero creates every counter. Prometheus' increase() misses the first event of a counter that
 // appears with the value 1.
 func (m *metrics) startAtZero() {
-	for _, name := range eventNames {
+	for _, name := range trace.Names() {
 		m.events.WithLabelValues(name)
 	}
-	for _, kind := range rpc.Kinds() {
+	for _, kind := range api.RequestKinds() {
 		m.took.WithLabelValues(kind)
 		for _, code := range api.Code_name {
 			m.requests.WithLabelValues(kind, code)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/rpc"
 )
 
 // metrics are a prometheus.Collector.
@@ -71,7 +70,7 @@ func newMetrics() *metrics {
 // first event of a counter that appears with the value 1. To keep the series of a program few, only
 // produces and fetches start with every code.
 func (m *metrics) startAtZero() {
-	for _, kind := range rpc.Kinds() {
+	for _, kind := range api.RequestKinds() {
 		m.retries.WithLabelValues(kind)
 		m.requests.WithLabelValues(kind, client.CodeOK.String())
 	}

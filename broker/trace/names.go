@@ -1,8 +1,12 @@
-package server
+package trace
 
-// eventNames lists the trace events of a node, so that reprise_events_total has each from the start.
-// A test compares the list with the code.
-var eventNames = []string{
+import "slices"
+
+// Names lists the events of a node. The metric reprise_events_total has a counter for each from the
+// start, and the simulator aims faults at each. A test compares the list with the code.
+func Names() []string { return slices.Clone(names) }
+
+var names = []string{
 	"a node of another cluster is among those to join",
 	"all partitions have a majority again",
 	"another cluster expects a node at this address",
