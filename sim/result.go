@@ -150,6 +150,11 @@ func (r *run) options() checker.Options {
 		return o
 	}
 	o.Thresholds = checker.Standard()
+	t, scale := &o.Thresholds, r.Plan.Scale
+	t.Operations, t.Acknowledged, t.LeaderChanges = scale(t.Operations), scale(t.Acknowledged), scale(t.LeaderChanges)
+	if r.Plan.Nodes == 1 {
+		t.Cuts = scale(t.Cuts) // in a short plan, the only node may be down during each of the few cuts
+	}
 	if r.Plan.Scenario != nil {
 		return o // missedFaults checks whether the scenario happened
 	}

@@ -42,12 +42,13 @@ func report(t *testing.T, r *Result) {
 // operations, faults or leader changes.
 func TestSeeds(t *testing.T) {
 	for seed := uint64(1); seed <= 6; seed++ {
-		r := Run(plan.Generate(seed), Options{})
+		p := plan.Generate(seed)
+		r := Run(p, Options{})
 		report(t, r)
 		if r.Verdict != checker.Pass {
 			t.Errorf("seed %d is %s: %v", seed, r.Verdict, r.Reasons)
 		}
-		if c := r.Counts.Checked; c.Promises < 1000 || c.Acks < 300 || c.Frames < 3000 || c.States < 300 {
+		if c := r.Counts.Checked; c.Promises < p.Scale(1000) || c.Acks < p.Scale(300) || c.Frames < p.Scale(3000) || c.States < p.Scale(300) {
 			t.Errorf("seed %d: the oracles checked too little: %+v", seed, c)
 		}
 	}

@@ -22,7 +22,7 @@ func (g *generator) addAddressFaults() {
 		return
 	}
 	for range s.Between(1, 2) {
-		script{g}.newAddresses(s, between(s, 3_000, 50_000))
+		script{g}.newAddresses(s, g.betweenScaled(s, 3_000, 50_000))
 	}
 }
 

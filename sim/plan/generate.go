@@ -51,7 +51,7 @@ func newGenerator(seed uint64) *generator {
 	g := &generator{seed: prng.New(seed).Split("plan")}
 	g.plan = &Plan{
 		Format: Format, Seed: seed, Nodes: 3,
-		Safety: 60_000, Liveness: 30_000,
+		Safety: FullLength, Liveness: 30_000,
 		Workload: workloads.Standard,
 		Faults:   []Fault{},
 	}
@@ -61,6 +61,7 @@ func newGenerator(seed uint64) *generator {
 // Generate makes the standard plan of a seed.
 func Generate(seed uint64) *Plan {
 	g := newGenerator(seed)
+	g.drawLength()
 	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
 	return g.standard()
 }
@@ -103,8 +104,9 @@ func (g *generator) drawFaults() {
 	g.fitFaultsToShape()
 }
 
-// finish sorts and numbers the faults, and adds the clients' operations.
+// finish drops the faults that come too late, sorts and numbers the others, and adds the operations.
 func (g *generator) finish(operations []workloads.Op) {
+	g.plan.Faults = slices.DeleteFunc(g.plan.Faults, func(f Fault) bool { return f.At >= g.plan.Safety })
 	slices.SortStableFunc(g.plan.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	for i := range g.plan.Faults {
 		g.plan.Faults[i].Number = i
@@ -167,7 +169,7 @@ func (g *generator) drawConfig() {
 }
 
 // maybeAddFaults adds faults of the given kind in three of five seeds. Their number is random,
-// from low to high.
+// from low to high in a plan of FullLength.
 func (g *generator) maybeAddFaults(kind Kind, low, high int64, each func(*prng.Stream, *Fault)) {
 	s := g.seed.Split(string(kind))
 	if s.Chance(3, 5) {
@@ -180,7 +182,7 @@ func (g *generator) maybeAddFaults(kind Kind, low, high int64, each func(*prng.S
 const quiet Milliseconds = 1_000
 
 func (g *generator) addFaults(s *prng.Stream, kind Kind, count int64, each func(*prng.Stream, *Fault)) {
-	for range count {
+	for range g.faultCount(count) {
 		f := Fault{Kind: kind, At: Milliseconds(s.Between(int64(quiet), int64(g.plan.Safety-2*quiet)))}
 		each(s, &f)
 		f.Length = min(f.Length, g.plan.Safety-f.At)
@@ -359,7 +361,7 @@ func (g *generator) addLostNode() {
 			f.Inward = s.Chance(1, 2)
 		}
 		// The removed node may be started again by mistake.
-		g.schedule(Fault{Kind: OldImage, At: min(f.At+f.Length+between(s, 4_000, 20_000), g.plan.Safety-quiet)})
+		g.schedule(Fault{Kind: OldImage, At: min(f.At+f.Length+g.betweenScaled(s, 4_000, 20_000), g.plan.Safety-quiet)})
 	})
 }
 
@@ -432,17 +434,17 @@ func (g *generator) addMembershipFaults() {
 	joined := g.seed.Split("first join")
 	early := joined.Chance(3, 4)
 	if early {
-		g.addFaults(joined, Join, 1, func(s *prng.Stream, f *Fault) { f.At = between(s, 1_000, 10_000) })
+		g.addFaults(joined, Join, 1, func(s *prng.Stream, f *Fault) { f.At = g.betweenScaled(s, 1_000, 10_000) })
 	}
 	if early || g.plan.Nodes > 3 {
 		s := g.seed.Split("moves")
 		g.addFaults(s, Move, s.Between(1, 4), func(s *prng.Stream, f *Fault) {
-			f.Target, f.At = g.partition(s), between(s, 5_000, 50_000)
+			f.Target, f.At = g.partition(s), g.betweenScaled(s, 5_000, 50_000)
 		})
 	}
 	if s := g.seed.Split("leave"); early && s.Chance(1, 2) {
 		g.addFaults(s, Leave, 1, func(s *prng.Stream, f *Fault) {
-			f.Target, f.At = Target{Node: int(s.Between(1, int64(g.plan.Nodes)+1))}, between(s, 12_000, 50_000)
+			f.Target, f.At = Target{Node: int(s.Between(1, int64(g.plan.Nodes)+1))}, g.betweenScaled(s, 12_000, 50_000)
 		})
 	}
 	g.maybeAddFaults(Elect, 1, 5, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = g.partition(s), s.Below(4)/3 })

@@ -44,7 +44,7 @@ func (g script) command(s *prng.Stream, at Milliseconds, target Target) Fault {
 func (g script) secondThoughts(s *prng.Stream, at Milliseconds) {
 	g.joinNode()
 	target := g.partition(s)
-	at = max(at, 12_000)
+	at = max(at, g.scaled(12_000))
 	for _, f := range []Fault{{Kind: Move, At: at, Target: target}, g.command(s, at+4_000, target)} {
 		g.schedule(f)
 		for range s.Between(1, 3) {
@@ -80,7 +80,7 @@ func (g script) removalAtBadMoment(s *prng.Stream, at Milliseconds) {
 	for range nodes - g.plan.Nodes {
 		g.schedule(Fault{Kind: Join, At: quiet})
 	}
-	at = max(at, 8_000)
+	at = max(at, g.scaled(8_000))
 	for node := range min(nodes, 5) / 2 { // the meta group has five voters at most
 		g.schedule(Fault{Kind: Kill, At: at, Length: between(s, 5_000, 8_000), Target: Target{Node: node + 1}})
 	}

@@ -41,6 +41,8 @@ type Plan struct {
 	// Small waives the minimum numbers of operations, faults and leader changes that a run
 	// otherwise needs to count as a pass.
 	Small bool `json:"small,omitempty"`
+	// Short: those minimum numbers are scaled to a Safety below FullLength.
+	Short bool `json:"short,omitempty"`
 	// Minimal: package shrink reduced this plan as far as it could. Removing any single fault makes
 	// the failure disappear. The field does not change the run.
 	Minimal bool `json:"minimal,omitempty"`

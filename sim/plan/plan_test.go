@@ -62,8 +62,8 @@ func TestSwarm(t *testing.T) {
 			least = least * 2 / 3
 		case LostDisk, SecondCluster:
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
-		case RenewReplica:
-			least = least * 2 / 3 // only in plans that damage no disk
+		case DropReplica, RenewReplica:
+			least /= 3 // only by scenarios, and only in plans that damage no disk
 		case RogueMember:
 			least /= 2 // a rogue member needs a consumer group
 		case CutClient:
@@ -151,4 +151,26 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("written again it is another plan, %v:\n%s", err, once)
 		}
 	})
+}
+
+// Most standard plans are short, and a short one has at least as many faults a second as a long one.
+func TestLengths(t *testing.T) {
+	plans, faults := make(map[Milliseconds]int), make(map[Milliseconds]int)
+	for seed := range uint64(400) {
+		p := Generate(seed)
+		plans[p.Safety]++
+		faults[p.Safety] += len(p.Faults)
+		if last := Milliseconds(p.Operations[len(p.Operations)-1].At / 1_000_000); last > p.Safety || last < p.Safety-quiet {
+			t.Errorf("seed %d: the last operation is at %d ms of %d", seed, last, p.Safety)
+		}
+	}
+	if full := plans[FullLength]; full < 60 || full > 140 {
+		t.Errorf("%d of 400 plans have the full length, want a quarter", full)
+	}
+	perMinute := func(l Milliseconds) int { return faults[l] * 60_000 / int(l) / plans[l] }
+	for _, length := range lengths {
+		if perMinute(length) < perMinute(FullLength) {
+			t.Errorf("plans of %d ms have %d faults a minute, long ones %d", length, perMinute(length), perMinute(FullLength))
+		}
+	}
 }

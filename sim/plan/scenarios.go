@@ -35,16 +35,15 @@ func (g *generator) addScenarios() {
 	}
 }
 
-// maybeAddScenario adds a scenario, once or twice, to half of the plans that allow it. The
-// parameter possible says whether this plan may contain the kinds of faults that the scenario
-// needs.
+// maybeAddScenario adds a scenario to some of the plans that allow it. The parameter possible says
+// whether this plan may contain the kinds of faults that the scenario needs.
 func (g *generator) maybeAddScenario(name string, possible bool, play func(*prng.Stream, Milliseconds)) {
 	s := g.seed.Split(name)
-	if !possible || s.Chance(1, 2) {
+	if !possible {
 		return
 	}
-	for range s.Between(1, 2) {
-		play(s, between(s, int64(quiet), int64(g.plan.Safety)-20_000))
+	for range g.scenarioCount(s) {
+		play(s, between(s, int64(quiet), int64(max(g.plan.Safety-20_000, g.plan.Safety/3))))
 	}
 }
 
@@ -106,7 +105,7 @@ func (g script) deafSleeper(s *prng.Stream, at Milliseconds) {
 func (g script) longAbsence(s *prng.Stream, at Milliseconds) {
 	f := Fault{Kind: Crash, At: at, Target: g.target(s)}
 	drawCrash(s, &f)
-	f.Length = between(s, 8_000, 25_000)
+	f.Length = g.betweenScaled(s, 8_000, 25_000)
 	g.schedule(f)
 }
 
@@ -114,7 +113,7 @@ func (g script) longAbsence(s *prng.Stream, at Milliseconds) {
 // move, or cuts the node's power.
 func (g script) moveInTrouble(s *prng.Stream, at Milliseconds) {
 	partition := g.partition(s)
-	at = max(at, 12_000)
+	at = max(at, g.scaled(12_000))
 	g.schedule(Fault{Kind: Move, At: at, Target: partition})
 	f := Fault{At: at + between(s, 0, 1_500), Length: between(s, 200, 4_000)}
 	f.Target = partition
@@ -171,16 +170,16 @@ func (g script) staleSource(s *prng.Stream, at Milliseconds) {
 	if g.plan.Families.Membership && s.Chance(1, 2) {
 		g.joinNode()
 		target := g.partition(s)
-		at = max(at, 12_000)
+		at = max(at, g.scaled(12_000))
 		g.schedule(Fault{Kind: Move, At: at + 50, Target: target})
 		target.Role = Leader
 		g.schedule(Fault{Kind: StaleRead, At: at, Target: target, Moment: Copying, Strength: s.Between(5, 30)})
 		return
 	}
 	victim := g.damagedNode()
-	// BitFlip damages only synced segment data. To make sure that some exists, start at least 20
-	// seconds into the run, and make checkpoints frequent.
-	at, g.plan.Config.CheckpointBytes = max(at, 20_000), min(g.plan.Config.CheckpointBytes, 24*kibi)
+	// BitFlip damages only synced segment data. To make sure that some exists, start after a third
+	// of the run, and make checkpoints frequent.
+	at, g.plan.Config.CheckpointBytes = max(at, g.scaled(20_000)), min(g.plan.Config.CheckpointBytes, 24*kibi)
 	for node := range int64(g.plan.Nodes) {
 		f := Fault{Kind: StaleRead, At: at, Target: Target{Node: int(node) + 1}, Moment: Mending, Strength: s.Between(2, 12)}
 		if node == victim {
@@ -221,7 +220,7 @@ func (g script) heirBehind(s *prng.Stream, at Milliseconds) {
 	if g.plan.Nodes == 3 {
 		g.schedule(Fault{Kind: Join, At: 2 * quiet})
 	}
-	target, at := g.partition(s), max(at, 12_000)
+	target, at := g.partition(s), max(at, g.scaled(12_000))
 	length := between(s, 5_000, 8_000)
 	for range 2 {
 		g.schedule(Fault{Kind: CutPair, At: at, Length: length, Target: Target{Role: MetaLeader}})
@@ -242,12 +241,12 @@ func (g script) interruptedCopy(s *prng.Stream, at Milliseconds) {
 	target := g.partition(s)
 	if s.Chance(1, 2) {
 		g.joinNode()
-		at = max(at, 12_000)
+		at = max(at, g.scaled(12_000))
 		g.schedule(Fault{Kind: Move, At: at + 50, Target: target})
 	} else {
 		away := target
 		away.Role = Follower
-		begin, length := between(s, 1_000, 6_000), between(s, 20_000, 30_000)
+		begin, length := g.betweenScaled(s, 1_000, 6_000), g.betweenScaled(s, 20_000, 30_000)
 		g.schedule(Fault{Kind: Crash, At: begin, Length: length, Target: away, Lose: 100})
 		at = begin + length - 100
 	}
@@ -272,7 +271,7 @@ func (g script) interruptedCopy(s *prng.Stream, at Milliseconds) {
 // rottenAbsence keeps a node down for long, and damages its segments before the restart.
 func (g script) rottenAbsence(s *prng.Stream, _ Milliseconds) {
 	node := Target{Node: int(g.damagedNode()) + 1}
-	begin, length := between(s, 1_000, 8_000), between(s, 25_000, 40_000)
+	begin, length := g.betweenScaled(s, 1_000, 8_000), g.betweenScaled(s, 25_000, 40_000)
 	g.schedule(Fault{Kind: Crash, At: begin, Length: length, Target: node, Lose: 100})
 	g.schedule(Fault{Kind: BitFlip, At: begin + length - 500, Target: node, Strength: s.Between(5, 25)})
 }

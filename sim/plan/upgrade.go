@@ -10,7 +10,7 @@ import (
 // never upgraded.
 func (g *generator) addUpgrades() {
 	if s := g.seed.Split("upgrades"); g.plan.Families.Process && s.Chance(1, 4) {
-		script{g}.rollingUpgrade(s, between(s, 3_000, 15_000))
+		script{g}.rollingUpgrade(s, g.betweenScaled(s, 3_000, 15_000))
 	}
 }
 
@@ -33,7 +33,7 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 	last := nodes - s.Below(4)/3
 	for i := range last {
 		upgrade(at, order(i), api.HighestLevel)
-		at += between(s, 1_500, 7_000)
+		at += g.betweenScaled(s, 1_500, 7_000)
 	}
 	if s.Chance(1, 3) { // downgrade the first node early, and upgrade it again at the end
 		upgrade(g.plan.Faults[len(g.plan.Faults)-int(last)].At+1_000, order(0), api.Level(g.plan.Config.OlderLevel))

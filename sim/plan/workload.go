@@ -18,7 +18,8 @@ var shares = []string{
 // Workloads returns the names that GenerateWorkload takes.
 func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
 
-// GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
+// GenerateWorkload makes a plan like Generate, but of FullLength and with the given kind of
+// workload; see Workloads.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
 	switch kind {

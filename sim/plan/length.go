@@ -1,0 +1,62 @@
+package plan
+
+import (
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// FullLength is the length of the fault phase (Plan.Safety) of a generated plan that is not Short.
+const FullLength Milliseconds = 60_000
+
+// lengths is the list from which Generate picks the length of the fault phase. Most bugs show within
+// seconds, and short plans try more shapes and settings in the same time. Plans of full length still
+// get half of all virtual time, because some bugs need a long log or a long absence.
+var lengths = []Milliseconds{15_000, 15_000, 15_000, 20_000, 20_000, 30_000, FullLength, FullLength}
+
+// drawLength draws the length of the fault phase. Clients work at the same rate in every plan.
+func (g *generator) drawLength() {
+	p := g.plan
+	p.Safety = lengths[g.seed.Split("length").Below(int64(len(lengths)))]
+	p.Short = p.Safety < FullLength
+	p.Workload.Ops = p.Scale(p.Workload.Ops)
+	p.Workload.Length = histories.Time(p.Safety) * histories.Time(millisecond)
+}
+
+// Scale converts a number that is meant for a plan of FullLength, such as a minimum of operations, to
+// the length of a Short plan. It rounds down. For other plans it returns the number as it is.
+func (p *Plan) Scale(n int) int {
+	if !p.Short {
+		return n
+	}
+	return int(int64(n) * int64(min(p.Safety, FullLength)) / int64(FullLength))
+}
+
+// scaled converts a time in a plan of FullLength to this plan.
+func (g *generator) scaled(t Milliseconds) Milliseconds {
+	return max(t*g.plan.Safety/FullLength, quiet)
+}
+
+// betweenScaled draws a time between two bounds that are meant for a plan of FullLength.
+func (g *generator) betweenScaled(s *prng.Stream, low, high Milliseconds) Milliseconds {
+	return between(s, int64(g.scaled(low)), int64(g.scaled(high)))
+}
+
+// faultCount converts a number of faults in a plan of FullLength to this plan. It rounds up, so that
+// no kind of fault is left out, and faults are at least as dense.
+func (g *generator) faultCount(n int64) int64 {
+	return (n*int64(g.plan.Safety) + int64(FullLength) - 1) / int64(FullLength)
+}
+
+// scenarioCount draws how often a scenario is played. A Short plan plays it once at most, and the
+// shorter the plan is, the less likely that is. Otherwise its scenarios would disturb each other.
+func (g *generator) scenarioCount(s *prng.Stream) int64 {
+	switch {
+	case !g.plan.Short && s.Chance(1, 2):
+		return 0
+	case !g.plan.Short:
+		return s.Between(1, 2)
+	case s.Chance(int64(g.plan.Safety), int64(FullLength)):
+		return 1
+	}
+	return 0
+}
