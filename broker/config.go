@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -129,6 +130,8 @@ type World struct {
 	// Random is the node's stream of random numbers. Each start of a node gets a different stream.
 	Random *prng.Stream
 	Trace  trace.Sink
+	// Limits are nil except in simulations. They are not in Config, because users do not set them.
+	Limits *limits.Node
 }
 
 func (w World) accepts(at env.Endpoint) bool { return w.Accepts != nil && w.Accepts(at) }

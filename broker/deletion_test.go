@@ -54,7 +54,7 @@ func TestTopicDeletedAndMadeAgain(t *testing.T) {
 func TestMarksAreForgotten(t *testing.T) {
 	c := newCluster(t, 16, three...)
 	c.prepareTopic(three...)
-	const topics = 100 // more than maxTombstones
+	const topics = 100 // more than Limits.Tombstones
 	for range topics {
 		c.ok(func() *api.Request { return createTopic("u", 1) }, three...)
 		c.ok(func() *api.Request {
@@ -73,9 +73,9 @@ func TestMarksAreForgotten(t *testing.T) {
 // Deleting a topic with many partitions does not block a node, because the node removes only a few
 // replicas per tick. No removal syncs the folder of all groups, which takes time for each group.
 func TestLargeTopicEndsBitByBit(t *testing.T) {
-	const partitions = 4*broker.MaxRemovals + 1
+	partitions := 4*broker.MaxRemovals + 1
 	c := newCluster(t, 1, lone)
-	c.askUntilFinal(func() *api.Request { return createTopic("t", partitions) }, lone)
+	c.askUntilFinal(func() *api.Request { return createTopic("t", int32(partitions)) }, lone)
 	c.Run(env.Second)
 	n := c.Nodes[lone]
 	last, most, syncs := n.Open(), 0, 0

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // Groups lists the raft groups in the node's journal, including those whose replica on this node
@@ -17,7 +18,7 @@ var MaxReadingBytes = new(Config).memoryShares().fetches
 // Open returns the number of raft groups with a replica on the node.
 func (n *Node) Open() int { return len(n.local.order) }
 
-const MaxCreations, MaxRemovals = maxCreations, maxRemovals
+var MaxCreations, MaxRemovals = limits.DefaultNode().Creations, limits.DefaultNode().Removals
 
 // EntryBytes returns the size of the entries that the journal holds in memory.
 func (n *Node) EntryBytes() (bytes int) {

@@ -88,9 +88,6 @@ func (g *group) confirm(done func(*api.Error)) {
 // encoder encodes a command with the given tag and time.
 type encoder func(command.Tag, api.Milliseconds) ([]byte, *api.Error)
 
-// maxWaiting limits the proposals of one group that wait to be applied.
-const maxWaiting = 16384
-
 // partitionMachine is the state machine of a partition. While this node leads, it also counts the
 // log's age: the time since the log began. Retention uses it to delete old records.
 //
@@ -183,7 +180,7 @@ func (g *group) propose(encode encoder, done func(*api.Response)) {
 		fail(api.Errorf(api.Code_OVERLOADED, "%s waits for the disk of node %d; retry after a pause", n.directory.groupName(g.id), n.identity.Node))
 		return
 	}
-	if len(g.waiting) >= maxWaiting {
+	if len(g.waiting) >= n.limits.Proposals {
 		fail(api.Errorf(api.Code_OVERLOADED, "%s has %d proposals under way; retry after a pause", n.directory.groupName(g.id), len(g.waiting)))
 		return
 	}

@@ -113,7 +113,7 @@ func (h *groupHost) Transmit(group api.GroupID, m *raftpb.Message) {
 		}
 	}
 	out.bytes += h.outbox.packer.Add(&out.batch, group, m)
-	if out.bytes >= maxPeerBatch {
+	if out.bytes >= h.limits.PeerBatchBytes {
 		h.outbox.send(out)
 	}
 }

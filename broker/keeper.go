@@ -68,7 +68,7 @@ func (k *replicaKeeper) followMeta() {
 		if g.id == api.MetaGroup || !k.isUnwanted(g) {
 			continue
 		}
-		if k.removals == maxRemovals {
+		if k.removals == k.limits.Removals {
 			k.meta.replicasDue = true // remove the remaining replicas in the next tick
 			break
 		}
@@ -79,7 +79,7 @@ func (k *replicaKeeper) followMeta() {
 		if k.local.groups[p.Group] != nil || k.space.critical {
 			continue
 		}
-		if k.creations == maxCreations {
+		if k.creations == k.limits.Creations {
 			k.meta.replicasDue = true // create the remaining replicas in the next tick
 			break
 		}
@@ -175,7 +175,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 	cfg := replica.Config{
 		Group: g.id, ID: id, Folder: groupFolder(g.id),
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
-		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes,
+		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes, Limits: k.limits,
 	}
 	if g.id == api.MetaGroup {
 		cfg.Machine = k.meta
@@ -272,7 +272,7 @@ func (k *replicaKeeper) openReplicas() {
 	var done func()
 	done = func() {
 		running--
-		for running < maxOpening && len(left) > 0 && k.failed == nil {
+		for running < k.limits.Opening && len(left) > 0 && k.failed == nil {
 			g := left[0]
 			left = left[1:]
 			running++
@@ -350,13 +350,6 @@ func (k *replicaKeeper) newGroup(id api.GroupID) *group {
 	return g
 }
 
-// Limits of the replicas that are created and removed per tick. A topic may have thousands, and the
-// requests and elections of other groups must not wait for them.
-const (
-	maxCreations = 64
-	maxRemovals  = 32
-)
-
 // founders returns the ids of a partition's first replicas. place is the index of the given replica
 // among them, or -1 if that replica was added later.
 func founders(p *meta.Partition, mine api.ReplicaID) (ids []api.ReplicaID, place int) {
@@ -369,7 +362,3 @@ func founders(p *meta.Partition, mine api.ReplicaID) (ids []api.ReplicaID, place
 func groupFolder(id api.GroupID) string { return fmt.Sprintf("%s%d/", groupsFolder, id) }
 
 const groupsFolder = "groups/"
-
-// maxOpening limits how many replicas are opened at the same time. Each of them needs memory for a
-// part of its newest segment.
-const maxOpening = 8

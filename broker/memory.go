@@ -5,9 +5,6 @@ import "cmp"
 // defaultMemoryBytes is the default of Config.MemoryBytes.
 const defaultMemoryBytes = 64 << 20
 
-// maxRecoveryBytes limits one read of the journal, so that the piece stays in the CPU's cache.
-const maxRecoveryBytes = 1 << 20
-
 // memoryShares divides Config.MemoryBytes among the places where a node keeps records. Each share
 // is for all raft groups together. The shares are fixed, so that readers cannot starve writers.
 type memoryShares struct {
@@ -27,5 +24,5 @@ type memoryShares struct {
 
 func (c *Config) memoryShares() memoryShares {
 	all := cmp.Or(c.MemoryBytes, defaultMemoryBytes)
-	return memoryShares{entries: all / 2, tails: all / 4, fetches: all / 4, recovery: min(all/8, maxRecoveryBytes)}
+	return memoryShares{entries: all / 2, tails: all / 4, fetches: all / 4, recovery: all / 8}
 }

@@ -34,10 +34,6 @@ type tombstone struct {
 	index api.Index
 }
 
-// maxTombstones limits how many deleted raft groups the journal remembers. Above the limit, the
-// meta group makes a checkpoint, after which dropTombstones can forget them.
-const maxTombstones = 64
-
 // Apply implements replica.Machine.
 func (m *metaGroup) Apply(_ api.Index, data []byte, _ uint32) int32 {
 	out := m.state.Apply(data)
@@ -126,7 +122,7 @@ func (m *metaGroup) forward(q *api.Request) {
 
 func (m *metaGroup) addTombstone(id api.GroupID) {
 	m.tombstones = append(m.tombstones, tombstone{id, m.group.replica.Applied()})
-	if len(m.tombstones) > maxTombstones {
+	if len(m.tombstones) > m.limits.Tombstones {
 		m.group.replica.Checkpoint()
 	}
 }

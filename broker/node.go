@@ -54,6 +54,7 @@ func New(cfg Config, world World) *Node {
 
 // assemble creates the parts of a node, and gives each the other parts that it needs.
 func assemble(me *self, world World) *Node {
+	me.limits = world.Limits.OrDefault()
 	n := &Node{
 		self:      me,
 		disk:      files.New(world.Disk),
@@ -62,7 +63,7 @@ func assemble(me *self, world World) *Node {
 		host:      &groupHost{self: me, nonce: world.Random.Uint64()},
 		directory: newDirectory(me),
 		calls:     newCalls(me, world.Network, world.Random),
-		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches},
+		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
 	directory.local, directory.meta = local, meta

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // Groups are ordered by id. A loop over them sees the groups that existed when it began, even if
@@ -42,9 +43,10 @@ func TestOrderOfGroups(t *testing.T) {
 }
 
 // A raft group remembers from which node each peer replica last sent a message. It keeps at most
-// maxRoutes such routes, and drops the oldest first.
+// Limits.Routes such routes, and drops the oldest first.
 func TestRoutesAreBounded(t *testing.T) {
-	g := &group{}
+	const maxRoutes = 16
+	g := &group{host: &groupHost{self: &self{limits: &limits.Node{Routes: maxRoutes}}}}
 	for r := api.ReplicaID(1); r <= 2*maxRoutes; r++ {
 		g.noteRoute(r, 1)
 		g.noteRoute(r, 2)

@@ -75,10 +75,6 @@ func (o *outbox) announceLeader(g *group) {
 	}
 }
 
-// When more than maxPeerBatch bytes are collected for a node, they are sent at once. So a batch
-// stays far smaller than what a link can carry.
-const maxPeerBatch = 4 << 20
-
 // outgoingBatch is the batch for one node. Its memory is reused.
 type outgoingBatch struct {
 	to    api.NodeID

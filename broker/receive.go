@@ -60,10 +60,6 @@ type route struct {
 	node    api.NodeID
 }
 
-// maxRoutes limits the replica-to-node mappings that a raft group learns from incoming messages.
-// The oldest is dropped first.
-const maxRoutes = 16
-
 // noteRoute notes on which node a replica is.
 func (g *group) noteRoute(r api.ReplicaID, node api.NodeID) {
 	for i := range g.routes {
@@ -72,7 +68,7 @@ func (g *group) noteRoute(r api.ReplicaID, node api.NodeID) {
 			return
 		}
 	}
-	if len(g.routes) == maxRoutes {
+	if len(g.routes) == g.host.limits.Routes {
 		g.routes = slices.Delete(g.routes, 0, 1)
 	}
 	g.routes = append(g.routes, route{r, node})

@@ -97,9 +97,9 @@ func TestChangeOfMetaUsesItsTime(t *testing.T) {
 // Creating a topic with many partitions does not block a node, because the node creates only a few
 // replicas per tick.
 func TestLargeTopicBeginsBitByBit(t *testing.T) {
-	const partitions = 4*broker.MaxCreations + 1
+	partitions := 4*broker.MaxCreations + 1
 	c := newCluster(t, 1, lone)
-	c.ok(func() *api.Request { return createTopic("t", partitions) }, lone)
+	c.ok(func() *api.Request { return createTopic("t", int32(partitions)) }, lone)
 	n := c.Nodes[lone]
 	most := n.Open() - 1
 	for range 2 * partitions / broker.MaxCreations {

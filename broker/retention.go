@@ -41,9 +41,9 @@ func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
 // end, so an idle partition is rolled once.
 //
 // A roll costs each replica a file and several syncs. So each partition gets a turn only every
-// rollEvery ticks, or less often on a node with many replicas. The turns are spread over the ticks.
+// Limits.RollTicks, or less often on a node with many replicas. The turns are spread over the ticks.
 func (r *reconciler) proposeRoll(g *group) {
-	rounds := max(rollEvery, len(r.local.order)/rollsPerTick) / reconcileEvery
+	rounds := max(r.limits.RollTicks, len(r.local.order)/rollsPerTick, reconcileEvery) / reconcileEvery
 	if (r.clock.ticks+uint64(g.id))/reconcileEvery%uint64(rounds) != 0 {
 		return
 	}
@@ -54,12 +54,8 @@ func (r *reconciler) proposeRoll(g *group) {
 	}
 }
 
-const (
-	// rollEvery is the least number of ticks between two rolls that a leader proposes for a partition.
-	rollEvery = 100
-	// rollsPerTick is how many of a node's replicas get their turn in a tick, at most, on average.
-	rollsPerTick = 4
-)
+// rollsPerTick is how many of a node's replicas get their turn in a tick, at most, on average.
+const rollsPerTick = 4
 
 // settingsOf returns the settings that a topic gives its partitions.
 func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {

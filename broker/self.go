@@ -3,14 +3,16 @@ package broker
 import (
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
 // self has the data that all parts of a node share.
 type self struct {
-	cfg   Config
-	clock *nodeClock
-	trace trace.Sink
+	cfg    Config
+	limits *limits.Node
+	clock  *nodeClock
+	trace  trace.Sink
 	// identity and journal are set once the node has found out which node of which cluster it is.
 	identity bootstrap.Identity
 	journal  *journal.Journal

@@ -15,14 +15,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// Limits of a fetch.
-const (
-	maxFetchBytes = 8 << 20
-	maxFetchWait  = 30 * env.Second
-	// maxWaiting limits the fetches of one partition that wait for records.
-	maxWaiting = 16384
-)
-
 // Log is the log of a partition that this node leads, or led a moment ago.
 type Log interface {
 	// Confirm makes sure that State includes everything that was committed before the call. Then it
@@ -126,11 +118,11 @@ func Check(q *api.FetchRequest) *api.Error {
 func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(*api.Response)) {
 	f := &fetch{
 		partition: p, client: client, answer: answer, offset: api.Offset(q.GetOffset()),
-		maxBytes: bound(int(q.GetMaxBytes()), maxFetchBytes),
+		maxBytes: bound(int(q.GetMaxBytes()), p.reader.Limits.FetchBytes),
 		minBytes: max(int(q.GetMinBytes()), 1),
 	}
 	f.minBytes = min(f.minBytes, f.maxBytes)
-	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, maxFetchWait)
+	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, p.reader.Limits.FetchWait)
 	if p.Serves() && f.offset < p.State().End() && f.minBytes == 1 {
 		f.late = true
 		f.answerIfReady()
@@ -158,7 +150,7 @@ func (f *fetch) confirmed(e *api.Error, wait env.Time) {
 		f.refuse(p.outOfRange(f.offset))
 		return
 	}
-	if wait == 0 || len(p.waiting) >= maxWaiting {
+	if wait == 0 || len(p.waiting) >= p.reader.Limits.WaitingFetches {
 		f.late = true
 		f.answerIfReady()
 		return

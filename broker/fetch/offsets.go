@@ -35,13 +35,6 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 	})
 }
 
-const (
-	// seekBytes is how much of a log a search by time stamp reads at once.
-	seekBytes = 1 << 20
-	// maxSeeks is the greatest number of searches by time stamp that run at once on a node.
-	maxSeeks = 64
-)
-
 // seek searches a partition for the first record whose time stamp is at or after a given time. The
 // partition's state knows the latest time stamp of each span of the log, so only one span is read,
 // and mostly only the headers of its batches. The search begins after a quorum has confirmed the
@@ -57,7 +50,7 @@ type seek struct {
 
 func (p *Partition) seek(time api.Milliseconds, answer func(*api.Response)) {
 	r := p.reader
-	if r.seeks >= maxSeeks {
+	if r.seeks >= r.Limits.Seeks {
 		answer(&api.Response{Error: api.Errorf(api.Code_OVERLOADED, "node %d looks for %d time stamps already; retry after a pause", r.Node, r.seeks)})
 		return
 	}
@@ -76,7 +69,7 @@ func (s *seek) searchFrom(searchFrom api.Offset) {
 		return
 	}
 	store := s.partition.Store()
-	store.Read(at, seekBytes, func(frames []segment.Frame, err error) { s.read(at, store, frames, err) })
+	store.Read(at, s.partition.reader.Limits.SeekBytes, func(frames []segment.Frame, err error) { s.read(at, store, frames, err) })
 }
 
 func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame, err error) {

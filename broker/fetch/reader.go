@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // Reader limits the memory for records that fetches read from the disk. Each fetch reserves the
@@ -20,6 +21,7 @@ type Reader struct {
 	// MaxBytes limits the memory that all fetches together reserve. A single fetch that needs more
 	// may read when no other fetch is reading.
 	MaxBytes int
+	Limits   *limits.Node
 
 	// taken is the number of reserved bytes. It can exceed MaxBytes: fetches of records that are in
 	// memory skip the limit, and so does a fetch while no other is reading.
@@ -32,19 +34,13 @@ type Reader struct {
 	joined []byte
 }
 
-const (
-	// minReadingBytes is the least that a fetch reserves, because a batch is read whole.
-	minReadingBytes = 1 << 20
-	maxQueue        = 16384
-)
-
 // Load returns the bytes reserved for disk reads, and the number of fetches queued for memory.
 func (r *Reader) Load() (bytes, waiting int) { return r.taken, len(r.queue) }
 
 // Partition returns a new Partition, which answers the fetches from the given log.
 func (r *Reader) Partition(log Log) *Partition { return &Partition{Log: log, reader: r} }
 
-func (f *fetch) reservedBytes() int { return max(f.maxBytes, minReadingBytes) }
+func (f *fetch) reservedBytes() int { return max(f.maxBytes, f.partition.reader.Limits.ReadingBytes) }
 
 func (r *Reader) hasRoom(f *fetch) bool {
 	return r.taken == 0 || r.taken+f.reservedBytes() <= r.MaxBytes
@@ -55,7 +51,7 @@ func (r *Reader) admit(f *fetch) {
 	switch {
 	case f.partition.Store().Recent(f.offset) || len(r.queue) == 0 && r.hasRoom(f):
 		r.read(f)
-	case len(r.queue) < maxQueue:
+	case len(r.queue) < r.Limits.QueuedFetches:
 		r.queue = append(r.queue, f)
 	default:
 		f.refuse(api.Errorf(api.Code_OVERLOADED, "node %d has %d fetches of old records waiting already; retry after a pause", r.Node, len(r.queue)))

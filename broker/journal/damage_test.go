@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
@@ -168,12 +169,12 @@ func TestMarkProvesTheLastBatch(t *testing.T) {
 	fx.mustOpen()
 	u := Update{Group: 1, Install: &Install{Replica: 1}}
 	fx.sync(u)
-	for range maxIdleFlushes {
+	for range limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
 		fx.disk.run()
 	}
 	writes := fx.disk.writes
-	for range 2 * maxIdleFlushes {
+	for range 2 * limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
 		fx.disk.run()
 	}

@@ -28,10 +28,6 @@ type Holder interface {
 	SyncAhead(done func(error))
 }
 
-// maxHolders limits the groups with extents in one batch. Each of them costs a sync, and many syncs
-// take longer than writing the data twice.
-const maxHolders = 4
-
 // RequestExtents reports whether the next batch may include extents of h. The first call starts
 // the conversion of the journal's files to version 3, and the result is false until the conversion
 // is done. Earlier releases cannot open a converted journal.
@@ -40,7 +36,7 @@ func (j *Journal) RequestExtents(h Holder) bool {
 		j.conversion = converting
 		j.convert()
 	}
-	return j.conversion == converted && (len(j.holders) < maxHolders || slices.Contains(j.holders, h))
+	return j.conversion == converted && (len(j.holders) < j.opts.Limits.Holders || slices.Contains(j.holders, h))
 }
 
 // MayHaveExtents reports whether data may ever have been written directly to this node's segments.

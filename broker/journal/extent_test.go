@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
@@ -79,7 +80,7 @@ func TestBatchWaitsForItsHolders(t *testing.T) {
 func TestFewHoldersInABatch(t *testing.T) {
 	fx := newConverted(t)
 	var h *holder
-	for k := range api.Index(maxHolders) {
+	for k := range api.Index(limits.DefaultNode().Holders) {
 		if h = (&holder{prompt: true}); !fx.j.RequestExtents(h) {
 			t.Fatalf("holder %d is refused", k+1)
 		}

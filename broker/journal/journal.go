@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -35,6 +36,8 @@ type Options struct {
 	Fail func(error)
 	// Trace receives rare events, such as the reuse of a file or the discovery of a torn write.
 	Trace trace.Sink
+	// Limits may be nil for the defaults.
+	Limits *limits.Node
 }
 
 // Journal is the write-ahead log of a node.
@@ -86,13 +89,7 @@ const (
 	// minFiles is the fewest files that a journal needs: one being written, one that holds older
 	// batches, and a free one.
 	minFiles = 3
-	// Updates that no caller waits for are written after maxIdleFlushes calls of Flush at the
-	// latest.
-	maxIdleFlushes = 16
-	// If the updates of the next batch have at least maxIdleBytes, they are written even if no
-	// caller waits for them.
-	maxIdleBytes = 256 << 10
-	// maxKeptBuffer is the largest buffer that a quiet journal keeps.
+	// maxKeptBuffer is the largest buffer for gathering updates that the journal keeps.
 	maxKeptBuffer = 8 << 20
 )
 
@@ -153,7 +150,7 @@ func (j *Journal) add(u *Update) (needsSync bool) {
 
 // Flush writes and syncs the next batch, unless the disk is still writing the one before. The node
 // calls Flush after every burst of events. If no caller waits for the batch, Flush puts it off for
-// up to maxIdleFlushes calls, to save syncs.
+// up to Limits.IdleFlushes calls, to save syncs.
 func (j *Journal) Flush() {
 	if j.inFlight || !j.due() {
 		return
@@ -166,14 +163,14 @@ func (j *Journal) Flush() {
 
 func (j *Journal) due() bool {
 	records := j.gathering.size() - headerBytes
-	if len(j.waiting) > 0 || records >= maxIdleBytes {
+	if len(j.waiting) > 0 || records >= j.opts.Limits.IdleBytes {
 		return true
 	}
 	if records == 0 && !j.syncUnrecorded {
 		return false
 	}
 	j.idleFlushes++
-	return j.idleFlushes >= maxIdleFlushes
+	return j.idleFlushes >= j.opts.Limits.IdleFlushes
 }
 
 // write seals the updates gathered so far into a batch, and starts its write and sync.
@@ -227,7 +224,7 @@ func (j *Journal) batchSynced(err error) {
 // the callbacks that wait for the batch.
 func (j *Journal) endBatch() {
 	j.releaseFiles(j.header.Oldest)
-	if cap(j.sealed) > maxKeptBuffer && len(j.sealed) == sector {
+	if cap(j.sealed) > j.opts.Limits.KeptBufferBytes && len(j.sealed) == sector {
 		j.sealed = nil // batches are small again, so free the large buffer
 	}
 	// The callbacks may call Append and Flush, so the journal must be ready for the next batch

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -161,8 +162,8 @@ func TestNobodyWaits(t *testing.T) {
 	if called != 4 || fx.disk.writes != writes+1 {
 		t.Fatalf("done called %d times after %d writes", called, fx.disk.writes-writes)
 	}
-	// No caller waits for commit index 10, but it is written after maxIdleFlushes flushes.
-	for range maxIdleFlushes {
+	// No caller waits for commit index 10, but it is written after Limits.IdleFlushes flushes.
+	for range limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
 		fx.disk.run()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -187,7 +188,7 @@ func (m *machine) actions() map[string]func(*rapid.T) {
 		"flush":   func(*rapid.T) { m.j.Flush() },
 		"flush2":  func(*rapid.T) { m.j.Flush() },
 		"rest": func(*rapid.T) {
-			for range maxIdleFlushes {
+			for range limits.DefaultNode().IdleFlushes {
 				m.j.Flush()
 			}
 		},

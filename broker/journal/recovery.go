@@ -30,6 +30,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 	if opts.Files < minFiles || opts.FileBytes < sector || opts.FileBytes%sector != 0 {
 		panic(fmt.Sprintf("journal: %d files of %d bytes", opts.Files, opts.FileBytes))
 	}
+	opts.Limits = opts.Limits.OrDefault()
 	r := &recovery{
 		disk: f, opts: opts, done: done,
 		journal: &Journal{

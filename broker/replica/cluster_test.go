@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -146,7 +147,8 @@ func (n *node) start(begin func(replica.Config)) {
 		}
 		l.journal = j
 		cfg := replica.Config{
-			Group: group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n, Copier: n,
+			Limits: limits.DefaultNode(),
+			Group:  group, ID: n.id, Folder: groupFolder, Machine: l.machine, Host: n, Copier: n,
 			Files: l.files, Journal: j, Trace: n.note, Nonce: uint64(n.agenda.Now()),
 			CheckpointBytes: 1 << 20, CopyBytes: 100, HoldCommits: n.holdCommits,
 		}

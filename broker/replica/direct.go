@@ -29,10 +29,6 @@ type directWrites struct {
 	held []*raftpb.Message
 }
 
-// maxEntriesAhead limits how far beyond the last applied entry an entry is written directly,
-// because finding its place takes a pass over the entries before it.
-const maxEntriesAhead = 256
-
 // write writes the large entries of an update directly, and adds their extents to the update. It
 // stops at the first entry that belongs in the next segment, or may end this one
 // earlier.
@@ -41,7 +37,7 @@ func (d *directWrites) write(u *journal.Update) {
 		return
 	}
 	first := api.Index(u.Entries[0].GetIndex())
-	if first > d.store.Last()+maxEntriesAhead {
+	if first > d.store.Last()+api.Index(d.cfg.Limits.EntriesAhead) {
 		return
 	}
 	gap := int64(0)

@@ -255,6 +255,7 @@ func (r *Replica) replayed() {
 
 // startRaft starts raft with what the journal and the segments hold.
 func (r *Replica) startRaft() {
+	limits := r.cfg.Limits
 	node, err := raft.NewRawNode(&raft.Config{
 		ID:                        uint64(r.cfg.ID),
 		ElectionTick:              electionTicks,
@@ -262,11 +263,11 @@ func (r *Replica) startRaft() {
 		Storage:                   storage{r},
 		Applied:                   uint64(r.Applied()),
 		AsyncStorageWrites:        true,
-		MaxSizePerMsg:             maxMessageBytes,
-		MaxCommittedSizePerReady:  maxApplyBytes,
-		MaxUncommittedEntriesSize: maxUncommittedBytes,
-		MaxInflightMsgs:           maxInflightMessages,
-		MaxInflightBytes:          maxInflightBytes,
+		MaxSizePerMsg:             uint64(limits.MessageBytes),
+		MaxCommittedSizePerReady:  uint64(limits.ApplyBytes),
+		MaxUncommittedEntriesSize: uint64(limits.UncommittedBytes),
+		MaxInflightMsgs:           limits.InflightMessages,
+		MaxInflightBytes:          uint64(max(limits.InflightBytes, limits.MessageBytes)),
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
@@ -294,7 +295,7 @@ func folderName(cfg Config, number uint64) string {
 
 // logIn returns the segment.Log for one of the replica's numbered log folders.
 func logIn(cfg Config, number uint64) segment.Log {
-	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache}
+	return segment.Log{Files: cfg.Files, Folder: folderName(cfg, number), Group: cfg.Group, Cache: cfg.Cache, Limits: cfg.Limits}
 }
 
 // clearFolder removes all files of the log with the given number, and then calls done.

@@ -30,15 +30,9 @@ type reads struct {
 	held []*raftpb.Message
 	// lastRound is the sequence number of the newest ReadIndex request.
 	lastRound uint64
-	// waiting counts the reads in unsent, unconfirmed and confirmed. It is at most maxReads.
+	// waiting counts the reads in unsent, unconfirmed and confirmed. It is at most Limits.Reads.
 	waiting int
 }
-
-// maxReads limits the waiting reads of a raft group.
-const maxReads = 16384
-
-// maxHeldReads limits reads.held. A learner whose request is dropped lets its reads time out.
-const maxHeldReads = 1024
 
 // readRound has the reads that share one ReadIndex call.
 type readRound struct {
@@ -52,7 +46,7 @@ type readRound struct {
 // call. done gets ErrReadLost if that cannot be confirmed, and ErrReadsFull if too many reads wait
 // already. On a follower, Read asks the leader.
 func (r *reads) Read(done func(error)) {
-	if r.waiting >= maxReads {
+	if r.waiting >= r.cfg.Limits.Reads {
 		done(ErrReadsFull)
 		return
 	}
@@ -97,7 +91,7 @@ func (r *reads) holdRead(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgReadIndex || !r.Leads() || r.canConfirm() {
 		return false
 	}
-	if len(r.held) < maxHeldReads {
+	if len(r.held) < r.cfg.Limits.HeldReads {
 		r.held = append(r.held, m)
 	}
 	return true

@@ -52,7 +52,7 @@ const maxRefusals = 8
 const failuresPerTurn = 8
 
 func (s *segmentRepair) log() segment.Log {
-	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache}
+	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache, Limits: s.cfg.Limits}
 }
 
 // enqueue queues a file, unless it is queued already.

@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
@@ -82,6 +83,7 @@ type Config struct {
 	Files   *files.Files
 	Journal *journal.Journal
 	Cache   *segment.Cache
+	Limits  *limits.Node
 	Trace   trace.Sink
 	// Nonce is different each time the node starts. It marks the node's reads, so that a late answer
 	// to a read from before a restart is ignored. It also seeds the election timeouts.
@@ -106,7 +108,7 @@ type Config struct {
 	Rolls func(command []byte) bool
 }
 
-// Limits and timeouts of one raft group. Timeouts are in ticks of the node (see broker.Config).
+// Timeouts of one raft group, in ticks of the node (see broker.Config).
 const (
 	electionTicks = 10
 	// A leader sends a heartbeat every heartbeatTicks. So a follower tolerates the loss of one
@@ -118,12 +120,6 @@ const (
 	// A follower that was sent a snapshot must request its parts. If no request comes for this
 	// long, the leader sends another snapshot.
 	snapshotPatienceTicks = 6 * electionTicks
-
-	maxMessageBytes     = 1 << 20
-	maxInflightMessages = 256
-	maxInflightBytes    = 16 << 20
-	maxUncommittedBytes = 64 << 20
-	maxApplyBytes       = 4 << 20
 )
 
 // ErrReadLost means that a read could not be confirmed, because the leadership changed or no quorum

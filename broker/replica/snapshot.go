@@ -59,9 +59,6 @@ type sentSnapshot struct {
 }
 
 const (
-	// After maxCopyFailures refused or lost requests, a follower interrupts its copy. It continues
-	// when a leader offers a new snapshot.
-	maxCopyFailures = 8
 	// offerPatienceTicks is how long an interrupted copy waits for a new snapshot. That is enough
 	// time to elect a new leader.
 	offerPatienceTicks = 4 * snapshotPatienceTicks
@@ -139,7 +136,7 @@ func (r *Replica) copyNext(c *logCopy) {
 		}
 		if err != nil {
 			c.failures++
-			if c.failures >= maxCopyFailures {
+			if c.failures >= r.cfg.Limits.CopyFailures {
 				c.awaitsOffer = true
 				return
 			}

@@ -36,9 +36,9 @@ type entryCache struct {
 	missed bool
 }
 
-// loadBytes is how many bytes are loaded from the segments at a time, for a follower that is
-// behind. They are enough for several messages.
-const loadBytes = 4 * maxMessageBytes
+// loadedMessages is for how many raft messages entries are loaded from the segments at a time, for a
+// follower that is behind.
+const loadedMessages = 4
 
 // InitialState returns the state with which raft starts.
 func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
@@ -142,7 +142,7 @@ func (r *Replica) loadEntries(lo api.Index) {
 	}
 	r.entryCache.loading = true
 	store := r.store
-	store.Entries(lo, loadBytes, func(entries []*raftpb.Entry, err error) {
+	store.Entries(lo, loadedMessages*r.cfg.Limits.MessageBytes, func(entries []*raftpb.Entry, err error) {
 		r.entryCache.loading = false
 		if r.closed || r.store != store {
 			return

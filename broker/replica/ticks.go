@@ -23,10 +23,6 @@ type electionTimer struct {
 // restart begins a new timeout.
 func (t *electionTimer) restart() { t.elapsed, t.restarts = 0, t.restarts+1 }
 
-// cacheTicks is the interval between checks for an idle log. If the log was not used for a whole
-// interval, its caches are dropped.
-const cacheTicks = 600
-
 // Tick tells the replica that a number of ticks have passed.
 func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
@@ -42,7 +38,7 @@ func (r *Replica) Tick(ticks int) {
 	if r.role.State == raft.StateLeader {
 		r.pumpIfReady()
 	}
-	if r.cacheAge += ticks; r.cacheAge >= cacheTicks {
+	if r.cacheAge += ticks; r.cacheAge >= r.cfg.Limits.CacheTicks {
 		r.cacheAge = 0
 		r.dropCaches()
 	}

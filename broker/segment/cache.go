@@ -1,5 +1,7 @@
 package segment
 
+import "github.com/reprise-mq/reprise/broker/limits"
+
 // Cache limits the total memory of the stores' tails: the newest frames, which each store keeps for
 // fast reads. Over the limit, whole tails are emptied round-robin, and their reads go to the disk.
 type Cache struct {
@@ -15,11 +17,11 @@ type Cache struct {
 
 // newTail returns an empty cache for the newest frames of one log, which counts against c's memory
 // limit. If c is nil, it gets a limit of its own.
-func (c *Cache) newTail() *tail {
+func (c *Cache) newTail(l *limits.Node) *tail {
 	if c == nil {
-		c = &Cache{MaxBytes: tailBytes}
+		c = &Cache{MaxBytes: l.TailBytes}
 	}
-	return &tail{cache: c}
+	return &tail{cache: c, limits: l}
 }
 
 // charge records that t, the cache of one log, has changed in size by the given number of bytes. It

@@ -5,16 +5,7 @@ import (
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
-)
-
-const (
-	// Each segment has a sparse in-memory index. Its entries (points) are initially minPointSpacing
-	// bytes apart. When there are maxPoints of them, every other one is dropped, and the spacing
-	// doubles.
-	minPointSpacing = 4 << 10
-	maxPoints       = 4096
-	// maxIndexed is how many old segments may keep their sparse index in memory.
-	maxIndexed = 8
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // place is the beginning of a frame in a file.
@@ -28,7 +19,8 @@ type place struct {
 
 // segment is one file of the log.
 type segment struct {
-	name string
+	name   string
+	limits *limits.Node
 	// index and base are the raft index and base offset in the file's first frame. The index also
 	// names the file.
 	index api.Index
@@ -50,10 +42,10 @@ type segment struct {
 
 // newSegment returns a segment that holds only its first frame, the saved state. bytes is that
 // frame's encoded length.
-func newSegment(folder string, state *Frame, bytes int64) *segment {
+func (s *Store) newSegment(state *Frame, bytes int64) *segment {
 	g := &segment{
-		name: fileName(folder, state.Index), index: state.Index, base: state.Base, previous: previousSegment(state),
-		state: bytes, length: bytes,
+		name: fileName(s.folder, state.Index), index: state.Index, base: state.Base, previous: previousSegment(state),
+		state: bytes, length: bytes, limits: s.limits,
 	}
 	g.dropPoints()
 	return g
@@ -61,7 +53,7 @@ func newSegment(folder string, state *Frame, bytes int64) *segment {
 
 // dropPoints empties the segment's sparse index, so that indexing starts again at the first entry.
 func (g *segment) dropPoints() {
-	g.points, g.pointSpacing = nil, minPointSpacing
+	g.points, g.pointSpacing = nil, int64(g.limits.PointSpacingBytes)
 	g.edge = place{g.state, g.index + 1, g.base}
 }
 
@@ -79,11 +71,11 @@ func (g *segment) noteFrame(at, next place) {
 }
 
 func (g *segment) addPoint(at place) {
-	if len(g.points) == maxPoints {
-		for i := range maxPoints / 2 {
+	if n := len(g.points); n == g.limits.Points {
+		for i := range n / 2 {
 			g.points[i] = g.points[2*i]
 		}
-		g.points = g.points[:maxPoints/2]
+		g.points = g.points[:n/2]
 		g.pointSpacing *= 2
 	}
 	g.points = append(g.points, at)
@@ -111,8 +103,8 @@ func (g *segment) nearest(to target) place {
 	return g.points[n-1]
 }
 
-// touch marks an old segment as recently used. Only the maxIndexed most recently used segments keep
-// their sparse index in memory.
+// touch marks an old segment as recently used. Only the most recently used segments keep their
+// sparse index in memory.
 func (s *Store) touch(g *segment) {
 	if g == s.active() {
 		return
@@ -121,7 +113,7 @@ func (s *Store) touch(g *segment) {
 		s.indexed = slices.Delete(s.indexed, i, i+1)
 	}
 	s.indexed = append(s.indexed, g)
-	if len(s.indexed) > maxIndexed {
+	if len(s.indexed) > s.limits.IndexedSegments {
 		s.indexed[0].dropPoints()
 		s.indexed = slices.Delete(s.indexed, 0, 1)
 	}

@@ -42,7 +42,7 @@ func (s *Store) prepend(file DamagedFile, older, newer *Frame) bool {
 	if err != nil || previousSegment(newer) != older.Index || older.Base > newer.Base || older.Term > newer.Term {
 		return false
 	}
-	g := newSegment(s.folder, older, int64(older.bytes()))
+	g := s.newSegment(older, int64(older.bytes()))
 	g.length, g.synced = file.Length, file.Length
 	s.segments = append([]*segment{g}, s.segments...)
 	s.terms = append(append([]termStart{begin}, starts...), s.terms[1:]...)

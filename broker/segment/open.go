@@ -201,7 +201,7 @@ func (r *recovery) addSegment(h header, starts []termStart) {
 	} else if r.found[r.at-1].Segment < r.readWholeFrom {
 		s.terms = append(s.terms, starts...)
 	}
-	s.push(newSegment(s.folder, fr, int64(h.bytes())))
+	s.push(s.newSegment(fr, int64(h.bytes())))
 	s.last, s.next = fr.Index, fr.Base
 }
 
@@ -213,7 +213,8 @@ func (r *recovery) readEntries(state *Frame) {
 	}
 	r.noteEnd(g.state, g.index)
 	w := &walk{
-		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: state.Term, load: maxLoadBytes,
+		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: state.Term,
+		load:  r.s.limits.MaxLoadBytes,
 		visit: r.addFrames,
 		done:  func(error) { r.segmentRead() },
 	}

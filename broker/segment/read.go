@@ -112,7 +112,7 @@ func (r *logRead) readFrom(at place) {
 	g := r.segment
 	w := &walk{
 		f: r.s.f, group: r.s.group, name: g.name, at: at, end: g.length,
-		load: min(max(r.max, minLoadBytes)+int(g.pointSpacing), maxLoadBytes),
+		load: min(max(r.max, g.limits.MinLoadBytes)+int(g.pointSpacing), g.limits.MaxLoadBytes),
 		fits: r.fits, done: r.ended,
 	}
 	w.visit = func(at place, raw []byte, frames []Frame) bool {

@@ -7,12 +7,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 func TestTailIsReadWithoutTheDisk(t *testing.T) {
 	d := newDisk(1)
 	s := filled(d, 20_000, 1<<20)
-	if s.tail.size > tailBytes || s.tail.size < tailBytes*9/10 {
+	if s.tail.size > s.limits.TailBytes || s.tail.size < s.limits.TailBytes*9/10 {
 		t.Fatalf("tail of %d bytes", s.tail.size)
 	}
 	first := s.tail.frames[0]
@@ -42,7 +43,7 @@ func TestTailIsReadWithoutTheDisk(t *testing.T) {
 // for the tail.
 func withLongFrame(d *disk) (s *Store, long []byte) {
 	s = Create(d.log(), firstState)
-	long = bytes.Repeat([]byte("x"), 3*tailBytes)
+	long = bytes.Repeat([]byte("x"), 3*limits.DefaultNode().TailBytes)
 	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
 	appendRecords(s, 1)
 	return s, long
@@ -89,7 +90,7 @@ func TestOldSegmentsAreIndexedByReading(t *testing.T) {
 	at := checkpointed(t, d, s)
 	d.restart()
 	s, _ = opened(t, d, at)
-	if len(s.segments) <= maxIndexed+1 {
+	if len(s.segments) <= s.limits.IndexedSegments+1 {
 		t.Fatalf("%d segments", len(s.segments))
 	}
 	d.loads = 0
@@ -110,7 +111,7 @@ func TestOldSegmentsAreIndexedByReading(t *testing.T) {
 			marked++
 		}
 	}
-	if marked != maxIndexed+1 {
+	if marked != s.limits.IndexedSegments+1 {
 		t.Errorf("%d segments marked", marked)
 	}
 	d.loads = 0

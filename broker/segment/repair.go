@@ -259,7 +259,7 @@ func checkFile(log Log, file DamagedFile, done func(file DamagedFile, before api
 		}
 		w := &walk{
 			f: log.Files, group: log.Group, name: file.Name(log.Folder), at: place{int64(fr.bytes()), fr.Index + 1, fr.Base}, end: file.Length, term: fr.Term,
-			load:  maxLoadBytes,
+			load:  log.Limits.OrDefault().MaxLoadBytes,
 			visit: func(place, []byte, []Frame) bool { return true },
 		}
 		w.done = func(err error) {

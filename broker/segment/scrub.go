@@ -60,7 +60,7 @@ func (s *Store) scrubNext() {
 	}
 	w := &walk{
 		f: s.f, group: s.group, name: g.name, at: s.scrub.at, end: g.length, term: s.scrub.term,
-		load: int(min(s.scrub.left, maxLoadBytes)),
+		load: int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))),
 	}
 	w.visit = func(place, []byte, []Frame) bool { return false }
 	w.done = func(err error) {

@@ -13,18 +13,14 @@ func (s *Store) seek(g *segment, to target, done func(place)) {
 		done(at)
 		return
 	}
-	s.skipFrames(g, g.edge, minLoadBytes, to, done)
+	s.skipFrames(g, g.edge, s.limits.MinLoadBytes, to, done)
 }
-
-// minSkippedBytes is the size of a frame from which one read for each header is cheaper than
-// reading everything.
-const minSkippedBytes = 32 << 10
 
 // skipFrames loads the given number of bytes at a place, and skips the frames whose headers are in
 // them. The search continues with further loads, up to the frame that holds the target.
-func (s *Store) skipFrames(g *segment, at place, load int64, to target, done func(place)) {
+func (s *Store) skipFrames(g *segment, at place, load int, to target, done func(place)) {
 	start := at.position
-	s.f.Load(g.name, start, int(min(load, g.length-start)), func(data []byte, err error) {
+	s.f.Load(g.name, start, int(min(int64(load), g.length-start)), func(data []byte, err error) {
 		if err != nil || len(data) < headerBytes {
 			done(at)
 			return
@@ -41,10 +37,10 @@ func (s *Store) skipFrames(g *segment, at place, load int64, to target, done fun
 			at = next
 		}
 		// The next frames are probably about as large as the last one.
-		if h.bytes() >= minSkippedBytes {
+		if h.bytes() >= s.limits.SkippedBytes {
 			s.skipFrames(g, at, headerBytes, to, done)
 		} else {
-			s.skipFrames(g, at, min(4*max(load, minLoadBytes), maxLoadBytes), to, done)
+			s.skipFrames(g, at, min(4*max(load, s.limits.MinLoadBytes), s.limits.MaxLoadBytes), to, done)
 		}
 	})
 }

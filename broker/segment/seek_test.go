@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // unindexed returns a log with one record in each frame. The log's cache and index are empty.
@@ -30,7 +31,8 @@ func TestSeekSkipsTheDataOfLargeFrames(t *testing.T) {
 }
 
 func TestSeekFindsEveryOffset(t *testing.T) {
-	sizes := []int{1, minLoadBytes - 2*headerBytes - 20, 7, minSkippedBytes, 300, 300, 3 * minLoadBytes}
+	l := limits.DefaultNode()
+	sizes := []int{1, l.MinLoadBytes - 2*headerBytes - 20, 7, l.SkippedBytes, 300, 300, 3 * l.MinLoadBytes}
 	d := newDisk(1)
 	s := unindexed(d, 5*len(sizes), func(n int) int { return sizes[n%len(sizes)] })
 	for offset := range s.Next() {

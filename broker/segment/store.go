@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // Errors of a store. Any other error comes from the disk, and is wrapped.
@@ -24,10 +25,6 @@ var (
 // not full until its entries take stateFactor times the size of that snapshot, so the snapshot is
 // at most a fifth of a full file.
 const stateFactor = 4
-
-// largeDataBytes is the size from which an entry's header and data are appended separately, to
-// avoid copying the data. For a smaller entry, the copy costs less than a second write.
-const largeDataBytes = 32 << 10
 
 // Position says up to where a log is synced.
 type Position struct {
@@ -50,6 +47,8 @@ type Log struct {
 	Group  api.GroupID
 	// Cache is shared by the logs of a node. It may be nil.
 	Cache *Cache
+	// Limits may be nil for the defaults.
+	Limits *limits.Node
 }
 
 // Store is the log of one raft group. Do not call its methods concurrently. Disk operations are
@@ -58,6 +57,7 @@ type Store struct {
 	f      *files.Files
 	folder string
 	group  api.GroupID
+	limits *limits.Node
 	// segments has all segments in order, at least one. The last one is the active segment.
 	segments []*segment
 	// terms lists the index at which each raft term begins, in order. The first element always has
@@ -72,7 +72,7 @@ type Store struct {
 	// file ends with the last of them.
 	ahead []Extent
 	// indexed lists the inactive segments that may have a sparse offset index in memory, in the
-	// order of their last use. There are at most maxIndexed.
+	// order of their last use. There are at most Limits.IndexedSegments.
 	indexed []*segment
 	// used is true if the log was read or appended to since the last call of DropCaches.
 	used bool
@@ -103,7 +103,8 @@ func Create(log Log, first State) *Store {
 }
 
 func newStore(log Log) *Store {
-	return &Store{f: log.Files, folder: log.Folder, group: log.Group, tail: log.Cache.newTail()}
+	l := log.Limits.OrDefault()
+	return &Store{f: log.Files, folder: log.Folder, group: log.Group, limits: l, tail: log.Cache.newTail(l)}
 }
 
 // Append writes the next entry, whose data must not change afterwards. If the disk fails, the next
@@ -116,7 +117,7 @@ func (s *Store) Append(fr Frame) {
 	switch name := s.active().name; {
 	case len(s.ahead) > 0:
 		s.appendBeforeEnd(&fr)
-	case len(fr.Data) < largeDataBytes:
+	case len(fr.Data) < s.limits.LargeDataBytes:
 		s.f.Append(name, s.tail.encode(s.group, &fr))
 	default:
 		s.f.Append(name, appendHeader(s.group, make([]byte, 0, headerBytes), &fr, fr.Sum()))
@@ -177,7 +178,7 @@ func (s *Store) Term(i api.Index) (api.Term, bool) {
 	return s.termStartAt(i).term, true
 }
 
-func (s *Store) log() Log { return Log{s.f, s.folder, s.group, s.tail.cache} }
+func (s *Store) log() Log { return Log{s.f, s.folder, s.group, s.tail.cache, s.limits} }
 
 func (s *Store) active() *segment { return s.segments[len(s.segments)-1] }
 
@@ -186,7 +187,7 @@ func (s *Store) lastTerm() api.Term { return s.terms[len(s.terms)-1].term }
 // beginSegment creates a segment's file, and writes fr, the state snapshot, as its first frame.
 func (s *Store) beginSegment(fr Frame) {
 	b := appendFrame(s.group, make([]byte, 0, fr.bytes()), &fr)
-	g := newSegment(s.folder, &fr, int64(len(b)))
+	g := s.newSegment(&fr, int64(len(b)))
 	s.f.Create(g.name, 0)
 	s.f.Append(g.name, b)
 	s.nameChanges++

@@ -354,17 +354,17 @@ func TestEntryThatDoesNotFollowPanics(t *testing.T) {
 	}
 }
 
-// The sparse index of even a very large segment has at most maxPoints entries. Every offset can
+// The sparse index of even a very large segment has at most Limits.Points entries. Every offset can
 // still be read.
 func TestIndexPointsAreBounded(t *testing.T) {
 	d := newDisk(1)
 	s := Create(d.log(), firstState)
-	data := make([]byte, minPointSpacing)
-	for range 3*maxPoints + 17 {
+	data := make([]byte, s.limits.PointSpacingBytes)
+	for range 3*s.limits.Points + 17 {
 		s.Append(Frame{Kind: KindRecords, Index: s.Last() + 1, Term: 1, Base: s.Next(), Count: 3, Data: data})
 	}
 	g := s.active()
-	if len(g.points) > maxPoints || len(g.points) < maxPoints/2 {
+	if len(g.points) > s.limits.Points || len(g.points) < s.limits.Points/2 {
 		t.Errorf("%d places are remembered", len(g.points))
 	}
 	s.tail.empty()

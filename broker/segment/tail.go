@@ -4,28 +4,26 @@ import (
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 const (
-	// tailBytes limits the memory for the newest frames. Followers and consumers that keep up read
-	// these frames without the disk.
-	tailBytes = 1 << 20
 	// tailFrameBytes is the memory that a frame takes in addition to its bytes.
 	tailFrameBytes = 64
 	// Frames are encoded into chunks of memory. The first chunk is small, because most raft groups
-	// are idle. Each further chunk is twice as large, up to maxChunkBytes.
+	// are idle. Each further chunk is twice as large, up to Limits.ChunkBytes.
 	minChunkBytes = 512
-	maxChunkBytes = 64 << 10
 )
 
 // tail caches a log's newest frames (entries) in order. They are not copied: they share the buffers
 // from which they were written to the disk.
 type tail struct {
-	cache *Cache
+	cache  *Cache
+	limits *limits.Node
 	// listed is set while the tail is in the cache's eviction queue, cache.turns.
 	listed bool
 	frames []Frame
-	// size is the memory that the frames take, at most tailBytes.
+	// size is the memory that the frames take, at most Limits.TailBytes.
 	size int
 	// chunk is the memory into which the next frame is encoded. It also holds earlier frames, so
 	// its used bytes must never change.
@@ -37,7 +35,7 @@ type tail struct {
 func (t *tail) encode(group api.GroupID, fr *Frame) []byte {
 	n := fr.bytes()
 	if cap(t.chunk)-len(t.chunk) < n {
-		size := min(max(2*cap(t.chunk), minChunkBytes), maxChunkBytes)
+		size := min(max(2*cap(t.chunk), minChunkBytes), t.limits.ChunkBytes)
 		t.chunk = make([]byte, 0, max(size, n))
 	}
 	start := len(t.chunk)
@@ -50,13 +48,13 @@ func (t *tail) encode(group api.GroupID, fr *Frame) []byte {
 }
 
 // add adds a frame, whose data must not change later. It drops the oldest frames while the size is
-// above tailBytes.
+// above Limits.TailBytes.
 func (t *tail) add(fr Frame) {
 	before := t.size
 	t.frames = append(t.frames, fr)
 	t.size += cost(&fr)
 	n := 0
-	for ; t.size > tailBytes; n++ {
+	for ; t.size > t.limits.TailBytes; n++ {
 		t.size -= cost(&t.frames[n])
 		t.frames[n] = Frame{} // so that the slice's array does not keep the data
 	}

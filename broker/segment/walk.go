@@ -7,12 +7,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/files"
 )
 
-const (
-	// Bounds on the size of one disk read. A frame longer than maxLoadBytes is still read whole.
-	minLoadBytes = 64 << 10
-	maxLoadBytes = 1 << 20
-)
-
 // walk reads the entries of one file in order, and checks that each follows the previous one.
 type walk struct {
 	f     *files.Files

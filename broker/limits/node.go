@@ -1,0 +1,146 @@
+package limits
+
+import "github.com/reprise-mq/reprise/broker/env"
+
+// Node has the limits of a node.
+type Node struct {
+	// Proposals and Reads limit the proposals and the linearizable reads that wait in one raft group.
+	Proposals, Reads int
+	// HeldReads limits the reads of learners that a new leader holds back. A learner whose request is
+	// dropped lets its reads time out.
+	HeldReads int
+	// MessageBytes limits the entries of one raft message. A larger entry is sent alone.
+	MessageBytes int
+	// InflightMessages and InflightBytes limit the appends on their way to one follower.
+	InflightMessages, InflightBytes int
+	// UncommittedBytes is the size of the uncommitted entries from which a leader refuses proposals.
+	UncommittedBytes int
+	// ApplyBytes limits the entries that raft hands out to be applied at a time.
+	ApplyBytes int
+	// EntriesAhead limits how far beyond the last applied entry an entry is written directly, because
+	// finding its place takes a pass over the entries before it.
+	EntriesAhead int
+	// CopyFailures is the number of refused or lost requests after which a follower interrupts its copy
+	// of a log. It continues when a leader offers a new snapshot.
+	CopyFailures int
+	// PeerBatchBytes is the size from which the messages for another node are sent at once. So a batch
+	// stays far smaller than what a link can carry.
+	PeerBatchBytes int
+	// Routes limits the replica-to-node mappings that a raft group learns from incoming messages. The
+	// oldest is dropped first.
+	Routes int
+
+	// Creations and Removals limit the replicas that are created and removed in a tick. A topic may have
+	// thousands, and the requests and elections of other groups must not wait for them.
+	Creations, Removals int
+	// Opening limits how many replicas are opened at the same time. Each of them needs memory for a part
+	// of its newest segment.
+	Opening int
+	// Tombstones limits how many deleted raft groups the journal remembers. Above the limit, the meta
+	// group makes a checkpoint, after which the journal can forget them.
+	Tombstones int
+	// RollTicks is the least time between two rolls that a leader proposes for a partition.
+	RollTicks int
+
+	// The journal writes updates that no caller waits for after IdleFlushes calls of Flush, or when they
+	// have IdleBytes.
+	IdleFlushes, IdleBytes int
+	// KeptBufferBytes is the largest buffer for sealed batches that a quiet journal keeps.
+	KeptBufferBytes int
+	// Holders limits the groups with extents in one journal batch. Each of them costs a sync, and many
+	// syncs take longer than writing the data twice.
+	Holders int
+	// RecoveryBytes limits one read of the journal, so that the piece stays in the CPU's cache.
+	RecoveryBytes int
+
+	// TailBytes limits the memory for a log's newest frames. Followers and consumers that keep up read
+	// these frames without the disk.
+	TailBytes int
+	// ChunkBytes limits the chunks of memory into which frames are encoded.
+	ChunkBytes int
+	// LargeDataBytes is the size from which an entry's header and data are appended to a segment
+	// separately, to avoid copying the data. For a smaller entry, the copy costs less than a second write.
+	LargeDataBytes int
+	// Each segment has a sparse index in memory. Its points are at first PointSpacingBytes apart. When
+	// there are Points of them, every other one is dropped, and the spacing doubles.
+	PointSpacingBytes, Points int
+	// IndexedSegments is how many old segments of a log may keep their sparse index.
+	IndexedSegments int
+	// CacheTicks is the interval between checks for an idle log. If the log was not used for a whole
+	// interval, its caches are dropped.
+	CacheTicks int
+	// MinLoadBytes and MaxLoadBytes bound one read of a segment. A longer frame is still read whole.
+	MinLoadBytes, MaxLoadBytes int
+	// SkippedBytes is the size of a frame from which one read for each header is cheaper than reading
+	// everything.
+	SkippedBytes int
+
+	// FetchBytes and FetchWait limit what a fetch may ask for.
+	FetchBytes int
+	FetchWait  env.Time
+	// WaitingFetches limits the fetches of one partition that wait for records.
+	WaitingFetches int
+	// ReadingBytes is the least memory that a fetch reserves, because a batch is read whole.
+	ReadingBytes int
+	// QueuedFetches limits the fetches that wait for such memory.
+	QueuedFetches int
+	// Seeks limits the searches by timestamp that run at once. Each reads SeekBytes at a time.
+	Seeks, SeekBytes int
+}
+
+// DefaultNode returns the limits of real nodes.
+func DefaultNode() *Node {
+	return &Node{
+		Proposals:        16384,
+		Reads:            16384,
+		HeldReads:        1024,
+		MessageBytes:     1 << 20,
+		InflightMessages: 256,
+		InflightBytes:    16 << 20,
+		UncommittedBytes: 64 << 20,
+		ApplyBytes:       4 << 20,
+		EntriesAhead:     256,
+		CopyFailures:     8,
+		PeerBatchBytes:   4 << 20,
+		Routes:           16,
+
+		Creations:  64,
+		Removals:   32,
+		Opening:    8,
+		Tombstones: 64,
+		RollTicks:  100,
+
+		IdleFlushes:     16,
+		IdleBytes:       256 << 10,
+		KeptBufferBytes: 8 << 20,
+		Holders:         4,
+		RecoveryBytes:   1 << 20,
+
+		TailBytes:         1 << 20,
+		ChunkBytes:        64 << 10,
+		LargeDataBytes:    32 << 10,
+		PointSpacingBytes: 4 << 10,
+		Points:            4096,
+		IndexedSegments:   8,
+		CacheTicks:        600,
+		MinLoadBytes:      64 << 10,
+		MaxLoadBytes:      1 << 20,
+		SkippedBytes:      32 << 10,
+
+		FetchBytes:     8 << 20,
+		FetchWait:      30 * env.Second,
+		WaitingFetches: 16384,
+		ReadingBytes:   1 << 20,
+		QueuedFetches:  16384,
+		Seeks:          64,
+		SeekBytes:      1 << 20,
+	}
+}
+
+// OrDefault returns n, or the default limits if n is nil.
+func (n *Node) OrDefault() *Node {
+	if n == nil {
+		return DefaultNode()
+	}
+	return n
+}
