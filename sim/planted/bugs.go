@@ -3,6 +3,12 @@ package planted
 import (
 	"embed"
 	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -11,24 +17,87 @@ import (
 var lists embed.FS
 
 // Bugs reads the planted bugs from all lists. The first lines of bugs/core.txt describe the format.
-func Bugs() ([]Bug, error) {
-	files, err := lists.ReadDir("bugs")
+func Bugs() ([]Bug, error) { return readFolder(lists, "bugs") }
+
+// Read reads bugs from a list in the same format, or from all lists (*.txt) in a folder.
+func Read(name string) ([]Bug, error) {
+	info, err := os.Stat(name)
 	if err != nil {
 		return nil, err
 	}
+	if info.IsDir() {
+		return readFolder(os.DirFS(name), ".")
+	}
+	return readLists(os.DirFS(filepath.Dir(name)), filepath.Base(name))
+}
+
+func readFolder(files fs.FS, folder string) ([]Bug, error) {
+	names, err := fs.Glob(files, path.Join(folder, "*.txt"))
+	if err != nil {
+		return nil, err
+	}
+	return readLists(files, names...)
+}
+
+func readLists(files fs.FS, names ...string) ([]Bug, error) {
 	var all []Bug
-	for _, f := range files {
-		text, err := lists.ReadFile("bugs/" + f.Name())
+	for _, name := range names {
+		bugs, err := readList(files, name)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		bugs, err := parse(string(text))
-		if err != nil {
-			return nil, fmt.Errorf("%s, %w", f.Name(), err)
+		for _, b := range bugs {
+			if slices.ContainsFunc(all, func(other Bug) bool { return other.Name == b.Name }) {
+				return nil, fmt.Errorf("%s: there are two bugs of the name %s", name, b.Name)
+			}
+			if len(b.Edits) == 0 {
+				return nil, fmt.Errorf("%s: %s has no edit", name, b.Name)
+			}
+			all = append(all, b)
 		}
-		all = append(all, bugs...)
 	}
 	return all, nil
+}
+
+// maxListBytes limits the size of one list.
+const maxListBytes = 4 << 20
+
+func readList(files fs.FS, name string) ([]Bug, error) {
+	f, err := files.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxListBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxListBytes {
+		return nil, fmt.Errorf("a list has at most %d MiB", maxListBytes>>20)
+	}
+	return parse(strings.ReplaceAll(string(text), "\r\n", "\n"))
+}
+
+// String returns the bug as an entry of a list.
+func (b *Bug) String() string {
+	lines := []string{"== " + b.Name}
+	if b.Class != 0 {
+		lines = append(lines, fmt.Sprint("class ", b.Class))
+	}
+	if b.Loses {
+		lines = append(lines, "loses")
+	}
+	if b.Plans != nil {
+		lines = append(lines, strings.TrimPrefix(strings.Join(b.Plans, " "), "--"))
+	}
+	if b.Verdicts != nil {
+		lines = append(lines, "verdicts "+strings.Join(b.Verdicts, " "))
+	}
+	lines = append(lines, "why "+b.Why)
+	for _, e := range b.Edits {
+		lines = append(lines, "-- "+e.File, "<<<", e.Old, "===", e.New, ">>>")
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 func parse(text string) ([]Bug, error) {
@@ -56,10 +125,13 @@ func (r *reader) readLine() error {
 	case word == "" || strings.HasPrefix(word, "#"):
 		return nil
 	case word == "==":
-		r.bugs = append(r.bugs, Bug{Name: rest})
+		if rest == "" || strings.ContainsAny(rest, "/\x00") {
+			return fmt.Errorf("%q is no name for a bug", rest)
+		}
+		r.bugs, r.file = append(r.bugs, Bug{Name: rest}), ""
 		return nil
 	case len(r.bugs) == 0:
-		return fmt.Errorf("%q stands before the first bug", word)
+		return fmt.Errorf("%.40q stands before the first bug", word)
 	}
 	b := &r.bugs[len(r.bugs)-1]
 	var err error
@@ -82,13 +154,16 @@ func (r *reader) readLine() error {
 	case "<<<":
 		err = r.readEdit(b)
 	default:
-		err = fmt.Errorf("unknown word %q", word)
+		err = fmt.Errorf("unknown word %.40q", word)
 	}
 	return err
 }
 
 // readEdit reads the code to be replaced and its replacement, and adds them to b.Edits.
 func (r *reader) readEdit(b *Bug) error {
+	if !fs.ValidPath(r.file) || path.Ext(r.file) != ".go" {
+		return fmt.Errorf("an edit needs a line \"-- FILE\" before it, with the path of a Go file from the project's root, not %q", r.file)
+	}
 	before, err := r.readUntil("===")
 	if err != nil {
 		return err

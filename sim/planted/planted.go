@@ -28,6 +28,7 @@ type Bug struct {
 	// makes its own plan.
 	Plans []string
 	// Verdicts are the names of the verdicts that show the bug. A run must fail with one of them.
+	// If there are none, any failure counts.
 	Verdicts []string
 	// Why says in a sentence why the edit is a bug.
 	Why   string
@@ -42,29 +43,46 @@ type Edit struct {
 	Old, New string
 }
 
-// Overlay writes the edited files of a bug into a folder. It also writes the list of these files
-// that go build -overlay needs, and returns the name of the list. root is the root folder of the
-// project.
-func (b *Bug) Overlay(root, folder string) (string, error) {
-	texts := make(map[string]string)
+// Texts maps the paths of source files, from the root of the project, to their new contents.
+type Texts map[string]string
+
+// Apply returns the files that the bug edits, as they are with the bug. root is the root folder of
+// the project.
+func (b *Bug) Apply(root string) (Texts, error) {
+	texts := make(Texts)
 	for _, e := range b.Edits {
 		text, ok := texts[e.File]
 		if !ok {
 			data, err := os.ReadFile(filepath.Join(root, e.File))
 			if err != nil {
-				return "", fmt.Errorf("plant %s: %w", b.Name, err)
+				return nil, fmt.Errorf("plant %s: %w", b.Name, err)
 			}
 			text = string(data)
 		}
 		if n := strings.Count(text, e.Old); n != 1 {
-			return "", fmt.Errorf("plant %s: the text to replace stands in %s %d times, not once:\n%s", b.Name, e.File, n, e.Old)
+			return nil, fmt.Errorf("plant %s: the text to replace stands in %s %d times, not once:\n%s", b.Name, e.File, n, e.Old)
 		}
 		texts[e.File] = strings.Replace(text, e.Old, e.New, 1)
 	}
+	return texts, nil
+}
+
+// Overlay is Apply followed by Texts.Overlay.
+func (b *Bug) Overlay(root, folder string) (string, error) {
+	texts, err := b.Apply(root)
+	if err != nil {
+		return "", err
+	}
+	return texts.Overlay(root, folder)
+}
+
+// Overlay writes the texts into a folder. It also writes the list of these files that go build
+// -overlay needs, and returns the name of the list.
+func (t Texts) Overlay(root, folder string) (string, error) {
 	overlay := struct{ Replace map[string]string }{make(map[string]string)}
-	for _, file := range slices.Sorted(maps.Keys(texts)) {
+	for _, file := range slices.Sorted(maps.Keys(t)) {
 		edited := filepath.Join(folder, strings.ReplaceAll(file, "/", "_"))
-		if err := os.WriteFile(edited, []byte(texts[file]), 0o644); err != nil {
+		if err := os.WriteFile(edited, []byte(t[file]), 0o644); err != nil {
 			return "", err
 		}
 		overlay.Replace[filepath.Join(root, file)] = edited

@@ -1,6 +1,9 @@
 package planted
 
 import (
+	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -24,14 +27,12 @@ func TestEditsApply(t *testing.T) {
 	if len(all) < 16 {
 		t.Errorf("%d bugs, and at least 16 are wanted", len(all))
 	}
-	names := make(map[string]bool)
 	for i := range all {
 		b := &all[i]
-		if names[b.Name] || b.Class < 1 || b.Why == "" || len(b.Verdicts) == 0 || len(b.Edits) == 0 {
-			t.Errorf("%s is there before, or lacks its class, reason, verdicts or edits", b.Name)
+		if b.Class < 1 || b.Why == "" || len(b.Verdicts) == 0 {
+			t.Errorf("%s lacks its class, reason or verdicts", b.Name)
 		}
-		names[b.Name] = true
-		if _, err := b.Overlay(root, t.TempDir()); err != nil {
+		if _, err := b.Apply(root); err != nil {
 			t.Error(err)
 		}
 		for _, e := range b.Edits {
@@ -46,7 +47,7 @@ func TestEditsApply(t *testing.T) {
 func TestEditMustFit(t *testing.T) {
 	for _, old := range []string{"no such text\n", "return\n"} {
 		b := Bug{Name: "b", Edits: []Edit{{File: "broker/node.go", Old: old}}}
-		if _, err := b.Overlay(root, t.TempDir()); err == nil {
+		if _, err := b.Apply(root); err == nil {
 			t.Errorf("%q is replaced", old)
 		}
 	}
@@ -72,9 +73,37 @@ func TestListIsRead(t *testing.T) {
 	for _, bad := range []string{
 		strings.Replace(good, "workload group\n", "workload group\nscenario leave\n", 1),
 		"class 3\n", strings.TrimSuffix(good, ">>>\n"), good + "nonsense\n", strings.Replace(good, "class 3", "class x", 1),
+		strings.Replace(good, "-- f.go\n", "", 1), strings.Replace(good, "f.go", "../f.go", 1), "==\n",
 	} {
 		if _, err := parse(bad); err == nil {
 			t.Errorf("read without an error:\n%s", bad)
+		}
+	}
+}
+
+// A list of one's own is read from a file or a folder, and String writes what is read.
+func TestOwnList(t *testing.T) {
+	var text strings.Builder
+	for _, b := range bugs(t) {
+		text.WriteString(b.String())
+	}
+	folder := t.TempDir()
+	write := func(name, text string) string {
+		name = filepath.Join(folder, name)
+		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	for _, name := range []string{write("mine.txt", text.String()), folder} {
+		if read, err := Read(name); err != nil || !reflect.DeepEqual(read, bugs(t)) {
+			t.Errorf("%s: other bugs are read than were written: %v", name, err)
+		}
+	}
+	write("again.txt", text.String())
+	for _, name := range []string{folder, write("idle", "== a\n"), write("huge", strings.Repeat("\n", maxListBytes+1)), "missing"} {
+		if _, err := Read(name); err == nil {
+			t.Errorf("%s is read without an error", name)
 		}
 	}
 }

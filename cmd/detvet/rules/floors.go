@@ -88,9 +88,8 @@ var plan = map[string]int{
 	"broker/client/clientprom": 9,
 	"broker/embed":             9,
 
-	"sim/cluster":           9,
-	"sim/ownership":         9,
-	"sim/planted/killsheet": 9,
+	"sim/cluster":   9,
+	"sim/ownership": 9,
 
 	"sim/adversary":   10,
 	"sim/clients":     10,
@@ -104,6 +103,12 @@ var plan = map[string]int{
 
 	"sim/page":  14,
 	"sim/saved": 14,
+
+	"sim/planted/internal/lab":    9,
+	"sim/planted/internal/source": 9,
+	"sim/planted/coverage":        15,
+	"sim/planted/killsheet":       15,
+	"sim/planted/mutants":         15,
 
 	"cmd/bare":          8,
 	"cmd/bench/machine": 8,
@@ -126,8 +131,8 @@ var only = map[string][]string{
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
 	"go.yaml.in/yaml/v3":                  {"cmd/cli"},
 	"github.com/anishathalye/porcupine":   {"checker"},
-	"github.com/spf13/cobra":              {"cmd"},
-	"github.com/spf13/pflag":              {"cmd", "sim/planted/killsheet"},
+	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
+	"github.com/spf13/pflag":              {"cmd"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/bench/machine"},

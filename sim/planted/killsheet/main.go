@@ -1,160 +1,167 @@
-// Command killsheet builds the simulator with each bug of package planted, one at a time. For each
-// bug it prints the first seed that finds it, and the verdict.
+// Command killsheet plants each bug of package planted, or of a list of one's own, in the
+// simulator. For each bug it prints the first seed that finds it, the CPU time, and the verdict.
 //
 // It exits 0 if every bug makes a run fail with one of the verdicts that the bug lists. A bug that
 // loses data must also be found by the clients' history alone. It exits 1 if a bug is not found,
-// and 2 for invalid arguments.
+// and 2 for invalid arguments or an invalid list.
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"os/signal"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
-	"syscall"
+	"io"
+	"math"
 	"time"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim/planted"
+	"github.com/reprise-mq/reprise/sim/planted/internal/lab"
 )
 
-const (
-	exitFailed = 1
-	exitUsage  = 2
-)
+func main() { cli.Main(newCommand()) }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	s := &sheet{out: os.Stdout}
-	only := pflag.String("only", "", "plant only the bugs whose name matches this `regexp`")
-	seeds := pflag.String("seeds", "1..300", "look for each bug in the seeds `A..B`, both included")
-	pflag.IntVar(&s.jobs, "jobs", 1, "how many seeds to run at the same time")
-	pflag.DurationVar(&s.budget, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
-	pflag.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
-	cli.Interpret(pflag.CommandLine)
-	pflag.Parse()
-	names, err := regexp.Compile(*only)
-	_, scanned := fmt.Sscanf(*seeds, "%d..%d", &s.first, &s.last)
-	if err = errors.Join(err, scanned); err != nil || s.last < s.first || s.jobs < 1 || pflag.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "killsheet: --only takes a regular expression, --seeds A..B with A not above B, --jobs at least 1:", err)
-		os.Exit(exitUsage)
+func newCommand() *cobra.Command {
+	var (
+		s      sheet
+		c      choice
+		seeds  string
+		budget uint32
+	)
+	cmd := &cobra.Command{
+		Use: "killsheet", Args: cli.NoArguments,
+		Short: "Plants bugs in the broker, and prints which seed finds each",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := fmt.Sscanf(seeds+"\n", "%d..%d\n", &s.search.First, &s.search.Last)
+			if err != nil || s.search.Last < s.search.First || s.search.Last == math.MaxUint64 {
+				return cli.Usagef("--seeds %s: give A..B, with A not above B", seeds)
+			}
+			if s.jobs < 1 {
+				return cli.Usagef("--jobs %d: give at least 1", s.jobs)
+			}
+			s.out, s.search.Budget = cmd.OutOrStdout(), time.Duration(budget)*time.Second
+			return s.run(cmd.Context(), c)
+		},
 	}
-	if err := s.print(ctx, names); err != nil {
-		fmt.Fprintln(os.Stderr, "killsheet:", err)
-		os.Exit(exitFailed)
-	}
+	flags := cmd.Flags()
+	flags.StringVar(&c.list, "list", "", "take the bugs from this `file`, or from the *.txt of this folder, instead of sim/planted/bugs")
+	flags.StringVar(&c.only, "only", "", "plant only the bugs whose name matches this `regexp`")
+	flags.StringVar(&c.since, "since", "", "plant only the bugs in source files that have changed since this `commit`")
+	flags.StringVar(&seeds, "seeds", "1..300", "look for each bug in the seeds `A..B`, both included")
+	flags.Uint32Var(&budget, "budget", 0, "begin no further seed for a bug after so many CPU `seconds`; 0 for no limit")
+	flags.IntVar(&s.jobs, "jobs", 1, "how many bugs to look for at the same time")
+	flags.DurationVar(&s.shrink, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
+	flags.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
+	return cmd
 }
 
-// sheet is the printed table, with one line for each bug.
+// sheet is the printed table.
 type sheet struct {
-	out         *os.File
-	first, last uint64
-	jobs        int
-	budget      time.Duration
-	keep        string
-	root        string
-	// hunts are the successful seed searches, one per bug. The summary prints their median number
-	// of seeds.
-	hunts []*hunt
-	// reduced has the size of each shrunk plan. The summary prints the median.
-	reduced []*reduction
+	out    io.Writer
+	search lab.Search
+	jobs   int
+	shrink time.Duration
+	keep   string
+	lab    *lab.Lab
+	// found has the rows of the bugs that were found as they must be, missed the names of the others.
+	found  []*row
+	missed []string
 }
 
-var errNotFound = errors.New("not every bug was found as it must be")
+// row is what became of one bug.
+type row struct {
+	built time.Duration
+	// all is the search with all judges. box is the one with the clients' history alone, nil unless
+	// the bug loses data.
+	all, box *lab.Hunt
+	small    *reduction // nil unless the plan was shrunk
+	err      error
+}
 
-// print tests each planted bug whose name matches, and prints a table row for it, then a summary.
-func (s *sheet) print(ctx context.Context, names *regexp.Regexp) error {
-	bugs, err := planted.Bugs()
+// rowFormat has the columns bug, class, build, judge, and those of a lab.Hunt.
+const rowFormat = "%-38s %5v %7s  %-5s %v\n"
+
+// run prints a row for each chosen bug as soon as it has one, and then a summary.
+func (s *sheet) run(ctx context.Context, c choice) (err error) {
+	root, err := lab.Root(ctx)
 	if err != nil {
 		return err
 	}
-	where, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	bugs, err := c.bugs(ctx, root)
 	if err != nil {
-		return fmt.Errorf("go list -m: %w; run it inside the checkout", err)
+		return cli.Exit(cli.Usage, err)
 	}
-	s.root = strings.TrimSpace(string(where))
-	if !slices.ContainsFunc(bugs, func(b planted.Bug) bool { return names.MatchString(b.Name) }) {
-		return fmt.Errorf("--only %q: no planted bug has such a name; sim/planted/bugs lists them", names)
+	if s.lab, err = lab.Open(ctx, root, bugs); err != nil {
+		return err
 	}
-	fmt.Fprintf(s.out, "%-34s %5s  %-5s %5s %6s %8s  %s\n", "bug", "class", "judge", "seed", "seeds", "CPU s", "verdict")
-	found, looked := 0, 0
-	for i := range bugs {
-		if !names.MatchString(bugs[i].Name) {
-			continue
-		}
-		looked++
-		ok, err := s.plant(ctx, &bugs[i])
-		if err != nil {
-			return fmt.Errorf("%s: %w", bugs[i].Name, err)
-		}
-		if ok {
-			found++
-		}
+	defer func() { err = errors.Join(err, s.lab.Close()) }()
+	fmt.Fprintf(s.out, rowFormat, "bug", "class", "build s", "judge", lab.Columns)
+	err = lab.Each(ctx, bugs, s.jobs, func(b *planted.Bug) *row {
+		r := &row{}
+		r.err = s.lab.With(ctx, b, func(sim *lab.Simulator) error { return s.hunt(ctx, sim, b, r) })
+		return r
+	}, s.print)
+	if err != nil {
+		return err
 	}
-	fmt.Fprintf(s.out, "%d of %d bugs found in seeds %d to %d; median seeds to the find: %d\n",
-		found, looked, s.first, s.last, middle(s.hunts, func(h *hunt) int64 { return int64(h.seeds) }))
-	if s.budget > 0 {
-		fmt.Fprintln(s.out, medians(s.reduced))
-	}
-	if found < looked {
-		return errNotFound
-	}
-	return nil
+	return s.summarize()
 }
 
-// plant builds the simulator with a bug and searches for a seed that finds it.
-func (s *sheet) plant(ctx context.Context, b *planted.Bug) (found bool, err error) {
-	folder, err := os.MkdirTemp("", "planted-")
-	if err != nil {
-		return false, err
+// hunt fills the row of a bug.
+func (s *sheet) hunt(ctx context.Context, sim *lab.Simulator, b *planted.Bug, r *row) (err error) {
+	r.built = sim.Built
+	if r.all, err = s.lab.Hunt(ctx, sim, b, s.search); err != nil {
+		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	overlay, err := b.Overlay(s.root, folder)
-	if err != nil {
-		return false, err
-	}
-	simulator := filepath.Join(folder, "reprise-sim")
-	build := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", simulator, "./cmd/reprise-sim")
-	build.Dir = s.root
-	if text, err := build.CombinedOutput(); err != nil {
-		return false, fmt.Errorf("go build: %w\n%s", err, text)
-	}
-	h := &hunt{simulator: simulator, jobs: s.jobs, plans: b.Plans, verdicts: b.Verdicts}
-	if err := h.run(ctx, s.first, s.last); err != nil {
-		return false, err
-	}
-	fmt.Fprintf(s.out, "%-34s %5d  %-5s %s\n", b.Name, b.Class, "all", h)
-	if h.found() {
-		s.hunts = append(s.hunts, h)
-	}
-	if h.found() && s.budget > 0 {
-		file := ""
-		if s.keep != "" {
-			file = filepath.Join(s.keep, b.Name+".run.gz")
+	if r.all.Found() && s.shrink > 0 {
+		if r.small, err = s.reduce(ctx, sim, b, r.all.Seed); err != nil {
+			return err
 		}
-		small, err := h.reduce(ctx, s.budget, file)
-		if err != nil {
-			return false, err
+	}
+	if b.Loses {
+		search := s.search
+		search.BlackBox, search.Skip = true, r.all.Tried
+		r.box, err = s.lab.Hunt(ctx, sim, b, search)
+	}
+	return err
+}
+
+func (s *sheet) print(b *planted.Bug, r *row) {
+	if r.all != nil {
+		built := "-"
+		if r.built > 0 {
+			built = fmt.Sprintf("%.1f", r.built.Seconds())
 		}
-		s.reduced = append(s.reduced, small)
-		fmt.Fprintf(s.out, "%-34s %5s  %-5s %s\n", "", "", "", small)
+		fmt.Fprintf(s.out, rowFormat, b.Name, b.Class, built, "all", r.all)
 	}
-	if !b.Loses {
-		return h.found(), nil
+	if r.small != nil {
+		fmt.Fprintf(s.out, rowFormat, "", "", "", "", r.small)
 	}
-	c := &hunt{simulator: simulator, jobs: s.jobs, plans: b.Plans, blackBox: true}
-	if err := c.run(ctx, s.first, s.last); err != nil {
-		return false, err
+	if r.box != nil {
+		fmt.Fprintf(s.out, rowFormat, "", "", "", "box", r.box)
 	}
-	fmt.Fprintf(s.out, "%-34s %5s  %-5s %s\n", "", "", "box", c)
-	return h.found() && c.found(), nil
+	if r.err != nil {
+		fmt.Fprintf(s.out, "%s: %v\n", b.Name, r.err)
+	}
+	if r.err == nil && r.all.Found() && (r.box == nil || r.box.Found()) {
+		s.found = append(s.found, r)
+	} else {
+		s.missed = append(s.missed, b.Name)
+	}
+}
+
+func (s *sheet) summarize() error {
+	fmt.Fprintf(s.out, "%d of %d bugs found in seeds %d to %d; medians to the find: %d seeds, %.1f CPU s\n",
+		len(s.found), len(s.found)+len(s.missed), s.search.First, s.search.Last,
+		middle(s.found, func(r *row) int64 { return int64(len(r.all.Tried)) }),
+		time.Duration(middle(s.found, func(r *row) int64 { return int64(r.all.CPU) })).Seconds())
+	if s.shrink > 0 {
+		fmt.Fprintln(s.out, medians(s.found))
+	}
+	if len(s.missed) > 0 {
+		return fmt.Errorf("not found as they must be: %v", s.missed)
+	}
+	return nil
 }

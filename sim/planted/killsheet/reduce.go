@@ -3,11 +3,15 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/reprise-mq/reprise/sim/planted"
+	"github.com/reprise-mq/reprise/sim/planted/internal/lab"
 )
 
 // reduction is what killsheet needs from the output of reprise-sim shrink --json.
@@ -17,20 +21,23 @@ type reduction struct {
 	WallMs     int64 `json:"wall_ms"`
 }
 
-// reduce shrinks the plan of the seed that found a bug. If keep is not "", the run of the small
-// plan is written to that file.
-func (h *hunt) reduce(ctx context.Context, budget time.Duration, keep string) (*reduction, error) {
-	small := filepath.Join(filepath.Dir(h.simulator), "small.plan.json")
-	args := []string{"shrink", "--json", "--seed", fmt.Sprint(h.seed), "--budget", budget.String(), "--out", small}
-	cmd := exec.CommandContext(ctx, h.simulator, append(args, h.plans...)...)
-	text, err := cmd.Output()
+// reduce shrinks the plan of the seed that found a bug. With --keep it saves the small plan's run.
+func (s *sheet) reduce(ctx context.Context, sim *lab.Simulator, b *planted.Bug, seed uint64) (_ *reduction, err error) {
+	folder, err := os.MkdirTemp("", "planted-")
 	if err != nil {
-		return nil, fmt.Errorf("%v: %w", cmd.Args, err)
+		return nil, err
 	}
-	if keep != "" {
-		cmd := exec.CommandContext(ctx, h.simulator, "inspect", small, "--out", keep)
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	small, limit := filepath.Join(folder, "small.plan.json"), s.shrink+time.Minute
+	args := []string{"shrink", "--json", "--seed", fmt.Sprint(seed), "--budget", s.shrink.String(), "--out", small}
+	text, err := sim.Command(ctx, limit, append(args, b.Plans...)...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("reprise-sim %v: %w", args, err)
+	}
+	if s.keep != "" {
+		cmd := sim.Command(ctx, limit, "inspect", small, "--out", filepath.Join(s.keep, b.Name+".run.gz"))
 		if text, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%v: %w\n%s", cmd.Args, err, text)
+			return nil, fmt.Errorf("reprise-sim inspect: %w\n%s", err, text)
 		}
 	}
 	r := &reduction{}
@@ -44,15 +51,15 @@ func (r *reduction) String() string {
 
 // medians formats the median size of the shrunk plans and the median time to shrink them. The
 // "events" in its output are faults plus operations.
-func medians(all []*reduction) string {
-	events := middle(all, func(r *reduction) int64 { return int64(r.Faults + r.Operations) })
-	faults := middle(all, func(r *reduction) int64 { return int64(r.Faults) })
-	millis := middle(all, func(r *reduction) int64 { return r.WallMs })
+func medians(all []*row) string {
+	events := middle(all, func(r *row) int64 { return int64(r.small.Faults + r.small.Operations) })
+	faults := middle(all, func(r *row) int64 { return int64(r.small.Faults) })
+	millis := middle(all, func(r *row) int64 { return r.small.WallMs })
 	return fmt.Sprintf("%d plans shrunk; medians: %d events, %d of them faults, %.1f s", len(all), events, faults, float64(millis)/1000)
 }
 
 // middle returns the median of a measure. If two values are in the middle, it returns the larger.
-func middle[T any](all []T, of func(T) int64) int64 {
+func middle(all []*row, of func(*row) int64) int64 {
 	if len(all) == 0 {
 		return 0
 	}
