@@ -29,7 +29,7 @@ type outbox struct {
 func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 	at, there := slices.BinarySearchFunc(o.batches, to, func(o *outgoingBatch, to api.NodeID) int { return cmp.Compare(o.to, to) })
 	if !there {
-		o.batches = slices.Insert(o.batches, at, &outgoingBatch{to: to})
+		o.batches = slices.Insert(o.batches, at, newOutgoingBatch(to))
 	}
 	out := o.batches[at]
 	if !out.begun {
@@ -53,7 +53,7 @@ func (o *outbox) sendAll() {
 func (o *outbox) send(out *outgoingBatch) {
 	if address, ok := o.directory.addressOf(out.to); ok && o.proven {
 		out.batch.Session = uint64(o.sessions.NumberFor(out.to))
-		o.network.Send(address, &api.Message{Body: &api.Message_Peer{Peer: &out.batch}})
+		o.network.Send(address, &out.message)
 	}
 	b := &out.batch
 	clear(b.Raft)
@@ -79,8 +79,16 @@ func (o *outbox) announceLeader(g *group) {
 type outgoingBatch struct {
 	to    api.NodeID
 	batch api.PeerBatch
+	// message has batch as its body.
+	message api.Message
 	// begun is set once the batch's header is filled in. sendAll sends only such batches.
 	begun bool
 	// bytes is the approximate size of the batch's raft messages.
 	bytes int
+}
+
+func newOutgoingBatch(to api.NodeID) *outgoingBatch {
+	out := &outgoingBatch{to: to}
+	out.message.Body = &api.Message_Peer{Peer: &out.batch}
+	return out
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/reprise-mq/reprise/histories/textfile"
 )
@@ -32,7 +31,7 @@ func putField(b []byte, comma bool, f field, e *Event) []byte {
 	if comma {
 		b = append(b, ',')
 	}
-	b = append(strconv.AppendQuote(b, f.name), ':')
+	b = append(append(append(b, '"'), f.name...), `":`...) // no name needs an escape
 	return f.put(b, e)
 }
 

@@ -91,6 +91,9 @@ func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 				return
 			}
 		}
+		if len(batch.GetHeartbeats())+len(batch.GetHeartbeatAnswers()) == 0 {
+			return
+		}
 		m := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum()}
 		for list := batch.GetHeartbeats(); len(list) >= api.HeartbeatNumbers; list = list[api.HeartbeatNumbers:] {
 			m.From, m.To, m.Term, m.Commit = &list[1], &list[2], &list[3], &list[4]
@@ -98,7 +101,7 @@ func Messages(batch *api.PeerBatch) iter.Seq2[api.GroupID, *raftpb.Message] {
 				return
 			}
 		}
-		m = &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum()}
+		m.Type, m.Commit = raftpb.MsgHeartbeatResp.Enum(), nil
 		for list := batch.GetHeartbeatAnswers(); len(list) >= api.HeartbeatAnswerNumbers; list = list[api.HeartbeatAnswerNumbers:] {
 			m.From, m.To, m.Term = &list[1], &list[2], &list[3]
 			if !yield(api.GroupID(list[0]), m) {

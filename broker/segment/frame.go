@@ -62,9 +62,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // headerSum returns the checksum of a frame's header. It includes the id of the raft group. So a
 // frame from another group's log is invalid here.
 func headerSum(group api.GroupID, header []byte) uint32 {
-	var id [8]byte
-	binary.LittleEndian.PutUint64(id[:], uint64(group))
-	return crc32.Update(crc32.Checksum(id[:], castagnoli), castagnoli, header)
+	// This is crc32.Checksum of the id's 8 bytes, little-endian. That call would move them to the heap.
+	sum := ^uint32(0)
+	for shift := 0; shift < 64; shift += 8 {
+		sum = castagnoli[byte(sum)^byte(group>>shift)] ^ sum>>8
+	}
+	return crc32.Update(^sum, castagnoli, header)
 }
 
 // DecodeFrame returns the first frame in b, and the bytes after it. b is from the log of the given

@@ -62,7 +62,6 @@ func (s *Store) scrubNext() {
 		f: s.f, group: s.group, name: g.name, at: s.scrub.at, end: g.length, term: s.scrub.term,
 		load: int(min(s.scrub.left, int64(s.limits.MaxLoadBytes))),
 	}
-	w.visit = func(place, []byte, []Frame) bool { return false }
 	w.done = func(err error) {
 		if err == nil {
 			err = s.checkEnd(g, w.at)

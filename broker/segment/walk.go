@@ -20,7 +20,7 @@ type walk struct {
 	// load is the size of each disk read, in bytes.
 	load int
 	// visit gets the next frames, the place where they begin, and their encoded bytes (raw). It
-	// returns false to end the walk.
+	// returns false to end the walk. If visit is nil, the walk only checks the frames of one read.
 	visit func(at place, raw []byte, frames []Frame) bool
 	// fits is an optional callback that reports whether the caller has room for a frame of this
 	// length. If it returns false, the walk ends without reading the frame.
@@ -59,7 +59,10 @@ func (w *walk) loaded(data []byte, asked int64) {
 	start := w.at
 	frames, need, err := w.frames(data)
 	whole := w.at.position - start.position
-	if len(frames) > 0 && !w.visit(start, data[:whole], frames) {
+	if w.visit == nil {
+		w.f.Recycle(data)
+	}
+	if whole > 0 && (w.visit == nil || !w.visit(start, data[:whole], frames)) {
 		w.done(nil)
 		return
 	}
@@ -88,7 +91,9 @@ func (w *walk) frames(data []byte) (frames []Frame, need int, err error) {
 		if err != nil {
 			return frames, 0, err
 		}
-		frames = append(frames, fr)
+		if w.visit != nil {
+			frames = append(frames, fr)
+		}
 		data = data[h.bytes():]
 		w.at, w.term = w.at.after(&fr), fr.Term
 	}

@@ -1,6 +1,8 @@
 package disk
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -90,7 +92,6 @@ func (h *Handle) finish(l *queue) {
 		return
 	}
 	done := l.waiting[0]
-	l.waiting[0] = nil
-	l.waiting = l.waiting[1:]
+	l.waiting = slices.Delete(l.waiting, 0, 1)
 	done()
 }

@@ -74,12 +74,13 @@ func resize(image []byte, size int64) []byte {
 	if size <= old {
 		return image[:size]
 	}
-	if size <= int64(cap(image)) {
-		image = image[:size]
-		clear(image[old:])
-		return image
+	if size > int64(cap(image)) {
+		// Doubling copies less than append, which grows a large slice by a quarter.
+		return append(make([]byte, 0, max(size, 2*old)), image...)[:size]
 	}
-	return append(image, make([]byte, size-old)...)
+	image = image[:size]
+	clear(image[old:])
+	return image
 }
 
 // folder is a directory on the simulated disk: its durable entries, and the unsynced changes to

@@ -19,6 +19,8 @@ type Handle struct {
 	// broken holds the names of files that had a failed sync. Every later sync of such a file fails
 	// too.
 	broken map[string]bool
+	// recycled is memory that the process has given back, nil if there is none.
+	recycled []byte
 }
 
 var (
@@ -168,7 +170,7 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	}
 	size := int64(len(f.seen))
 	from := min(position, size)
-	data := slices.Clone(f.seen[from:min(from+int64(length), size)])
+	data := h.copyOf(f.seen[from:min(from+int64(length), size)])
 	h.disk.readStale(f, data)
 	var err error
 	if h.disk.unreadable(f, from, len(data)) {
@@ -179,9 +181,26 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	})
 }
 
-// Recycle overwrites the data of a Load, so that a process which still uses it fails; see
-// env.Recycler.
-func (h *Handle) Recycle(data []byte) { clear(data[:cap(data)]) }
+// copyOf copies the data of a Load, into recycled memory if the latest one is large enough.
+func (h *Handle) copyOf(data []byte) []byte {
+	if h.recycled == nil || len(data) > cap(h.recycled) || len(data) < cap(h.recycled)/maxSlack {
+		return slices.Clone(data)
+	}
+	data, h.recycled = append(h.recycled[:0], data...), nil
+	return data
+}
+
+// maxSlack is how many times as large as a Load its recycled memory may be.
+const maxSlack = 8
+
+// Recycle overwrites the data of a Load, so that a process which still uses it fails. It keeps the
+// memory for a later Load; see env.Recycler.
+func (h *Handle) Recycle(data []byte) {
+	clear(data[:cap(data)])
+	if cap(data) > cap(h.recycled) || cap(data) < cap(h.recycled)/maxSlack {
+		h.recycled = data
+	}
+}
 
 // List lists a folder; see env.Disk.
 func (h *Handle) List(ticket env.Ticket, name string) {

@@ -36,8 +36,7 @@ func (a *Agenda) Len() int { return len(a.events) }
 // At schedules a function call for a given time. If that time has passed, the call is due now.
 func (a *Agenda) At(t env.Time, do func()) {
 	a.asked++
-	a.events = append(a.events, event{at: max(t, a.now), number: a.asked, do: do})
-	a.up(len(a.events) - 1)
+	a.push(event{at: max(t, a.now), number: a.asked, do: do})
 }
 
 // After schedules a call of a function after a pause.
@@ -57,46 +56,38 @@ func (a *Agenda) Next(limit env.Time) bool {
 	return true
 }
 
+// push moves later events down the heap until the new event's place is free.
+func (a *Agenda) push(e event) {
+	i := len(a.events)
+	a.events = append(a.events, event{})
+	for i > 0 && e.before(&a.events[(i-1)/2]) {
+		a.events[i] = a.events[(i-1)/2]
+		i = (i - 1) / 2
+	}
+	a.events[i] = e
+}
+
+// pop takes the first event. It moves earlier events up the heap until the last event's place is
+// free.
 func (a *Agenda) pop() event {
-	first, last := a.events[0], len(a.events)-1
-	a.events[0] = a.events[last]
-	a.events[last] = event{} // releases the closure
-	a.events = a.events[:last]
-	a.down(0)
+	heap, n := a.events, len(a.events)-1
+	first, last := heap[0], heap[n]
+	i := 0
+	for child := 1; child < n; child = 2*i + 1 {
+		if child+1 < n && heap[child+1].before(&heap[child]) {
+			child++
+		}
+		if last.before(&heap[child]) {
+			break
+		}
+		heap[i], i = heap[child], child
+	}
+	heap[i] = last
+	heap[n] = event{} // releases the closure
+	a.events = heap[:n]
 	return first
 }
 
-func (a *Agenda) up(i int) {
-	for i > 0 {
-		parent := (i - 1) / 2
-		if !a.before(i, parent) {
-			return
-		}
-		a.events[i], a.events[parent] = a.events[parent], a.events[i]
-		i = parent
-	}
-}
-
-func (a *Agenda) down(i int) {
-	for {
-		first := i
-		for _, child := range [2]int{2*i + 1, 2*i + 2} {
-			if child < len(a.events) && a.before(child, first) {
-				first = child
-			}
-		}
-		if first == i {
-			return
-		}
-		a.events[i], a.events[first] = a.events[first], a.events[i]
-		i = first
-	}
-}
-
-func (a *Agenda) before(i, j int) bool {
-	x, y := &a.events[i], &a.events[j]
-	if x.at != y.at {
-		return x.at < y.at
-	}
-	return x.number < y.number
+func (e *event) before(other *event) bool {
+	return e.at < other.at || e.at == other.at && e.number < other.number
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -64,37 +65,40 @@ func (d *Digest) Close() error {
 func (d *Digest) line(at env.Time, what, whom string, number uint64, data []byte) {
 	sum := New(nil)
 	sum.addBytes(data)
+	// The clone keeps whom from escaping, so that callers can build it on their stacks.
 	fmt.Fprintf(d.text, "%d.%09d %-8s %-24s %d %dB %08x\n",
-		at/env.Second, at%env.Second, what, whom, number, len(data), uint32(sum.low))
+		at/env.Second, at%env.Second, what, strings.Clone(whom), number, len(data), uint32(sum.low))
 }
 
 func (d *Digest) addString(s string) {
 	d.addWord(uint64(len(s)))
+	for ; len(s) >= 8; s = s[8:] {
+		d.addWord(binary.BigEndian.Uint64([]byte(s[:8])))
+	}
 	var w uint64
 	for i := range len(s) {
 		w = w<<8 | uint64(s[i])
-		if i%8 == 7 {
-			d.addWord(w)
-			w = 0
-		}
 	}
 	d.addWord(w)
 }
 
 func (d *Digest) addBytes(b []byte) {
 	d.addWord(uint64(len(b)))
+	high, low := d.high, d.low // in registers during the loop
 	for ; len(b) >= 8; b = b[8:] {
-		d.addWord(binary.LittleEndian.Uint64(b))
+		high, low = mix(high, low, binary.LittleEndian.Uint64(b))
 	}
+	d.high, d.low = high, low
 	var last [8]byte
 	copy(last[:], b)
 	d.addWord(binary.LittleEndian.Uint64(last[:]))
 }
 
-// addWord adds 64 bits. The two halves of the state are mixed in different ways, so no input can
-// erase both.
-func (d *Digest) addWord(w uint64) {
-	high, low := bits.Mul64(d.high^w, 0x9e3779b97f4a7c15)
-	d.low = bits.RotateLeft64((d.low^w)*0xd6e8feb86659fd93, 31) + d.high
-	d.high = high ^ low
+func (d *Digest) addWord(w uint64) { d.high, d.low = mix(d.high, d.low, w) }
+
+// mix adds 64 bits to a state. The two halves of the state are mixed in different ways, so no input
+// can erase both.
+func mix(high, low, w uint64) (uint64, uint64) {
+	upper, lower := bits.Mul64(high^w, 0x9e3779b97f4a7c15)
+	return upper ^ lower, bits.RotateLeft64((low^w)*0xd6e8feb86659fd93, 31) + high
 }

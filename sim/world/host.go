@@ -39,9 +39,12 @@ type Host struct {
 
 	flushes  uint64 // counter, hashed into each random Flush delay
 	flushing bool   // a Flush is scheduled
-	alarm    alarm
-	hand     hand
-	shift    int64 // of the wall clock, in milliseconds
+	// flushEvent flushes the current process. It is made once, because half of all events are flushes.
+	flushEvent func()
+
+	alarm alarm
+	hand  hand
+	shift int64 // of the wall clock, in milliseconds
 }
 
 // Place is the environment of a process.
@@ -87,6 +90,7 @@ func (h *Host) Start(boot func(Place) env.Process) {
 	h.setHand(env.Time(prng.Scale(prng.Hash(h.seed, h.life, drawClock), int64(1000*env.Second))))
 	h.alarm = alarm{next: -1}
 	life := h.life
+	h.flushEvent = func() { h.flush(life) }
 	place := Place{
 		Clock:   clock{h: h, life: life},
 		Disk:    h.Disk.Open(func(f func(env.Process)) { h.call(life, f) }),
@@ -180,8 +184,7 @@ func (h *Host) flushLater() {
 		return
 	}
 	h.flushing = true
-	life := h.life
-	h.world.Agenda.After(h.lateness(), func() { h.flush(life) })
+	h.world.Agenda.After(h.lateness(), h.flushEvent)
 }
 
 func (h *Host) lateness() env.Time {
