@@ -67,15 +67,6 @@ func (b *Bug) Apply(root string) (Texts, error) {
 	return texts, nil
 }
 
-// Overlay is Apply followed by Texts.Overlay.
-func (b *Bug) Overlay(root, folder string) (string, error) {
-	texts, err := b.Apply(root)
-	if err != nil {
-		return "", err
-	}
-	return texts.Overlay(root, folder)
-}
-
 // Overlay writes the texts into a folder. It also writes the list of these files that go build
 // -overlay needs, and returns the name of the list.
 func (t Texts) Overlay(root, folder string) (string, error) {
