@@ -28,6 +28,7 @@ type Nemesis struct {
 
 	targets     targets
 	moments     moments
+	aims        aims
 	damage      damage
 	network     network
 	admin       administration
@@ -40,6 +41,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n := &Nemesis{run: run, cluster: c, clients: all, adversary: a}
 	n.targets = targets{run: run, cluster: c}
 	n.moments = moments{run: run, cluster: c, inject: n.inject}
+	n.aims = aims{run: run, cluster: c, clients: all, inject: n.inject, waiting: make(map[event][]*injection)}
 	n.damage = damage{run: run, cluster: c}
 	n.network = network{run: run, cluster: c, clients: all}
 	n.admin = administration{run: run, cluster: c, admin: all.Admin}
@@ -59,7 +61,7 @@ func (n *Nemesis) Schedule() {
 // Heal ends the faults of the network, and drops the faults that still wait for their triggering
 // event.
 func (n *Nemesis) Heal() {
-	n.moments.waiting = nil
+	n.moments.waiting, n.aims.waiting, n.aims.raftWaiters = nil, nil, 0
 	for i := range n.run.Plan.Faults {
 		n.run.World.HealFault(i)
 	}
@@ -71,6 +73,9 @@ func (n *Nemesis) begin(i *injection) {
 	case n.run.Healed():
 	case i.fault.Moment == plan.AtOnce:
 		n.inject(i)
+	case i.fault.Moment.Aimed():
+		i.group = n.targets.group(i.fault.Target)
+		n.aims.await(i)
 	default:
 		i.node, i.group = n.targets.choose(i.fault)
 		n.moments.await(i)
@@ -151,6 +156,7 @@ func (n *Nemesis) CheckPermissions() {
 
 // Traced is called with each trace event of a node.
 func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {
+	n.aims.traced(node.Host.Name, e)
 	switch e.Name {
 	case testbed.CopyBegun:
 		n.moments.copyBegun(node)
@@ -162,8 +168,12 @@ func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {
 // Assigned is called when a member of the consumer group begins to read a partition.
 func (n *Nemesis) Assigned(c *clients.Client) { n.moments.assigned(c) }
 
+// Started is called when a host starts a process.
+func (n *Nemesis) Started(host env.Endpoint) { n.aims.started(host) }
+
 // Called is called with each operation that a host requests from its disk.
 func (n *Nemesis) Called(host env.Endpoint, op disk.Operation) {
+	n.aims.called(host, op)
 	if op.Kind == disk.Sync {
 		n.moments.synced(host)
 	}
@@ -172,6 +182,7 @@ func (n *Nemesis) Called(host env.Endpoint, op disk.Operation) {
 // Sent is called with each message.
 func (n *Nemesis) Sent(from, to env.Endpoint, m *api.Message) {
 	n.seconds.onSent(from, to, m)
+	n.aims.sent(from, to, m)
 	if p := m.GetPeer(); p != nil {
 		n.moments.peerSent(from, p)
 	}
@@ -200,6 +211,8 @@ type injection struct {
 	// term shows that a new leader was elected.
 	term      api.Term
 	triggered bool
+	// seen counts the occurrences of the event at which the fault is aimed.
+	seen int
 }
 
 // endLater ends a fault when its length has passed, unless the run's fault phase is over by then.

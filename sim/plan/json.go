@@ -81,7 +81,7 @@ func (p *Plan) checkFaults() error {
 		if f.At < 0 || f.Length < 0 || f.At+f.Length > maxTime || f.Strength < 0 || f.Delay < 0 || f.Client < 0 {
 			return fmt.Errorf("fault %d (%s): times, delays, strengths and clients are not negative, and end within a day", i, f.Kind)
 		}
-		if err := f.Worse.Check(); err != nil {
+		if err := errors.Join(f.Worse.Check(), f.checkMoment()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i, f.Kind, err)
 		}
 		if !slices.Contains(Kinds, f.Kind) {

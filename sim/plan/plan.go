@@ -293,35 +293,6 @@ func (k Kind) Family() string {
 	return "" // k is not a valid Kind
 }
 
-// Moment is the event for which a fault waits. The fault begins to wait at its planned time.
-type Moment string
-
-// The events that can trigger a fault. Except with AtOnce, the fault waits for the first such event
-// after its planned time, and is injected Fault.Delay microseconds later.
-const (
-	// AtOnce: the fault strikes at its planned time.
-	AtOnce Moment = ""
-	// Syncing: the target requests a sync.
-	Syncing Moment = "syncing"
-	// Proposing: the target sends new entries to a follower.
-	Proposing Moment = "proposing"
-	// Asking: the target asks its followers whether it still leads. It does so before it answers a
-	// read.
-	Asking Moment = "asking"
-	// Voting: a node votes for a candidate. The fault hits the voter.
-	Voting Moment = "voting"
-	// Elected: a node becomes the leader. The fault hits this node.
-	Elected Moment = "elected"
-	// Copying triggers the fault when a node starts to copy a snapshot of any group. The fault hits
-	// that node, unless Target.Role is set and selects another.
-	Copying Moment = "copying"
-	// Mending triggers the fault when a node finds a damaged segment of any group.
-	Mending Moment = "mending"
-	// Beginning: a member of the consumer group begins to read a partition. The fault hits this
-	// member.
-	Beginning Moment = "beginning"
-)
-
 // Role selects the node that a fault hits, at the time of the fault.
 type Role string
 
@@ -355,6 +326,10 @@ type Fault struct {
 	// Client is the number of the client that the fault hits, from 0. Most kinds hit no client.
 	Client int    `json:"client,omitempty"`
 	Moment Moment `json:"moment,omitempty"`
+	// Event is what a fault with an aimed Moment waits for; see Moment.Events. Nth says for which of
+	// its occurrences, from 1.
+	Event string `json:"event,omitempty"`
+	Nth   int    `json:"nth,omitempty"`
 	// Delay is the time from the triggering event (Moment) to the fault, in microseconds.
 	Delay int64 `json:"delay_us,omitempty"`
 	// What Strength and Inward mean depends on the kind of the fault; see Kind.

@@ -1,0 +1,121 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// Moment is the event for which a fault waits. The fault begins to wait at its planned time, and is
+// injected Fault.Delay microseconds after the event.
+type Moment string
+
+// AtOnce: the fault strikes at its planned time.
+const AtOnce Moment = ""
+
+// Moments that name one step of the protocol. The fault waits for the first such step. If none comes
+// within two seconds, it strikes all the same.
+const (
+	// Syncing: the target requests a sync.
+	Syncing Moment = "syncing"
+	// Proposing: the target sends new entries to a follower.
+	Proposing Moment = "proposing"
+	// Asking: the target asks its followers whether it still leads. It does so before it answers a
+	// read.
+	Asking Moment = "asking"
+	// Voting: a node votes for a candidate. The fault hits the voter.
+	Voting Moment = "voting"
+	// Elected: a node becomes the leader. The fault hits this node.
+	Elected Moment = "elected"
+	// Copying triggers the fault when a node starts to copy a snapshot of any group. The fault hits
+	// that node, unless Target.Role is set and selects another.
+	Copying Moment = "copying"
+	// Mending triggers the fault when a node finds a damaged segment of any group.
+	Mending Moment = "mending"
+	// Beginning: a member of the consumer group begins to read a partition. The fault hits this
+	// member.
+	Beginning Moment = "beginning"
+)
+
+// Moments that reach every step of a node. The fault waits for occurrence Fault.Nth of Fault.Event,
+// and does not strike without it. Only the events of Target.Node count, if that is set. The fault hits
+// the node of the event, unless Target.Role selects another.
+const (
+	// Tracing: a node traces the event. If the target names a partition or the meta group, only the
+	// events of that raft group count.
+	Tracing Moment = "tracing"
+	// Calling: a node calls its disk to create, write, truncate, remove or sync.
+	Calling Moment = "calling"
+	// Starting: a node that has started since the planned time makes its Nth call of any such kind.
+	// With Nth 0, the moment is the start itself. There is no Event.
+	Starting Moment = "starting"
+	// Sending: a node sends a raft message of a type, such as MsgSnap, or is sent a request of a kind,
+	// such as commit_offsets. A fault for clients waits for a client's request, and hits that client.
+	Sending Moment = "sending"
+)
+
+// Aimed reports whether a fault never strikes without the moment's event.
+func (m Moment) Aimed() bool { return m == Tracing || m == Calling || m == Starting || m == Sending }
+
+// Events lists the values of Fault.Event for the moment. It is nil if the moment takes none.
+func (m Moment) Events() []string {
+	switch m {
+	case Tracing:
+		return trace.Names()
+	case Calling:
+		return []string{"create", "write", "truncate", "remove", "sync"}
+	case Sending:
+		events := api.RequestKinds()
+		for _, t := range peerMessages {
+			events = append(events, t.String())
+		}
+		return events
+	}
+	return nil
+}
+
+// peerMessages lists the types of raft messages that replicas send to each other.
+var peerMessages = []raftpb.MessageType{
+	raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgSnap, raftpb.MsgTimeoutNow,
+	raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp,
+}
+
+var moments = []Moment{Syncing, Proposing, Asking, Voting, Elected, Copying, Mending, Beginning, Tracing, Calling, Starting, Sending}
+
+// checkMoment returns an error for a fault that waits for something that cannot happen.
+func (f *Fault) checkMoment() error {
+	switch events := f.Moment.Events(); {
+	case f.Moment != AtOnce && !slices.Contains(moments, f.Moment):
+		return fmt.Errorf("there is no moment %q; the moments are %v", f.Moment, moments)
+	case events == nil && f.Event != "":
+		return fmt.Errorf("event %q needs the moment %s, %s or %s", f.Event, Tracing, Calling, Sending)
+	case events != nil && !slices.Contains(events, f.Event):
+		return fmt.Errorf("the moment %s has no event %q; its events are %q", f.Moment, f.Event, events)
+	case f.Nth < 0 || f.Nth > maxCount || f.Nth > 0 && !f.Moment.Aimed():
+		return fmt.Errorf("nth %d; from 0 to %d is possible, with the moments %s, %s, %s and %s", f.Nth, maxCount, Tracing, Calling, Starting, Sending)
+	case f.Delay > int64(maxTime)*1000:
+		return fmt.Errorf("delay_us %d is more than a day", f.Delay)
+	}
+	return nil
+}
+
+// Trigger describes the event for which a fault waits, such as "disk call 7 of a start". It
+// is the moment's name unless the moment is Aimed.
+func (f *Fault) Trigger() string {
+	switch {
+	case f.Moment == Starting && f.Nth == 0:
+		return "its start"
+	case f.Moment == Starting:
+		return fmt.Sprintf("disk call %d of a start", f.Nth)
+	case f.Moment.Aimed():
+		return fmt.Sprintf("%s %q, occurrence %d", f.Moment, f.Event, max(f.Nth, 1))
+	}
+	return string(f.Moment)
+}
+
+// HitsClient reports whether a fault of the kind hits the process of a client.
+func (k Kind) HitsClient() bool { return k == CrashClient || k == PauseClient || k == ClientClock }
