@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -51,10 +50,7 @@ func newWorker() *cobra.Command {
 		Use: "worker", Hidden: true, Args: cli.NoArguments,
 		Short: "Runs the plans it is told on standard input",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if os.Getenv("GOGC") == "" {
-				debug.SetGCPercent(workerGC)
-				defer runtime.KeepAlive(make([]byte, ballastBytes))
-			}
+			defer runtime.KeepAlive(tuneRuntime())
 			w := worker{lines: make(chan []byte)}
 			go w.listen(cmd.InOrStdin())
 			return w.work(json.NewEncoder(cmd.OutOrStdout()))
@@ -98,13 +94,6 @@ func (w *worker) work(out *json.Encoder) error {
 	}
 	return nil
 }
-
-// A run makes much garbage and keeps little, so a worker collects rarely. Go has no setting for a
-// minimum heap size. A ballast that is never touched has that effect, and takes no memory itself.
-const (
-	workerGC     = 200 // GOGC
-	ballastBytes = 96 << 20
-)
 
 func (t *task) run() (*outcome, error) {
 	p, err := t.plan()
