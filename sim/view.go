@@ -91,7 +91,10 @@ func (w watcher) Returned(host env.Endpoint) {
 }
 
 // Started implements world.Watcher.
-func (w watcher) Started(host env.Endpoint) { w.Recording.Process(host, recording.Started) }
+func (w watcher) Started(host env.Endpoint) {
+	w.Recording.Process(host, recording.Started)
+	w.nemesis.Started(host)
+}
 
 // Stopped implements world.Watcher.
 func (w watcher) Stopped(host env.Endpoint) { w.Recording.Process(host, recording.Stopped) }

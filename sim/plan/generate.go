@@ -101,6 +101,8 @@ func (g *generator) drawFaults() {
 	g.addScenarios()
 	g.addCoordinatorFaults()
 	g.addCommands()
+	g.addPairs()
+	g.addAimedFaults()
 	g.fitFaultsToShape()
 }
 

@@ -23,8 +23,6 @@ func (g *generator) addCommands() {
 	g.maybeAddScenario("second thoughts", f.Membership, play.secondThoughts)
 	g.maybeAddScenario("bad moment", f.Membership && (f.Process || f.Network), play.badMoment)
 	g.maybeAddScenario("removal at a bad moment", f.Membership && f.Process, play.removalAtBadMoment)
-	g.addPairs()
-	g.addAimedFaults()
 }
 
 // command draws a command that changes the replicas of the target partition. A plan that damages

@@ -121,7 +121,7 @@ func describe(f *plan.Fault) string {
 		text += fmt.Sprintf(" for %d ms", f.Length)
 	}
 	if f.Moment != plan.AtOnce {
-		text += fmt.Sprintf(" %d us after %s", f.Delay, f.Moment)
+		text += fmt.Sprintf(" %d us after %s", f.Delay, f.Trigger())
 	}
 	if f.Strength > 0 {
 		text += fmt.Sprintf(", strength %d", f.Strength)
