@@ -13,7 +13,7 @@ import (
 func BenchmarkAppend(b *testing.B) {
 	const groups, size = 16, 1024
 	fx := newFixture(b, 16<<20, 8)
-	fx.disk.thrifty = true
+	fx.disk.Discard = true
 	fx.mustOpen()
 	data := string(make([]byte, size))
 	for g := range api.GroupID(groups) {
@@ -41,7 +41,7 @@ func BenchmarkAppend(b *testing.B) {
 			fx.j.Append(u, done)
 		}
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
 }
 
@@ -59,12 +59,12 @@ func BenchmarkRecovery(b *testing.B) {
 		}
 		fx.j.Append(u, func() {})
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
 	b.SetBytes(total)
 	b.ReportAllocs()
 	for b.Loop() {
-		fx.disk.kill()
+		fx.disk.Restart()
 		fx.mustOpen()
 	}
 }

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // newWrittenJournal returns a journal whose process was killed after the given number of updates,
@@ -35,7 +37,7 @@ func newWrittenJournal(t *testing.T, updates int) (fx *fixture, before, after mo
 		after.apply(u)
 		fx.sync(u)
 	}
-	fx.disk.kill()
+	fx.disk.Restart()
 	return fx, before, after
 }
 
@@ -50,13 +52,13 @@ func (fx *fixture) chain() (batches [][]place) {
 	var found []location
 	names := []string{}
 	for n := 0; ; n++ {
-		f := fx.disk.names[slotName(fx.opts.Folder, n)]
-		if f == nil {
+		data := fx.disk.Contents(slotName(fx.opts.Folder, n))
+		if data == nil {
 			break
 		}
 		names = append(names, slotName(fx.opts.Folder, n))
-		for at := int64(0); at < int64(len(f.seen)); {
-			h, size := readHeader(f.seen[at:])
+		for at := int64(0); at < int64(len(data)); {
+			h, size := readHeader(data[at:])
 			if size > 0 {
 				found = append(found, location{Header: h, slot: n, at: at, size: size})
 			}
@@ -69,7 +71,7 @@ func (fx *fixture) chain() (batches [][]place) {
 	}
 	for _, l := range counts {
 		var places []place
-		b, _, _ := DecodeBatch(fx.disk.names[names[l.slot]].seen[l.at:])
+		b, _, _ := DecodeBatch(fx.disk.Contents(names[l.slot])[l.at:])
 		n := headerBytes
 		for _, u := range b.Updates {
 			n += len(u.append(nil))
@@ -110,8 +112,8 @@ func TestDamage(t *testing.T) {
 				}
 			}
 		}
-		for name, f := range fx.disk.names {
-			for at := int64(0); at < int64(len(f.seen)); at += 67 {
+		for name, data := range fx.disk.Snapshot() {
+			for at := int64(0); at < int64(len(data)); at += 67 {
 				if p := (place{name, at}); !counted[p] {
 					fx.openWithFlip(p, after, nil)
 				}
@@ -124,11 +126,11 @@ func TestDamage(t *testing.T) {
 // is nil, the recovered state must match the given model.
 func (fx *fixture) openWithFlip(p place, want model, wantErr error) {
 	fx.t.Helper()
-	saved := map[string]*memFile{}
-	for name, f := range fx.disk.names {
-		saved[name] = &memFile{seen: append([]byte(nil), f.seen...)}
-	}
-	fx.disk.names[p.name].seen[p.at] ^= 1 << (p.at % 8)
+	whole := fx.disk
+	defer func() { fx.disk = whole }()
+	damaged := whole.Snapshot()
+	damaged[p.name][p.at] ^= 1 << (p.at % 8)
+	fx.disk = disktest.Of(damaged)
 	err := fx.open()
 	if !errors.Is(err, wantErr) {
 		fx.t.Fatalf("flip at %v: %v, want %v", p, err, wantErr)
@@ -138,8 +140,6 @@ func (fx *fixture) openWithFlip(p place, want model, wantErr error) {
 			fx.t.Fatalf("flip at %v: %s", p, d)
 		}
 	}
-	fx.disk.names = saved
-	fx.disk.kill()
 }
 
 // If a read fails, or returns too few bytes, Open fails with an I/O error. It does not call the
@@ -149,10 +149,25 @@ func TestReadsFail(t *testing.T) {
 		failed := 0
 		for n := 1; n < 12; n++ {
 			fx, _, _ := newWrittenJournal(t, 20)
-			fx.disk.reads, fx.disk.badRead, fx.disk.short = 0, n, short
+			reads := 0
+			fx.disk.OnListed = func(entries []env.FileInfo) ([]env.FileInfo, error) {
+				if reads++; reads == n {
+					return entries, env.ErrIO
+				}
+				return entries, nil
+			}
+			fx.disk.OnLoaded = func(data []byte) ([]byte, error) {
+				switch reads++; {
+				case reads != n:
+					return data, nil
+				case short:
+					return data[:len(data)-1], nil
+				}
+				return data, env.ErrIO
+			}
 			if err := fx.open(); errors.Is(err, env.ErrIO) {
 				failed++
-			} else if err != nil || fx.disk.reads >= n {
+			} else if err != nil || reads >= n {
 				t.Fatalf("read %d failed: %v", n, err)
 			}
 		}
@@ -171,17 +186,17 @@ func TestMarkProvesTheLastBatch(t *testing.T) {
 	fx.sync(u)
 	for range limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
-	writes := fx.disk.writes
+	writes := fx.disk.Writes
 	for range 2 * limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
-	if writes != fx.disk.writes {
+	if writes != fx.disk.Writes {
 		t.Fatal("an idle journal goes on writing")
 	}
-	fx.disk.kill()
+	fx.disk.Restart()
 	batches := fx.chain()
 	if len(batches) != 3 {
 		t.Fatalf("%d batches, want the first, the update's and the mark", len(batches))
@@ -282,29 +297,31 @@ func TestJudge(t *testing.T) {
 // the loss of a free file is harmless.
 func TestLostFilesAreDamage(t *testing.T) {
 	newest := func(fx *fixture) string { return fx.j.live[len(fx.j.live)-1].slot.name }
-	all := func(fx *fixture, do func(*memFile)) {
-		for _, f := range fx.disk.names {
-			do(f)
+	edit := func(fx *fixture, do func([]byte), names ...string) {
+		for _, name := range names {
+			data := slices.Clone(fx.disk.Contents(name))
+			do(data)
+			fx.disk.Put(name, data)
 		}
 	}
-	zero := func(f *memFile) { clear(f.seen) }
+	zero := func(data []byte) { clear(data) }
 	for what, c := range map[string]struct {
 		lose func(*fixture)
 		want error
 	}{
 		"nothing":               {func(*fixture) {}, nil},
-		"every file":            {func(fx *fixture) { clear(fx.disk.names) }, ErrDamaged},
-		"what is in every file": {func(fx *fixture) { all(fx, zero) }, ErrDamaged},
-		"the newest file":       {func(fx *fixture) { delete(fx.disk.names, newest(fx)) }, ErrDamaged},
-		"what is in the newest": {func(fx *fixture) { zero(fx.disk.names[newest(fx)]) }, ErrDamaged},
-		"the end of the newest": {func(fx *fixture) { f := fx.disk.names[newest(fx)]; f.seen = f.seen[:len(f.seen)/2] }, ErrDamaged},
-		"a file that is free":   {func(fx *fixture) { delete(fx.disk.names, fx.j.free[0].name) }, nil},
+		"every file":            {func(fx *fixture) { fx.disk.Empty(fx.opts.Folder) }, ErrDamaged},
+		"what is in every file": {func(fx *fixture) { edit(fx, zero, fx.disk.Names()...) }, ErrDamaged},
+		"the newest file":       {func(fx *fixture) { fx.disk.Unlink(newest(fx)) }, ErrDamaged},
+		"what is in the newest": {func(fx *fixture) { edit(fx, zero, newest(fx)) }, ErrDamaged},
+		"the end of the newest": {func(fx *fixture) { fx.disk.Cut(newest(fx), fx.opts.FileBytes/2) }, ErrDamaged},
+		"a file that is free":   {func(fx *fixture) { fx.disk.Unlink(fx.j.free[0].name) }, nil},
 		"the version it can read": {func(fx *fixture) {
-			all(fx, func(f *memFile) {
-				for at := 0; at < len(f.seen); at += sector {
-					f.seen[at+len(magic)] = '1'
+			edit(fx, func(data []byte) {
+				for at := 0; at < len(data); at += sector {
+					data[at+len(magic)] = '1'
 				}
-			})
+			}, fx.disk.Names()...)
 		}, ErrVersion},
 	} {
 		fx, _, after := newWrittenJournal(t, 60)
@@ -318,14 +335,14 @@ func TestLostFilesAreDamage(t *testing.T) {
 		}
 		after.apply(u)
 		c.lose(fx)
-		fx.disk.kill()
-		before := len(fx.disk.names)
+		fx.disk.Restart()
+		before := len(fx.disk.Names())
 		if err := fx.open(); !errors.Is(err, c.want) || (err == nil) != (c.want == nil) {
 			t.Errorf("without %s it opens with %v, want %v", what, err, c.want)
 		} else if err == nil && after.findDifference(fx.j) != "" {
 			t.Errorf("without %s: %s", what, after.findDifference(fx.j))
-		} else if err != nil && len(fx.disk.names) != before {
-			t.Errorf("without %s: of %d files there are %d now", what, before, len(fx.disk.names))
+		} else if err != nil && len(fx.disk.Names()) != before {
+			t.Errorf("without %s: of %d files there are %d now", what, before, len(fx.disk.Names()))
 		}
 	}
 }
@@ -335,14 +352,14 @@ func TestLostFilesAreDamage(t *testing.T) {
 func TestFileInTheWayStays(t *testing.T) {
 	fx := newFixture(t, 4096, 4)
 	fx.mustOpen()
-	fx.disk.kill()
-	fx.disk.hidden = true
+	fx.disk.Restart()
+	fx.disk.OnListed = func([]env.FileInfo) ([]env.FileInfo, error) { return nil, nil }
 	if err := fx.open(); !errors.Is(err, env.ErrExist) {
 		t.Errorf("opens with %v", err)
 	}
-	fx.disk.kill()
-	fx.disk.hidden = false
-	if names := len(fx.disk.names); names < minFiles {
+	fx.disk.Restart()
+	fx.disk.OnListed = nil
+	if names := len(fx.disk.Names()); names < minFiles {
 		t.Errorf("%d files are left", names)
 	}
 	fx.mustOpen()

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
-	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // holder is a Holder whose syncs end when the test says so, or at once if prompt is set.
@@ -62,12 +61,12 @@ func direct(index api.Index, h Holder) Update {
 func TestBatchWaitsForItsHolders(t *testing.T) {
 	for _, failure := range []error{nil, env.ErrIO} {
 		fx, h, synced := newConverted(t), &holder{}, 0
-		writes := fx.disk.writes
+		writes := fx.disk.Writes
 		fx.j.Append(direct(2, h), func() { synced++ })
 		fx.j.Append(direct(3, h), func() { synced++ })
 		fx.flushAll()
-		if len(h.syncs) != 1 || fx.disk.writes != writes {
-			t.Fatalf("%d syncs of the holder, and %d writes before they end", len(h.syncs), fx.disk.writes-writes)
+		if len(h.syncs) != 1 || fx.disk.Writes != writes {
+			t.Fatalf("%d syncs of the holder, and %d writes before they end", len(h.syncs), fx.disk.Writes-writes)
 		}
 		h.syncs[0](failure)
 		fx.flushAll()
@@ -106,7 +105,7 @@ func TestLifeOfExtents(t *testing.T) {
 	fx.sync(Update{Group: 7, Entries: []*raftpb.Entry{entry(5, 2, "inline")}})
 	want := slices.Concat(direct(3, h).Extents, direct(4, h).Extents)
 	for range 2 * fx.opts.Files { // each start opens a file
-		fx.disk.lose()
+		fx.disk.LoseUnsynced()
 		fx.mustOpen()
 		fx.sync(Update{Group: 9, Install: &Install{Replica: 1}})
 		i := fx.j.Image(7)
@@ -114,8 +113,8 @@ func TestLifeOfExtents(t *testing.T) {
 			t.Fatalf("extents %v, entries %v", i.Extents(), e)
 		}
 	}
-	for name, f := range fx.disk.names {
-		if strings.Contains(string(f.seen), "written directly") {
+	for name, data := range fx.disk.Snapshot() {
+		if strings.Contains(string(data), "written directly") {
 			t.Errorf("%s has the data", name)
 		}
 	}
@@ -123,10 +122,10 @@ func TestLifeOfExtents(t *testing.T) {
 
 // countVersions counts the whole batches of each version in all files. An earlier release says
 // "another version" only if it finds none of version 2.
-func countVersions(d *memDisk) (two, three int) {
-	for _, f := range d.names {
-		for at := 0; at < len(f.seen); at += sector {
-			switch h, size := readHeader(f.seen[at:]); {
+func countVersions(d *disktest.Disk) (two, three int) {
+	for _, data := range d.Snapshot() {
+		for at := 0; at < len(data); at += sector {
+			switch h, size := readHeader(data[at:]); {
 			case size > 0 && h.WithExtents:
 				three++
 			case size > 0:
@@ -141,8 +140,8 @@ func countVersions(d *memDisk) (two, three int) {
 // of the last batch that this release finds, and whether this release opens the journal.
 func lastOfVersion2(fx *fixture) (last uint64, opens bool) {
 	r := &recovery{}
-	for _, name := range slices.Sorted(maps.Keys(fx.disk.names)) {
-		data := fx.disk.names[name].seen
+	for _, name := range fx.disk.Names() {
+		data := fx.disk.Contents(name)
 		r.slots = append(r.slots, &slot{size: int64(len(data))})
 		r.scanPiece(len(r.slots)-1, 0, data)
 	}
@@ -157,15 +156,17 @@ func lastOfVersion2(fx *fixture) (last uint64, opens bool) {
 // This release must then recover every synced update, and finish the conversion. An earlier release
 // must either recover every acknowledged update, or refuse the journal.
 func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
-	ends := map[string]func(*memDisk, uint64){
-		"kill":       func(d *memDisk, _ uint64) { d.kill() },
-		"all lost":   func(d *memDisk, _ uint64) { d.lose() },
-		"some kept":  func(d *memDisk, seed uint64) { d.crash(prng.New(seed)) },
-		"other kept": func(d *memDisk, seed uint64) { d.crash(prng.New(^seed)) },
+	ends := []struct {
+		how string
+		end func(*disktest.Disk)
+	}{
+		{"exit", (*disktest.Disk).Restart}, {"kill", (*disktest.Disk).Kill}, {"all lost", (*disktest.Disk).LoseUnsynced},
+		{"some kept", (*disktest.Disk).Crash}, {"other kept", (*disktest.Disk).Crash},
 	}
-	for how, end := range ends {
+	for i, e := range ends {
 		for steps, finished := 0, false; !finished; steps++ {
 			fx := newFixture(t, 4096, 4)
+			fx.disk = disktest.New(uint64(steps*len(ends) + i))
 			fx.mustOpen()
 			fx.sync(Update{Group: 7, Install: &Install{Replica: 1, Folder: 1, Index: 1, Term: 1}})
 			synced, lastSynced := api.Index(1), uint64(0)
@@ -176,25 +177,25 @@ func TestCrashAtEveryStepOfTheConversion(t *testing.T) {
 			}
 			for range 40 { // so that every file was used
 				add()
-				fx.disk.run()
+				fx.disk.Run()
 			}
 			for range steps {
 				finished = fx.j.RequestExtents(&holder{})
 				add()
-				fx.disk.deliver()
+				fx.disk.Step()
 			}
-			end(fx.disk, uint64(steps))
+			e.end(fx.disk)
 			if last, opens := lastOfVersion2(fx); opens && last < lastSynced {
-				t.Fatalf("%s after %d steps: an earlier release opens the journal up to batch %d of %d", how, steps, last, lastSynced)
+				t.Fatalf("%s after %d steps: an earlier release opens the journal up to batch %d of %d", e.how, steps, last, lastSynced)
 			}
 			fx.opts.MustExist = true
 			if err := fx.open(); err != nil || fx.j.Image(7).Last() < synced {
-				t.Fatalf("%s after %d steps: %v, or entries up to %d are lost", how, steps, err, synced)
+				t.Fatalf("%s after %d steps: %v, or entries up to %d are lost", e.how, steps, err, synced)
 			}
 			fx.convert()
-			fx.disk.lose()
+			fx.disk.LoseUnsynced()
 			if two, three := countVersions(fx.disk); two > 0 || three == 0 {
-				t.Fatalf("%s after %d steps: %d batches of version 2 and %d of version 3 in the end", how, steps, two, three)
+				t.Fatalf("%s after %d steps: %d batches of version 2 and %d of version 3 in the end", e.how, steps, two, three)
 			}
 		}
 	}
@@ -212,8 +213,8 @@ func TestConversionWaitsForSpace(t *testing.T) {
 	}
 	fx.room = 1 << 20
 	fx.convert()
-	if len(fx.disk.names) != minFiles {
-		t.Errorf("%d files are left", len(fx.disk.names))
+	if len(fx.disk.Names()) != minFiles {
+		t.Errorf("%d files are left", len(fx.disk.Names()))
 	}
 }
 

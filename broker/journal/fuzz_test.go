@@ -86,7 +86,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add(all)
 	f.Fuzz(func(t *testing.T, records []byte) {
 		fx := newFixture(t, 4096, 3)
-		fx.disk.names["journal/00"] = &memFile{seen: sealRecords(records)}
+		fx.disk.Put("journal/00", sealRecords(records))
 		if err := fx.open(); err != nil {
 			if !errors.Is(err, ErrDamaged) {
 				t.Fatal(err)

@@ -13,12 +13,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
-// fixture is a journal on an in-memory disk.
+// fixture is a journal on a simulated disk.
 type fixture struct {
 	t     testing.TB
-	disk  *memDisk
+	disk  *disktest.Disk
 	opts  Options
 	j     *Journal
 	room  int64 // free bytes on the disk, for Options.HasSpace
@@ -27,7 +28,7 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB, fileBytes int64, slots int) *fixture {
-	fx := &fixture{t: t, disk: newMemDisk(), room: 1 << 40, marks: map[string]int{}}
+	fx := &fixture{t: t, disk: disktest.New(1), room: 1 << 40, marks: map[string]int{}}
 	salt := uint64(0)
 	fx.opts = Options{
 		Folder: "journal/", FileBytes: fileBytes, Files: slots,
@@ -45,7 +46,7 @@ func (fx *fixture) open() error {
 	var got error
 	called := 0
 	Open(fx.disk.Files, fx.opts, func(j *Journal, err error) { fx.j, got = j, err; called++ })
-	fx.disk.run()
+	fx.disk.Run()
 	if called != 1 {
 		fx.t.Fatalf("Open called done %d times", called)
 	}
@@ -66,7 +67,7 @@ func (fx *fixture) sync(u Update) {
 	fx.j.Append(u, func() { done = true })
 	for range 4 { // several rounds: an earlier batch or a file creation may have to finish first
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
 	if !done {
 		fx.t.Fatal("the update was never synced")
@@ -90,7 +91,7 @@ func TestReopenGivesWhatWasSynced(t *testing.T) {
 		Entries: []*raftpb.Entry{entry(2, 3, "a"), entry(3, 3, "b"), entry(4, 3, "c")},
 	})
 	fx.sync(Update{Group: 7, Entries: []*raftpb.Entry{entry(3, 4, "B")}})
-	fx.disk.kill()
+	fx.disk.Restart()
 	fx.mustOpen()
 	i := fx.j.Image(7)
 	if i == nil || i.Last() != 3 || i.First() != 2 || i.Hard != (HardState{3, 2, 1}) || i.Replica != 2 {
@@ -105,30 +106,30 @@ func TestReopenGivesWhatWasSynced(t *testing.T) {
 func (fx *fixture) flushAll() {
 	for range 4 {
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
 }
 
 func TestOneBatchInFlightWhileTheNextGathers(t *testing.T) {
 	fx := newFixture(t, 1<<16, 3)
 	fx.mustOpen()
-	fx.disk.writes = 0
+	fx.disk.Writes = 0
 	var order []int
 	for g := range 6 {
 		fx.j.Append(Update{Group: api.GroupID(g), Install: &Install{Replica: 1}}, func() { order = append(order, g) })
 		fx.j.Flush()
 	}
-	if fx.disk.writes != 1 || len(order) != 0 || fx.j.Idle() {
-		t.Fatalf("%d writes, done %v", fx.disk.writes, order)
+	if fx.disk.Writes != 1 || len(order) != 0 || fx.j.Idle() {
+		t.Fatalf("%d writes, done %v", fx.disk.Writes, order)
 	}
-	fx.disk.run()
+	fx.disk.Run()
 	if !slices.Equal(order, []int{0}) {
 		t.Fatalf("done %v after the first sync", order)
 	}
 	fx.j.Flush()
-	fx.disk.run()
-	if fx.disk.writes != 2 || !slices.Equal(order, []int{0, 1, 2, 3, 4, 5}) || !fx.j.Idle() {
-		t.Fatalf("%d writes, done %v", fx.disk.writes, order)
+	fx.disk.Run()
+	if fx.disk.Writes != 2 || !slices.Equal(order, []int{0, 1, 2, 3, 4, 5}) || !fx.j.Idle() {
+		t.Fatalf("%d writes, done %v", fx.disk.Writes, order)
 	}
 }
 
@@ -138,7 +139,7 @@ func TestNobodyWaits(t *testing.T) {
 	called := 0
 	done := func() { called++ }
 	fx.sync(Update{Group: 1, Install: &Install{Replica: 1}, Hard: &HardState{Term: 2, Vote: 1}})
-	writes := fx.disk.writes
+	writes := fx.disk.Writes
 
 	// An update with only a commit index need not be synced, so done is called at once.
 	fx.j.Append(Update{Group: 1, Hard: &HardState{Term: 2, Vote: 1, Commit: 9}}, done)
@@ -146,7 +147,7 @@ func TestNobodyWaits(t *testing.T) {
 		t.Fatal("done of a commit index waits though nothing is under way")
 	}
 	fx.flushAll()
-	if fx.disk.writes != writes {
+	if fx.disk.Writes != writes {
 		t.Fatal("a commit index was written at once")
 	}
 	// But if earlier updates are not synced yet, done waits for them.
@@ -158,16 +159,16 @@ func TestNobodyWaits(t *testing.T) {
 	if called != 1 {
 		t.Fatal("done overtakes a promise")
 	}
-	fx.disk.run()
-	if called != 4 || fx.disk.writes != writes+1 {
-		t.Fatalf("done called %d times after %d writes", called, fx.disk.writes-writes)
+	fx.disk.Run()
+	if called != 4 || fx.disk.Writes != writes+1 {
+		t.Fatalf("done called %d times after %d writes", called, fx.disk.Writes-writes)
 	}
 	// No caller waits for commit index 10, but it is written after Limits.IdleFlushes flushes.
 	for range limits.DefaultNode().IdleFlushes {
 		fx.j.Flush()
-		fx.disk.run()
+		fx.disk.Run()
 	}
-	fx.disk.kill()
+	fx.disk.Restart()
 	fx.mustOpen()
 	if hard := fx.j.Image(1).Hard; hard.Commit != 10 {
 		t.Fatalf("hard state %+v", hard)
@@ -178,11 +179,11 @@ func TestFailedSyncEndsTheJournal(t *testing.T) {
 	fx := newFixture(t, 4096, 3)
 	fx.mustOpen()
 	fx.sync(Update{Group: 1, Install: &Install{Replica: 1}})
-	fx.disk.failing["journal/00"] = env.ErrIO
+	fx.disk.FailSyncOf("journal/00")
 	never := func() { t.Fatal("done after a failed sync") }
 	fx.j.Append(Update{Group: 1, Hard: &HardState{Term: 1}}, never)
 	fx.j.Flush()
-	fx.disk.run()
+	fx.disk.Run()
 	fx.j.Append(Update{Group: 1, Hard: &HardState{Term: 2}}, never)
 	fx.flushAll()
 	if len(fx.fails) != 1 || !errors.Is(fx.fails[0], env.ErrIO) {
@@ -192,24 +193,24 @@ func TestFailedSyncEndsTheJournal(t *testing.T) {
 
 func TestFullDisk(t *testing.T) {
 	fx := newFixture(t, 4096, 8)
-	fx.disk.full = true
+	fx.disk.LimitFree(0)
 	if err := fx.open(); !errors.Is(err, env.ErrNoSpace) {
 		t.Fatalf("open on a full disk: %v", err)
 	}
-	fx.disk.kill()
-	fx.disk.full = false
+	fx.disk.Restart()
+	fx.disk.LimitFree(-1)
 	fx.mustOpen()
-	fx.disk.full = true
+	fx.disk.LimitFree(0)
 	fx.sync(Update{Group: 1, Install: &Install{Replica: 1}})
 	for index := range api.Index(50) {
 		fx.sync(Update{
 			Group: 1, Entries: []*raftpb.Entry{entry(index+1, 1, string(make([]byte, 700)))}, Checkpoint: &Checkpoint{Index: index},
 		})
 	}
-	if len(fx.disk.names) != minFiles || fx.marks["journal: no room for another file"] != 1 {
-		t.Fatalf("%d files, %v", len(fx.disk.names), fx.marks)
+	if len(fx.disk.Names()) != minFiles || fx.marks["journal: no room for another file"] != 1 {
+		t.Fatalf("%d files, %v", len(fx.disk.Names()), fx.marks)
 	}
-	fx.disk.kill()
+	fx.disk.Restart()
 	fx.mustOpen()
 	if i := fx.j.Image(1); i.First() != 50 || i.Last() != 50 {
 		t.Fatalf("entries %d to %d", i.First(), i.Last())
@@ -233,16 +234,16 @@ func TestRoomIsKept(t *testing.T) {
 		}
 	}
 	fill()
-	if len(fx.disk.names) != minFiles {
-		t.Fatalf("%d files where there is no room for a fourth", len(fx.disk.names))
+	if len(fx.disk.Names()) != minFiles {
+		t.Fatalf("%d files where there is no room for a fourth", len(fx.disk.Names()))
 	}
 	if first := fx.j.Image(1).First(); first+20 < index {
 		t.Fatalf("a journal of %d files holds entries %d to %d: it asked for no checkpoint", minFiles, first, index)
 	}
 	fx.room = 4096
 	fill()
-	if len(fx.disk.names) != 8 {
-		t.Fatalf("%d files where there is room", len(fx.disk.names))
+	if len(fx.disk.Names()) != 8 {
+		t.Fatalf("%d files where there is room", len(fx.disk.Names()))
 	}
 }
 
@@ -251,7 +252,7 @@ func TestBatchLargerThanAFile(t *testing.T) {
 	fx.mustOpen()
 	large := strings.Repeat("x", 10_000)
 	fx.sync(Update{Group: 1, Install: &Install{Replica: 1}, Entries: []*raftpb.Entry{entry(1, 1, large)}})
-	fx.disk.kill()
+	fx.disk.Restart()
 	fx.mustOpen()
 	if e := fx.j.Image(1).Entries(1, 2, 0); len(e) != 1 || string(e[0].Data) != large {
 		t.Fatal("the entry is not there")
@@ -261,9 +262,9 @@ func TestBatchLargerThanAFile(t *testing.T) {
 	for n := range 20 {
 		fx.sync(Update{Group: 1, Hard: &HardState{Term: api.Term(n + 1)}})
 	}
-	for name, f := range fx.disk.names {
-		if len(f.seen) != 2048 {
-			t.Errorf("%s has %d bytes", name, len(f.seen))
+	for name, data := range fx.disk.Snapshot() {
+		if len(data) != 2048 {
+			t.Errorf("%s has %d bytes", name, len(data))
 		}
 	}
 }
@@ -278,7 +279,7 @@ func TestNeedCheckpoint(t *testing.T) {
 		i := fx.j.Image(g)
 		fx.sync(Update{Group: g, Entries: []*raftpb.Entry{entry(i.Last()+1, 1, string(make([]byte, 800)))}})
 	}
-	for len(fx.j.NeedCheckpoint()) == 0 && len(fx.disk.names) < 8 {
+	for len(fx.j.NeedCheckpoint()) == 0 && len(fx.disk.Names()) < 8 {
 		fill(0)
 		fill(2)
 	}
@@ -352,13 +353,13 @@ func TestForgottenInFlight(t *testing.T) {
 	fx.j.Append(Update{Group: 2, Install: &Install{Replica: 1}, Entries: []*raftpb.Entry{entry(1, 1, big)}}, func() {})
 	fx.j.Flush()
 	fx.j.Append(Update{Group: 1, Forget: true}, func() {})
-	fx.disk.run()
+	fx.disk.Run()
 	if len(fx.j.free) != 1 || len(fx.j.live) != 2 {
 		t.Fatalf("%d free, %d live files before the forgetting is synced", len(fx.j.free), len(fx.j.live))
 	}
 	fx.j.Append(Update{Group: 2, Entries: []*raftpb.Entry{entry(2, 1, big)}}, func() {})
 	fx.j.Flush()
-	fx.disk.run()
+	fx.disk.Run()
 	if len(fx.j.free) != 1 || fx.j.live[0].first != 3 {
 		t.Fatalf("%d free, oldest live batch %d after it", len(fx.j.free), fx.j.live[0].first)
 	}
@@ -372,15 +373,15 @@ func TestKilledWhileItBegan(t *testing.T) {
 			fx := newFixture(t, 1024, 3)
 			Open(fx.disk.Files, fx.opts, func(*Journal, error) {})
 			for range steps {
-				fx.disk.deliver()
+				fx.disk.Step()
 			}
-			fx.disk.kill()
+			fx.disk.Restart()
 			fx.mustOpen()
 			fx.sync(Update{Group: 1, Install: &Install{Replica: 1}})
 			for n := range updates {
 				fx.sync(Update{Group: 1, Entries: []*raftpb.Entry{entry(api.Index(n+1), 1, string(make([]byte, 300)))}})
 			}
-			fx.disk.lose()
+			fx.disk.LoseUnsynced()
 			fx.mustOpen()
 			if i := fx.j.Image(1); i == nil || i.Last() != api.Index(updates) {
 				t.Fatalf("killed after %d answers: of %d updates some are gone", steps, updates)

@@ -12,18 +12,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // machine applies the same updates to a journal and to a model, and lets the journal's disk crash.
 // Then the journal must still have every update that was promised to be durable. It may have some
 // of the later updates.
 type machine struct {
-	disk   *memDisk
+	disk   *disktest.Disk
 	opts   Options
 	j      *Journal
 	random *prng.Stream
@@ -40,9 +39,10 @@ type machine struct {
 }
 
 func newMachine(t *rapid.T, marks map[string]int) *machine {
+	seed := rapid.Uint64().Draw(t, "seed")
 	m := &machine{
-		disk: newMemDisk(), marks: marks,
-		random: prng.New(rapid.Uint64().Draw(t, "seed")), now: model{}, base: model{},
+		disk: disktest.New(seed), marks: marks,
+		random: prng.New(seed), now: model{}, base: model{},
 	}
 	m.opts = Options{
 		Folder: "journal/", FileBytes: 512 * rapid.Int64Range(2, 12).Draw(t, "sectors"),
@@ -69,7 +69,7 @@ func (m *machine) open(t *rapid.T) {
 		if m.random.Chance(1, 3) {
 			steps = int(m.random.Below(12))
 		}
-		for ; steps > 0 && m.disk.deliver(); steps-- {
+		for ; steps > 0 && m.disk.Step(); steps-- {
 		}
 		if done && err != nil {
 			t.Fatalf("open: %v", err)
@@ -82,12 +82,15 @@ func (m *machine) open(t *rapid.T) {
 	m.compare(t)
 }
 
-// stop kills the process, or cuts the power.
+// stop ends or kills the process, or cuts the power.
 func (m *machine) stop() {
-	if m.random.Chance(1, 3) {
-		m.disk.kill()
-	} else {
-		m.disk.crash(m.random)
+	switch m.random.Below(6) {
+	case 0, 1:
+		m.disk.Restart()
+	case 2:
+		m.disk.Kill()
+	default:
+		m.disk.Crash()
 	}
 }
 
@@ -291,7 +294,7 @@ func (m *machine) forget(t *rapid.T) {
 }
 
 func (m *machine) deliver(*rapid.T) {
-	m.disk.deliver()
+	m.disk.Step()
 	m.catchUp()
 }
 
@@ -299,8 +302,8 @@ func (m *machine) syncFails(t *rapid.T) {
 	if !m.j.inFlight || m.random.Chance(1, 2) {
 		return
 	}
-	m.disk.dropPages(m.j.live[len(m.j.live)-1].slot.name)
-	m.disk.run()
+	m.disk.FailSyncOf(m.j.live[len(m.j.live)-1].slot.name)
+	m.disk.Run()
 	if !m.failed {
 		t.Fatal("a failed sync went unnoticed")
 	}
@@ -321,7 +324,7 @@ func (m *machine) checkpoint(t *rapid.T, id api.GroupID) {
 func (m *machine) settle(t *rapid.T) {
 	for range 6 {
 		m.j.Flush()
-		m.disk.run()
+		m.disk.Run()
 	}
 	m.catchUp()
 	if !m.j.Idle() {
@@ -333,7 +336,7 @@ func (m *machine) invariant(t *rapid.T) {
 	if m.failed {
 		t.Fatal("the journal failed")
 	}
-	if n := len(m.disk.names); n > m.opts.Files {
+	if n := len(m.disk.Names()); n > m.opts.Files {
 		t.Fatalf("%d files, want at most %d", n, m.opts.Files)
 	}
 	homes := map[*file]*file{}
@@ -385,14 +388,4 @@ func TestMachine(t *testing.T) {
 		}
 	}
 	t.Log(marks)
-}
-
-// dropPages makes a sync fail as on Linux: the written data can still be read, but is not on the
-// disk. The next sync succeeds, and does not write it either.
-func (d *memDisk) dropPages(name string) {
-	d.names[name].pending = nil
-	d.queue = nil
-	waiting := d.Files
-	d.Files = files.New(d)
-	waiting.Synced(d.tickets[name], env.ErrIO)
 }

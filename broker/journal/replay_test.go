@@ -19,12 +19,12 @@ func TestOpenReadsEachFileOnce(t *testing.T) {
 		if i%7 != 0 {
 			continue
 		}
-		fx.disk.kill()
-		fx.disk.reads = 0
-		want := 1 + 2*len(fx.disk.names) // the listing; of each file the first sector, and then all
+		fx.disk.Restart()
+		fx.disk.Loads, fx.disk.Lists = 0, 0
+		want := 1 + 2*len(fx.disk.Names()) // the listing; of each file the first sector, and then all
 		fx.mustOpen()
-		if fx.disk.reads != want || fx.j.Image(1).Last() != i {
-			t.Fatalf("after entry %d: %d reads, want %d; the last entry is %d", i, fx.disk.reads, want, fx.j.Image(1).Last())
+		if reads := fx.disk.Loads + fx.disk.Lists; reads != want || fx.j.Image(1).Last() != i {
+			t.Fatalf("after entry %d: %d reads, want %d; the last entry is %d", i, reads, want, fx.j.Image(1).Last())
 		}
 	}
 }
@@ -33,15 +33,15 @@ func TestOnlyAJournalThatWritesMuchGrows(t *testing.T) {
 	const fileBytes = 64 << 10
 	fx := newFixture(t, fileBytes, 8)
 	for term := api.Term(1); term <= 6; term++ {
-		fx.disk.kill()
+		fx.disk.Restart()
 		fx.mustOpen()
 		fx.sync(Update{Group: 1, Hard: &HardState{Term: term}})
 	}
-	if n := len(fx.disk.names); n != minFiles {
+	if n := len(fx.disk.Names()); n != minFiles {
 		t.Fatalf("%d files after six starts, want %d", n, minFiles)
 	}
 	fx.sync(Update{Group: 1, Entries: []*raftpb.Entry{entry(1, 1, strings.Repeat("x", fileBytes/spareShare))}})
-	if n := len(fx.disk.names); n != minFiles+1 {
+	if n := len(fx.disk.Names()); n != minFiles+1 {
 		t.Fatalf("%d files after a large entry, want %d", n, minFiles+1)
 	}
 }

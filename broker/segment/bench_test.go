@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // null is a disk that stores nothing.
@@ -42,7 +43,7 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func BenchmarkReadTail(b *testing.B) {
-	s := filled(newDisk(1), 5_000, 1<<30)
+	s := filled(disktest.New(1), 5_000, 1<<30)
 	from := s.Next() - 300
 	b.ReportAllocs()
 	for range b.N {
@@ -51,7 +52,7 @@ func BenchmarkReadTail(b *testing.B) {
 }
 
 func BenchmarkEntriesTail(b *testing.B) {
-	s := filled(newDisk(1), 5_000, 1<<30)
+	s := filled(disktest.New(1), 5_000, 1<<30)
 	from := s.Last() - 100
 	b.ReportAllocs()
 	for range b.N {
@@ -60,7 +61,7 @@ func BenchmarkEntriesTail(b *testing.B) {
 }
 
 func BenchmarkReadDisk(b *testing.B) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 50_000, 4<<20)
 	end := s.Next()
 	s.tail.empty()
@@ -74,7 +75,7 @@ func BenchmarkReadDisk(b *testing.B) {
 				from = fr.nextOffset() % end
 			}
 		})
-		d.run()
+		d.Run()
 	}
 	b.SetBytes(int64(size / b.N))
 }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 func appendData(s *Store, data []byte) {
@@ -18,10 +19,10 @@ func appendData(s *Store, data []byte) {
 // limit, and the new record can be read.
 func TestTailsShareTheirCache(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		d, cache := newDisk(1), &Cache{MaxBytes: rapid.IntRange(0, 5000).Draw(rt, "limit")}
+		d, cache := disktest.New(1), &Cache{MaxBytes: rapid.IntRange(0, 5000).Draw(rt, "limit")}
 		stores := make([]*Store, 4)
 		for i := range stores {
-			stores[i] = Create(Log{Files: d.files, Folder: fmt.Sprintf("%d/", i), Cache: cache}, firstState)
+			stores[i] = Create(Log{Files: d.Files, Folder: fmt.Sprintf("%d/", i), Cache: cache}, firstState)
 		}
 		for step := range 40 {
 			s := stores[rapid.IntRange(0, len(stores)-1).Draw(rt, "store")]
@@ -43,8 +44,8 @@ func TestTailsShareTheirCache(t *testing.T) {
 }
 
 func TestReadDoesNotLoadAFrameThatDoesNotFit(t *testing.T) {
-	d := newDisk(1)
-	s := Create(d.log(), firstState)
+	d := disktest.New(1)
+	s := Create(logOn(d), firstState)
 	for range 12 {
 		appendData(s, make([]byte, 256<<10))
 	}
@@ -53,7 +54,7 @@ func TestReadDoesNotLoadAFrameThatDoesNotFit(t *testing.T) {
 	for from := api.Offset(0); from < s.Next(); reads++ {
 		from += api.Offset(len(read(t, d, s, from, 1<<20)))
 	}
-	if reads != 4 || d.loads != reads {
-		t.Errorf("%d loads for %d reads", d.loads, reads)
+	if reads != 4 || d.Loads != reads {
+		t.Errorf("%d loads for %d reads", d.Loads, reads)
 	}
 }

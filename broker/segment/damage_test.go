@@ -11,32 +11,14 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
-
-// contents returns a copy of all files of a disk.
-func contents(d *disk) map[string][]byte {
-	c := map[string][]byte{}
-	for name, f := range d.visible {
-		c[name] = bytes.Clone(f.visible)
-	}
-	return c
-}
-
-// diskOf returns a disk with these files, all synced.
-func diskOf(c map[string][]byte) *disk {
-	d := newDisk(1)
-	for name, b := range c {
-		f := &file{visible: bytes.Clone(b), durable: bytes.Clone(b)}
-		d.visible[name], d.durable[name] = f, f
-	}
-	return d
-}
 
 // smallLog returns the files of a log with four segments. It also returns the position up to which
 // the log is synced, which is in the third segment.
 func smallLog(t *testing.T) (files map[string][]byte, synced Position) {
-	d := newDisk(1)
-	s := Create(d.log(), firstState)
+	d := disktest.New(1)
+	s := Create(logOn(d), firstState)
 	for len(s.segments) < 4 || s.Last() < s.active().index+4 {
 		appendRecords(s, 1+api.Term(s.Last())/4)
 		if len(s.segments) < 4 && s.Full(700) {
@@ -46,13 +28,13 @@ func smallLog(t *testing.T) (files map[string][]byte, synced Position) {
 			synced = checkpointed(t, d, s)
 		}
 	}
-	d.run()
-	return contents(d), synced
+	d.Run()
+	return d.Snapshot(), synced
 }
 
 // rightOrDamaged reads the whole log. A read may fail with ErrDamaged, but must not return wrong
 // data.
-func rightOrDamaged(t *testing.T, d *disk, s *Store) {
+func rightOrDamaged(t *testing.T, d *disktest.Disk, s *Store) {
 	t.Helper()
 	s.tail.empty()
 	for i := s.First() + 1; i <= s.Last(); i++ {
@@ -79,7 +61,7 @@ func rightOrDamaged(t *testing.T, d *disk, s *Store) {
 			}
 		})
 	}
-	d.run()
+	d.Run()
 }
 
 // If any byte of a file has changed, Open or a read notices it. The test changes each byte in turn.
@@ -93,7 +75,7 @@ func TestAnyChangedByteIsNoticed(t *testing.T) {
 			changed := maps.Clone(whole)
 			changed[name] = bytes.Clone(whole[name])
 			changed[name][at] ^= 0x10
-			d := diskOf(changed)
+			d := disktest.Of(changed)
 			s, tail, err := open(d, synced)
 			sure := index < synced.Segment || index == synced.Segment && int64(at) < synced.Length
 			switch {
@@ -102,7 +84,7 @@ func TestAnyChangedByteIsNoticed(t *testing.T) {
 			case err != nil && !sure:
 				t.Fatalf("%s at %d: %v, synced only to %v", name, at, err, synced)
 			case err != nil:
-				if now := contents(d); !maps.EqualFunc(now, changed, bytes.Equal) {
+				if now := d.Snapshot(); !maps.EqualFunc(now, changed, bytes.Equal) {
 					t.Fatalf("%s at %d: a damaged log was altered", name, at)
 				}
 			case index == synced.Segment && sure:
@@ -130,7 +112,7 @@ func TestAnyMissingEndIsNoticed(t *testing.T) {
 			if length >= 0 {
 				cut[name] = whole[name][:length]
 			}
-			d := diskOf(cut)
+			d := disktest.Of(cut)
 			s, _, err := open(d, synced)
 			sure := index < synced.Segment || index == synced.Segment && int64(length) < synced.Length
 			switch {
@@ -165,8 +147,8 @@ func TestImportChecksEveryByte(t *testing.T) {
 	manifest := manifestOf(whole)
 	for _, file := range manifest {
 		for at := int64(0); at < file.Length; at += 5 {
-			d := newDisk(1)
-			im := NewImport(d.log(), manifest)
+			d := disktest.New(1)
+			im := NewImport(logOn(d), manifest)
 			for {
 				segment, position, length, ok := im.Next(1 << 20)
 				if !ok {
@@ -180,11 +162,11 @@ func TestImportChecksEveryByte(t *testing.T) {
 			}
 			err := error(nil)
 			im.Finish(func(_ *Store, _ Tail, e error) { err = e })
-			d.run()
+			d.Run()
 			if !errors.Is(err, ErrDamaged) {
 				t.Fatalf("segment %d changed at %d: %v", file.Segment, at, err)
 			}
-			if len(d.visible) != len(manifest) {
+			if len(d.Names()) != len(manifest) {
 				t.Fatalf("segment %d changed at %d: files removed", file.Segment, at)
 			}
 		}
@@ -218,8 +200,8 @@ func TestImportContinues(t *testing.T) {
 	for _, from := range [][]File{all, less} {
 		for _, to := range [][]File{all, less} {
 			for at := 0; at <= total; at += 3 {
-				d := newDisk(1)
-				im := NewImport(d.log(), from)
+				d := disktest.New(1)
+				im := NewImport(logOn(d), from)
 				copyFrom(whole, im, at)
 				before, _ := im.Progress()
 				_, _, _, unfinished := im.Next(1)
@@ -238,9 +220,9 @@ func TestImportContinues(t *testing.T) {
 				copyFrom(whole, im, total)
 				err := errors.New("no answer")
 				im.Finish(func(_ *Store, _ Tail, e error) { err = e })
-				d.run()
-				if err != nil || len(d.visible) != len(to) {
-					t.Fatalf("%d files, at byte %d, continued as %d files: %v, %d files", len(from), at, len(to), err, len(d.visible))
+				d.Run()
+				if err != nil || len(d.Names()) != len(to) {
+					t.Fatalf("%d files, at byte %d, continued as %d files: %v, %d files", len(from), at, len(to), err, len(d.Names()))
 				}
 			}
 		}
@@ -257,8 +239,8 @@ func TestImportContinuesItsOwnLogOnly(t *testing.T) {
 	short := slices.Clone(all[:2])
 	short[1].Length = 39
 	for name, to := range map[string][]File{"begins later": all[1:], "another first file": other, "ends before": short, "a file less": all[:1]} {
-		d := newDisk(1)
-		im := NewImport(d.log(), all)
+		d := disktest.New(1)
+		im := NewImport(logOn(d), all)
 		copyFrom(whole, im, int(all[0].Length)+40)
 		segment, position, length, _ := im.Next(64)
 		if im.Continue(to) {
@@ -272,7 +254,7 @@ func TestImportContinuesItsOwnLogOnly(t *testing.T) {
 
 func TestLogWithoutFilesIsDamaged(t *testing.T) {
 	for _, synced := range []Position{{}, {Index: 5, Segment: 1, Length: 300}} {
-		if _, _, err := open(newDisk(1), synced); !errors.Is(err, ErrDamaged) {
+		if _, _, err := open(disktest.New(1), synced); !errors.Is(err, ErrDamaged) {
 			t.Errorf("synced to %v: %v", synced, err)
 		}
 	}
@@ -282,7 +264,7 @@ func TestLogWithoutFilesIsDamaged(t *testing.T) {
 // then ends before the first invalid frame.
 func TestZeroPositionKeepsWhatIsThere(t *testing.T) {
 	whole, _ := smallLog(t)
-	d := diskOf(whole)
+	d := disktest.Of(whole)
 	s, tail := opened(t, d, Position{})
 	if tail.torn.Any || len(s.segments) != 4 || s.checkpointed != (Position{}) {
 		t.Fatalf("torn %v, segments %v", tail.torn.Any, s.Manifest())
@@ -290,7 +272,7 @@ func TestZeroPositionKeepsWhatIsThere(t *testing.T) {
 	rightOrDamaged(t, d, s)
 	second := s.segments[1].name
 	whole[second] = whole[second][:100]
-	s, tail = opened(t, diskOf(whole), Position{})
+	s, tail = opened(t, disktest.Of(whole), Position{})
 	if !tail.torn.Any || len(s.segments) > 2 {
 		t.Fatalf("torn %v, segments %v", tail.torn.Any, s.Manifest())
 	}
@@ -327,7 +309,7 @@ func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 			change(&wrong)
 			changed := maps.Clone(whole)
 			changed[name] = slices.Concat(raw[0], appendFrame(testGroup, nil, &wrong), slices.Concat(raw[2:]...))
-			d := diskOf(changed)
+			d := disktest.Of(changed)
 			s, _, err := open(d, synced)
 			if index == 1 && err != nil || index > 1 && !errors.Is(err, ErrDamaged) {
 				t.Fatalf("%s of a frame in segment %d: %v", what, index, err)
@@ -336,7 +318,7 @@ func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 				var failure error
 				s.tail.empty()
 				s.Read(s.Start(), 1<<20, func(_ []Frame, e error) { failure = e })
-				d.run()
+				d.Run()
 				if what != "term" && !errors.Is(failure, ErrDamaged) {
 					t.Fatalf("%s of a frame in segment %d: read: %v", what, index, failure)
 				}
@@ -349,7 +331,7 @@ func TestFrameInTheWrongPlaceIsNoticed(t *testing.T) {
 // of the previous segment.
 func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 	whole, synced := smallLog(t)
-	d := diskOf(whole)
+	d := disktest.Of(whole)
 	s, _ := opened(t, d, synced)
 	last := s.active()
 	if last.index <= synced.Segment {
@@ -369,7 +351,7 @@ func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 	} {
 		changed := maps.Clone(whole)
 		changed[last.name] = slices.Concat(appendFrame(testGroup, nil, &wrong), slices.Concat(raw[1:]...))
-		_, tail := opened(t, diskOf(changed), synced)
+		_, tail := opened(t, disktest.Of(changed), synced)
 		if tail.torn.State != (what != "nothing") {
 			t.Errorf("%s wrong: state torn %v", what, tail.torn.State)
 		}
@@ -380,8 +362,8 @@ func TestStateThatTellsOtherwiseIsNoticed(t *testing.T) {
 // can detect a gap only from each segment's first frame, which records how many entries the
 // previous segment has.
 func TestMissingSegmentIsNoticed(t *testing.T) {
-	d := newDisk(1)
-	s := Create(d.log(), firstState)
+	d := disktest.New(1)
+	s := Create(logOn(d), firstState)
 	for len(s.segments) < 5 {
 		appendRecords(s, 1)
 		if s.Full(700) {
@@ -390,9 +372,9 @@ func TestMissingSegmentIsNoticed(t *testing.T) {
 	}
 	at := checkpointed(t, d, s)
 	for _, g := range s.segments[1:] {
-		left := contents(d)
+		left := d.Snapshot()
 		delete(left, g.name)
-		if _, _, err := open(diskOf(left), at); !errors.Is(err, ErrDamaged) {
+		if _, _, err := open(disktest.Of(left), at); !errors.Is(err, ErrDamaged) {
 			t.Errorf("without %s: %v", g.name, err)
 		}
 	}
@@ -403,9 +385,9 @@ func TestReadOfAFileThatWasCut(t *testing.T) {
 	whole, synced := smallLog(t)
 	for _, name := range slices.Sorted(maps.Keys(whole)) {
 		for length := range whole[name] {
-			d := diskOf(whole)
+			d := disktest.Of(whole)
 			s, _ := opened(t, d, synced)
-			d.visible[name].visible = whole[name][:length]
+			d.Files.Truncate(name, int64(length))
 			rightOrDamaged(t, d, s)
 		}
 	}
@@ -416,8 +398,8 @@ func TestReadOfAFileThatWasCut(t *testing.T) {
 func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	whole, synced := smallLog(t)
 	for n := 1; ; n++ {
-		d := diskOf(whole)
-		d.failLoad = n
+		d := disktest.Of(whole)
+		failLoads(d, n)
 		_, _, err := open(d, synced)
 		if err == nil {
 			if n < 6 {
@@ -425,14 +407,14 @@ func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 			}
 			break
 		}
-		if !errors.Is(err, env.ErrIO) && !errors.Is(err, ErrDamaged) || !maps.EqualFunc(contents(d), whole, bytes.Equal) {
+		if !errors.Is(err, env.ErrIO) && !errors.Is(err, ErrDamaged) || !maps.EqualFunc(d.Snapshot(), whole, bytes.Equal) {
 			t.Fatalf("load %d fails: %v", n, err)
 		}
 	}
-	d := diskOf(whole)
+	d := disktest.Of(whole)
 	s, _ := opened(t, d, synced)
 	s.tail.empty()
-	d.failLoad = 1
+	failLoads(d, 1)
 	failures, told := 0, 0
 	s.OnDamage(func(api.Index) { told++ })
 	check := func(err error) {
@@ -444,7 +426,7 @@ func TestErrorsOfTheDiskArePassedOn(t *testing.T) {
 	s.Read(0, 1, func(_ []Frame, err error) { check(err) })
 	s.Entries(2, 1, func(_ []*raftpb.Entry, err error) { check(err) })
 	s.Copy(1, 0, 1, func(_ []byte, err error) { check(err) })
-	d.run()
+	d.Run()
 	if failures != 3 || told != 3 {
 		t.Errorf("%d answers, told %d times", failures, told)
 	}
@@ -465,13 +447,13 @@ func TestScrubFindsAFileOfItsStateAlone(t *testing.T) {
 		}
 		files := maps.Clone(whole)
 		files[name] = whole[name][:fr.bytes()]
-		d := diskOf(files)
+		d := disktest.Of(files)
 		s, _ := opened(t, d, synced)
 		var found []api.Index
 		s.OnDamage(func(i api.Index) { found = append(found, i) })
 		for range 200 {
 			s.Scrub(1 << 20)
-			d.run()
+			d.Run()
 		}
 		if len(found) == 0 {
 			t.Errorf("segment %d is its state frame alone, and 200 rounds of the scrub say nothing; manifest %v", file.Segment, s.Manifest())

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // log is a simple model of a store: a list of all entries, the first at index 2. It also stands in
@@ -77,7 +78,7 @@ func (l *log) feed(s *Store, upTo api.Index) {
 func newLog(segmentBytes uint64) *log { return &log{roll: segmentBytes} }
 
 // create returns a store with the model's first state, and without entries.
-func (l *log) create(d *disk) *Store { return Create(d.log(), l.state(1)) }
+func (l *log) create(d *disktest.Disk) *Store { return Create(logOn(d), l.state(1)) }
 
 // grow adds n entries of all kinds to the model.
 func (l *log) grow(t *rapid.T, n, maxData int) {
@@ -108,8 +109,8 @@ type machine struct {
 	log *log
 	// good is a store with the same entries on a disk that never fails.
 	good     *Store
-	goodDisk *disk
-	disk     *disk
+	goodDisk *disktest.Disk
+	disk     *disktest.Disk
 	store    *Store
 	// marked is the last checkpoint that the journal has recorded.
 	marked  Position
@@ -118,7 +119,7 @@ type machine struct {
 
 func newMachine(t *rapid.T) *machine {
 	small := rapid.Bool().Draw(t, "small")
-	m := &machine{log: newLog(2_000), maxData: 300, disk: newDisk(rapid.Uint64().Draw(t, "disk")), goodDisk: newDisk(1)}
+	m := &machine{log: newLog(2_000), maxData: 300, disk: disktest.New(rapid.Uint64().Draw(t, "disk")), goodDisk: disktest.New(1)}
 	if !small { // some entries then exceed Limits.LargeDataBytes, and a segment takes several reads
 		m.log.roll, m.maxData = 150_000, limits.DefaultNode().LargeDataBytes*5/4
 	}
@@ -138,7 +139,7 @@ func (m *machine) checkpoint(t *rapid.T, mark bool, meanwhile ...func(*rapid.T))
 	for _, act := range meanwhile {
 		act(t)
 	}
-	m.disk.run()
+	m.disk.Run()
 	if failure != nil {
 		t.Fatalf("checkpoint: %v", failure)
 	}
@@ -207,10 +208,10 @@ func (m *machine) CheckpointCut(t *rapid.T) {
 		m.marked = at
 	})
 	m.Append(t)
-	for range rapid.IntRange(0, len(m.disk.answers)).Draw(t, "answers") {
-		m.disk.step()
+	for range rapid.IntRange(0, m.disk.Pending()).Draw(t, "answers") {
+		m.disk.Step()
 	}
-	m.disk.crash()
+	m.disk.Crash()
 	m.reopen(t)
 }
 
@@ -218,29 +219,29 @@ func (m *machine) CheckpointCut(t *rapid.T) {
 // next checkpoint must fail too. After a restart and a good checkpoint, a crash must lose nothing.
 func (m *machine) CheckpointFails(t *rapid.T) {
 	m.Append(t)
-	m.disk.failSync = m.store.active().name
+	m.disk.FailSyncOf(m.store.active().name)
 	for range 2 {
 		m.store.Checkpoint(func(_ Position, err error) {
 			if err == nil {
 				t.Fatal("checkpoint after a failed sync")
 			}
 		})
-		m.disk.run()
+		m.disk.Run()
 	}
-	m.disk.restart()
+	m.disk.Restart()
 	m.reopen(t)
 	m.checkpoint(t, true)
-	m.disk.crash()
+	m.disk.Crash()
 	m.reopen(t)
 }
 
 func (m *machine) Crash(t *rapid.T) {
-	m.disk.crash()
+	m.disk.Crash()
 	m.reopen(t)
 }
 
 func (m *machine) Restart(t *rapid.T) {
-	m.disk.restart()
+	m.disk.Restart()
 	m.reopen(t)
 }
 
@@ -305,7 +306,7 @@ func (m *machine) Read(t *rapid.T) {
 	m.maybeEmptyCache(t)
 	m.read(t, false)
 	m.list(t, false)
-	m.disk.run()
+	m.disk.Run()
 }
 
 // Drop removes old segments while reads are under way.
@@ -317,8 +318,8 @@ func (m *machine) Drop(t *rapid.T) {
 		m.read(t, true)
 		m.list(t, true)
 	}
-	for range rapid.IntRange(0, len(m.disk.answers)).Draw(t, "answers") {
-		m.disk.step()
+	for range rapid.IntRange(0, m.disk.Pending()).Draw(t, "answers") {
+		m.disk.Step()
 	}
 	old := m.store.Manifest()
 	n := m.store.Droppable(before)
@@ -330,19 +331,19 @@ func (m *machine) Drop(t *rapid.T) {
 	if m.store.Start() > before && n > 0 {
 		t.Fatalf("dropped below %d, starts at %d", before, m.store.Start())
 	}
-	for range rapid.IntRange(0, len(m.disk.answers)).Draw(t, "unlinks") {
-		m.disk.step()
+	for range rapid.IntRange(0, m.disk.Pending()).Draw(t, "unlinks") {
+		m.disk.Step()
 	}
 	if rapid.Bool().Draw(t, "crash") {
 		m.Crash(t)
 	}
-	m.disk.run()
+	m.disk.Run()
 }
 
 // Move copies the log to another disk, and continues the test with the copy.
 func (m *machine) Move(t *rapid.T) {
-	from, to := m.store, newDisk(rapid.Uint64().Draw(t, "disk"))
-	im := NewImport(to.log(), from.Manifest())
+	from, to := m.store, disktest.New(rapid.Uint64().Draw(t, "disk"))
+	im := NewImport(logOn(to), from.Manifest())
 	m.Append(t) // the source log grows meanwhile
 	ended := from.Manifest()
 	for {
@@ -357,21 +358,21 @@ func (m *machine) Move(t *rapid.T) {
 			im.Write(segment, position, data[:(len(data)+1)/2])
 			im.Write(segment, position, data)
 		})
-		m.disk.run()
+		m.disk.Run()
 	}
 	failure := errors.New("no answer")
 	im.Finish(func(s *Store, tail Tail, err error) {
 		failure = err
 		m.store = s
 	})
-	to.run()
+	to.Run()
 	if failure != nil {
 		t.Fatalf("import of %v: %v", ended, failure)
 	}
 	m.disk = to
 	m.marked = Position{}
 	m.checkpoint(t, true)
-	m.disk.crash()
+	m.disk.Crash()
 	m.reopen(t)
 }
 
@@ -406,14 +407,14 @@ func (m *machine) sameFiles(t *rapid.T) {
 	}
 	for _, file := range kept {
 		name := fileName(folder, file.Segment)
-		if !bytes.Equal(m.disk.visible[name].visible, m.goodDisk.visible[name].visible) {
+		if !bytes.Equal(m.disk.Contents(name), m.goodDisk.Contents(name)) {
 			t.Fatalf("%s differs", name)
 		}
 	}
 	if n := len(m.store.toRemove); n > 0 {
 		return
 	}
-	for name := range m.disk.visible {
+	for _, name := range m.disk.Names() {
 		if index, ok := parseName(folder, name); !ok || index < m.store.First() || !strings.HasPrefix(name, folder) {
 			t.Fatalf("%s should be gone", name)
 		}

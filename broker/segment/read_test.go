@@ -8,10 +8,11 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 func TestTailIsReadWithoutTheDisk(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 20_000, 1<<20)
 	if s.tail.size > s.limits.TailBytes || s.tail.size < s.limits.TailBytes*9/10 {
 		t.Fatalf("tail of %d bytes", s.tail.size)
@@ -30,19 +31,19 @@ func TestTailIsReadWithoutTheDisk(t *testing.T) {
 			t.Fatalf("%d entries, %v", len(got), err)
 		}
 	})
-	if answers != 2 || d.loads != 0 {
-		t.Fatalf("%d answers, %d loads", answers, d.loads)
+	if answers != 2 || d.Loads != 0 {
+		t.Fatalf("%d answers, %d loads", answers, d.Loads)
 	}
 	s.Read(first.Base-1, 0, func([]Frame, error) {})
-	if d.loads != 1 {
-		t.Fatalf("%d loads for what is older", d.loads)
+	if d.Loads != 1 {
+		t.Fatalf("%d loads for what is older", d.Loads)
 	}
 }
 
 // withLongFrame returns a store with two frames, and the data of the first. That frame is too long
 // for the tail.
-func withLongFrame(d *disk) (s *Store, long []byte) {
-	s = Create(d.log(), firstState)
+func withLongFrame(d *disktest.Disk) (s *Store, long []byte) {
+	s = Create(logOn(d), firstState)
 	long = bytes.Repeat([]byte("x"), 3*limits.DefaultNode().TailBytes)
 	s.Append(Frame{Kind: KindRecords, Index: 2, Term: 1, Count: 1, Data: long})
 	appendRecords(s, 1)
@@ -52,22 +53,22 @@ func withLongFrame(d *disk) (s *Store, long []byte) {
 // Store.Read gives its memory back to the disk. Store.Entries must not, because raft keeps the
 // entries.
 func TestOnlyRecordsAreRecycled(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s, long := withLongFrame(d)
 
 	var kept []*raftpb.Entry
 	s.Entries(2, 0, func(got []*raftpb.Entry, _ error) { kept = got })
-	d.run()
-	if len(kept) != 1 || !bytes.Equal(kept[0].Data, long) || d.recycledBytes != 0 {
-		t.Fatalf("%d entries, and %d bytes of them recycled", len(kept), d.recycledBytes)
+	d.Run()
+	if len(kept) != 1 || !bytes.Equal(kept[0].Data, long) || d.RecycledBytes != 0 {
+		t.Fatalf("%d entries, and %d bytes of them recycled", len(kept), d.RecycledBytes)
 	}
-	if got := read(t, d, s, 0, 0); !bytes.Equal(got[0].Data, long) || d.recycledBytes < len(long) {
-		t.Fatalf("%d bytes recycled after a read of %d", d.recycledBytes, len(long))
+	if got := read(t, d, s, 0, 0); !bytes.Equal(got[0].Data, long) || d.RecycledBytes < len(long) {
+		t.Fatalf("%d bytes recycled after a read of %d", d.RecycledBytes, len(long))
 	}
 }
 
 func TestFrameLongerThanTheTailIsReadFromDisk(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s, long := withLongFrame(d)
 	if got := read(t, d, s, 0, 10); len(got) != 1 || !bytes.Equal(got[0].Data, long) {
 		t.Fatalf("%d frames", len(got))
@@ -76,7 +77,7 @@ func TestFrameLongerThanTheTailIsReadFromDisk(t *testing.T) {
 		t.Fatalf("%d frames", len(got))
 	}
 	at := checkpointed(t, d, s)
-	d.crash()
+	d.Crash()
 	if _, tail := opened(t, d, at); len(tail.Frames) != 2 {
 		t.Fatalf("%d frames after recovery", len(tail.Frames))
 	}
@@ -85,15 +86,15 @@ func TestFrameLongerThanTheTailIsReadFromDisk(t *testing.T) {
 // When an old segment is read in order, the store builds an index for it. So each byte is loaded
 // only about once.
 func TestOldSegmentsAreIndexedByReading(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 40_000, 1<<20)
 	at := checkpointed(t, d, s)
-	d.restart()
+	d.Restart()
 	s, _ = opened(t, d, at)
 	if len(s.segments) <= s.limits.IndexedSegments+1 {
 		t.Fatalf("%d segments", len(s.segments))
 	}
-	d.loads = 0
+	d.Loads = 0
 	for from := api.Offset(0); from < s.Next(); {
 		got := read(t, d, s, from, 60_000)
 		from = got[len(got)-1].nextOffset()
@@ -102,7 +103,7 @@ func TestOldSegmentsAreIndexedByReading(t *testing.T) {
 	for _, file := range s.Manifest() {
 		total += file.Length
 	}
-	if loads := int64(d.loads); loads > total/50_000 {
+	if loads := int64(d.Loads); loads > total/50_000 {
 		t.Errorf("%d loads for %d bytes", loads, total)
 	}
 	marked := 0
@@ -114,9 +115,9 @@ func TestOldSegmentsAreIndexedByReading(t *testing.T) {
 	if marked != s.limits.IndexedSegments+1 {
 		t.Errorf("%d segments marked", marked)
 	}
-	d.loads = 0
+	d.Loads = 0
 	read(t, d, s, s.tail.frames[0].Base-5000, 0)
-	if d.loads != 1 {
-		t.Errorf("%d loads in a segment that was read before", d.loads)
+	if d.Loads != 1 {
+		t.Errorf("%d loads in a segment that was read before", d.Loads)
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // mend repairs a file from a copy, in pieces of the given size. It returns the error of the first
 // piece that is refused.
-func mend(d *disk, file DamagedFile, copied []byte, piece int) error {
+func mend(d *disktest.Disk, file DamagedFile, copied []byte, piece int) error {
 	var m *Repair
-	NewRepair(d.log(), file, func(begun *Repair, _ error) { m = begun })
-	d.run()
+	NewRepair(logOn(d), file, func(begun *Repair, _ error) { m = begun })
+	d.Run()
 	for {
 		position, length, more := m.Next(piece)
 		if !more {
@@ -30,7 +31,7 @@ func mend(d *disk, file DamagedFile, copied []byte, piece int) error {
 	}
 	err := errors.New("not finished")
 	m.Finish(func(_ DamagedFile, _ api.Index, e error) { err = e })
-	d.run()
+	d.Run()
 	return err
 }
 
@@ -43,14 +44,14 @@ func TestRepair(t *testing.T) {
 		good := whole[name]
 		file := DamagedFile{File: File{index, int64(len(good))}}
 		bad := bytes.Repeat([]byte{0xa5}, len(good))
-		spoilt := func() *disk {
+		spoilt := func() *disktest.Disk {
 			files := maps.Clone(whole)
 			files[name] = bytes.Clone(bad)
-			return diskOf(files)
+			return disktest.Of(files)
 		}
 		for _, piece := range []int{1, 7, 60, len(good)} {
 			d := spoilt()
-			if err := mend(d, file, good, piece); err != nil || !bytes.Equal(contents(d)[name], good) {
+			if err := mend(d, file, good, piece); err != nil || !bytes.Equal(d.Snapshot()[name], good) {
 				t.Fatalf("%s in pieces of %d: %v", name, piece, err)
 			}
 		}
@@ -61,7 +62,7 @@ func TestRepair(t *testing.T) {
 			if err := mend(d, file, copied, len(good)); !errors.Is(err, ErrDamaged) {
 				t.Fatalf("%s with byte %d changed: %v", name, i, err)
 			}
-			for k, b := range contents(d)[name] {
+			for k, b := range d.Snapshot()[name] {
 				if b != bad[k] && b != good[k] {
 					t.Fatalf("%s: byte %d of a bad copy was written", name, k)
 				}
@@ -85,7 +86,7 @@ func TestMendFromAnotherFile(t *testing.T) {
 		{"another file", len(whole[names[1]]), whole[names[1]]},
 		{"a file that ends in a frame", len(good) - 1, good},
 	} {
-		if err := mend(diskOf(whole), DamagedFile{File: File{index, int64(test.length)}}, test.copied, len(good)); !errors.Is(err, ErrDamaged) {
+		if err := mend(disktest.Of(whole), DamagedFile{File: File{index, int64(test.length)}}, test.copied, len(good)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", test.what, err)
 		}
 	}
@@ -118,18 +119,18 @@ func TestMendToWhereTheNextBegins(t *testing.T) {
 				if bad != nil {
 					files[name] = bad
 				}
-				d := diskOf(files)
+				d := disktest.Of(files)
 				copied := append(bytes.Clone(good), "and what a peer has too much"...)
-				if err := mend(d, file, copied, piece); err != nil || !bytes.Equal(contents(d)[name], good) {
+				if err := mend(d, file, copied, piece); err != nil || !bytes.Equal(d.Snapshot()[name], good) {
 					t.Errorf("%s is %s, mended in pieces of %d: %v", name, what, piece, err)
 				}
-				d.crash()
-				if !bytes.Equal(contents(d)[name], good) {
+				d.Crash()
+				if !bytes.Equal(d.Snapshot()[name], good) {
 					t.Errorf("%s, which was %s, is not whole after a crash", name, what)
 				}
 			}
 		}
-		d := diskOf(whole)
+		d := disktest.Of(whole)
 		if err := mend(d, file, good[:len(good)-1], 1<<20); err == nil {
 			t.Errorf("%s is taken for whole without its last byte", name)
 		}
@@ -147,13 +148,13 @@ func TestWrongLengthIsFound(t *testing.T) {
 		} {
 			files := maps.Clone(whole)
 			files[name] = bad
-			d := diskOf(files)
-			CheckFile(d.log(), file, func(_ DamagedFile, _ api.Index, ok bool) {
+			d := disktest.Of(files)
+			CheckFile(logOn(d), file, func(_ DamagedFile, _ api.Index, ok bool) {
 				if ok {
 					t.Errorf("Check says that %s is whole, and it ends too %s", name, what)
 				}
 			})
-			d.run()
+			d.Run()
 			if file.Segment >= synced.Segment {
 				continue // no need for Scrub here: Open itself checks these newer files in full
 			}
@@ -162,7 +163,7 @@ func TestWrongLengthIsFound(t *testing.T) {
 			s.OnDamage(func(at api.Index) { found = found || at == file.Segment })
 			for range 20 {
 				s.Scrub(100)
-				d.run()
+				d.Run()
 			}
 			if !found {
 				t.Errorf("%s ends too %s, and the scrub goes by", name, what)
@@ -176,7 +177,7 @@ func TestWrongLengthIsFound(t *testing.T) {
 			found = false
 			for range 20 {
 				s.Scrub(100)
-				d.run()
+				d.Run()
 			}
 			rightOrDamaged(t, d, s)
 			if found || s.Manifest()[0].Length != int64(len(whole[s.segments[0].name])) {
@@ -201,7 +202,7 @@ func TestOldestFilesMissing(t *testing.T) {
 	if len(missing) != 2 {
 		t.Fatalf("%d files are taken away", len(missing))
 	}
-	d := diskOf(less)
+	d := disktest.Of(less)
 	s, _ := opened(t, d, synced)
 	if _, lacks := s.Missing(s.Start()); lacks {
 		t.Error("a log that reaches down to where it must lacks a file")
@@ -218,7 +219,7 @@ func TestOldestFilesMissing(t *testing.T) {
 		file.Length = int64(len(good))
 		taken := false
 		s.Prepend(file, func(ok bool) { taken = ok })
-		d.run()
+		d.Run()
 		if !taken {
 			t.Fatalf("segment %d is not taken in", file.Segment)
 		}
@@ -227,7 +228,7 @@ func TestOldestFilesMissing(t *testing.T) {
 		t.Errorf("the log begins at entry %d, offset %d", s.First(), s.Start())
 	}
 	rightOrDamaged(t, d, s)
-	other, _ := opened(t, diskOf(whole), synced)
+	other, _ := opened(t, disktest.Of(whole), synced)
 	if !slices.Equal(s.terms, other.terms) || !slices.Equal(s.Manifest(), other.Manifest()) {
 		t.Errorf("terms %v, files %v; want %v, %v", s.terms, s.Manifest(), other.terms, other.Manifest())
 	}
@@ -242,21 +243,21 @@ func TestCheckAndScrub(t *testing.T) {
 			files := maps.Clone(whole)
 			files[name] = bytes.Clone(whole[name])
 			files[name][i] ^= 1
-			d := diskOf(files)
-			CheckFile(d.log(), DamagedFile{File: File{index, int64(len(whole[name]))}}, func(_ DamagedFile, _ api.Index, ok bool) {
+			d := disktest.Of(files)
+			CheckFile(logOn(d), DamagedFile{File: File{index, int64(len(whole[name]))}}, func(_ DamagedFile, _ api.Index, ok bool) {
 				if ok {
 					t.Errorf("byte %d of %s is changed, and Check says that it is whole", i, name)
 				}
 			})
-			d.run()
-			d = diskOf(whole)
+			d.Run()
+			d = disktest.Of(whole)
 			s, _ := opened(t, d, synced)
 			found := false
 			s.OnDamage(func(at api.Index) { found = found || at == index })
-			d.visible[name].visible = files[name]
+			d.Files.WriteAt(name, int64(i), files[name][i:i+1])
 			for range 20 {
 				s.Scrub(100)
-				d.run()
+				d.Run()
 			}
 			if !found {
 				t.Errorf("byte %d of %s is changed, and the scrub goes by", i, name)

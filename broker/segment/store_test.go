@@ -11,6 +11,8 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 const folder = "groups/3/1/"
@@ -19,8 +21,8 @@ var firstState = State{Index: 1, Term: 1, Conf: &raftpb.ConfState{Voters: []uint
 
 // filled returns a store with n entries. Each entry has three records, and takes some 200 bytes. A
 // segment is full at segmentBytes.
-func filled(d *disk, n int, segmentBytes uint64) *Store {
-	s := Create(d.log(), firstState)
+func filled(d *disktest.Disk, n int, segmentBytes uint64) *Store {
+	s := Create(logOn(d), firstState)
 	for range n {
 		appendRecords(s, 1+api.Term(s.Last())/100)
 		if s.Full(segmentBytes) {
@@ -42,12 +44,12 @@ func stateOf(s *Store) State {
 	return State{Index: s.Last(), Term: term, Next: s.Next(), Conf: firstState.Conf, Machine: fmt.Appendf(nil, "machine at %d", s.Last())}
 }
 
-func checkpointed(t *testing.T, d *disk, s *Store) Position {
+func checkpointed(t *testing.T, d *disktest.Disk, s *Store) Position {
 	t.Helper()
 	var at Position
 	err := errors.New("no answer")
 	s.Checkpoint(func(p Position, e error) { at, err = p, e })
-	d.run()
+	d.Run()
 	if err != nil {
 		t.Fatalf("checkpoint: %v", err)
 	}
@@ -60,7 +62,7 @@ type restored struct {
 	torn Torn
 }
 
-func opened(t *testing.T, d *disk, synced Position) (*Store, restored) {
+func opened(t *testing.T, d *disktest.Disk, synced Position) (*Store, restored) {
 	t.Helper()
 	s, tail, err := open(d, synced)
 	if err != nil {
@@ -69,14 +71,14 @@ func opened(t *testing.T, d *disk, synced Position) (*Store, restored) {
 	return s, tail
 }
 
-func open(d *disk, synced Position) (s *Store, tail restored, err error) {
+func open(d *disktest.Disk, synced Position) (s *Store, tail restored, err error) {
 	err = errors.New("no answer")
-	Open(d.log(), synced, &tail.Tail, func(o *Store, t Torn, e error) { s, tail.torn, err = o, t, e })
-	d.run()
+	Open(logOn(d), synced, &tail.Tail, func(o *Store, t Torn, e error) { s, tail.torn, err = o, t, e })
+	d.Run()
 	return s, tail, err
 }
 
-func read(t *testing.T, d *disk, s *Store, from api.Offset, maxBytes int) []Frame {
+func read(t *testing.T, d *disktest.Disk, s *Store, from api.Offset, maxBytes int) []Frame {
 	t.Helper()
 	var got []Frame
 	err := errors.New("no answer")
@@ -86,7 +88,7 @@ func read(t *testing.T, d *disk, s *Store, from api.Offset, maxBytes int) []Fram
 			got[i].Data = bytes.Clone(got[i].Data)
 		}
 	})
-	d.run()
+	d.Run()
 	if err != nil {
 		t.Fatalf("read from %d: %v", from, err)
 	}
@@ -94,11 +96,11 @@ func read(t *testing.T, d *disk, s *Store, from api.Offset, maxBytes int) []Fram
 }
 
 func TestReopenedLogHoldsEverything(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 1000, 20_000)
 	last := s.Manifest()
 	at := checkpointed(t, d, s)
-	d.crash()
+	d.Crash()
 	s, tail := opened(t, d, at)
 	if got := s.Manifest(); fmt.Sprint(got) != fmt.Sprint(last) || len(got) < 5 {
 		t.Fatalf("manifest %v, was %v", got, last)
@@ -127,33 +129,33 @@ func TestReopenedLogHoldsEverything(t *testing.T) {
 // watching is a Replayer that notes how many loads the disk has done when the first entry arrives.
 type watching struct {
 	Tail
-	disk  *disk
-	first int // disk.loads when the first entry arrived
+	disk  *disktest.Disk
+	first int // disk.Loads when the first entry arrived
 }
 
 func (w *watching) ApplyFrame(fr Frame) error {
 	if w.first == 0 {
-		w.first = w.disk.loads
+		w.first = w.disk.Loads
 	}
 	return nil
 }
 
 // Open gives the first entries to the Replayer before it has read the whole segment.
 func TestRestoredAsItIsRead(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 20_000, 1<<30)
 	at := checkpointed(t, d, s)
-	d.restart()
-	d.loads = 0
+	d.Restart()
+	d.Loads = 0
 	w := &watching{disk: d}
-	Open(d.log(), at, w, func(_ *Store, _ Torn, err error) {
+	Open(logOn(d), at, w, func(_ *Store, _ Torn, err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	})
-	d.run()
-	if w.first == 0 || w.first > d.loads/2 {
-		t.Errorf("the first entry comes after %d loads of %d", w.first, d.loads)
+	d.Run()
+	if w.first == 0 || w.first > d.Loads/2 {
+		t.Errorf("the first entry comes after %d loads of %d", w.first, d.Loads)
 	}
 }
 
@@ -161,7 +163,7 @@ func TestFullIsTheSegmentSizeOrAMultipleOfTheState(t *testing.T) {
 	for _, c := range []struct{ machine, segment, want int }{{0, 1000, 1000}, {1000, 1000, 4 * (1000 + headerBytes + 12)}} {
 		state := firstState
 		state.Machine = make([]byte, c.machine)
-		s := Create(newDisk(1).log(), state)
+		s := Create(logOn(disktest.New(1)), state)
 		for !s.Full(uint64(c.segment)) {
 			appendRecords(s, 1)
 		}
@@ -173,7 +175,7 @@ func TestFullIsTheSegmentSizeOrAMultipleOfTheState(t *testing.T) {
 }
 
 func TestWhatIsBelowTheLogIsGone(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 1000, 20_000)
 	at := checkpointed(t, d, s)
 	var before []error
@@ -187,7 +189,7 @@ func TestWhatIsBelowTheLogIsGone(t *testing.T) {
 	s.Read(0, 10, func(_ []Frame, err error) { before = append(before, err) })
 	s.Entries(s.First(), 10, func(_ []*raftpb.Entry, err error) { before = append(before, err) })
 	s.Copy(1, 0, 10, func(_ []byte, err error) { before = append(before, err) })
-	d.run()
+	d.Run()
 	if len(before) != 6 {
 		t.Fatalf("%d answers", len(before))
 	}
@@ -196,14 +198,14 @@ func TestWhatIsBelowTheLogIsGone(t *testing.T) {
 			t.Errorf("answer %d: %v", i, err)
 		}
 	}
-	if len(d.visible) != 1 {
-		t.Errorf("%d files left", len(d.visible))
+	if len(d.Names()) != 1 {
+		t.Errorf("%d files left", len(d.Names()))
 	}
 }
 
 // Drop keeps the segment in which the last checkpoint ended, because recovery starts there.
 func TestDropKeepsWhatTheCheckpointNames(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 100, 5_000)
 	at := checkpointed(t, d, s)
 	for s.active().index == at.Segment {
@@ -213,11 +215,11 @@ func TestDropKeepsWhatTheCheckpointNames(t *testing.T) {
 		}
 	}
 	s.Drop(s.Next())
-	d.run()
+	d.Run()
 	if s.First() != at.Segment {
 		t.Fatalf("first %d, checkpoint %v", s.First(), at)
 	}
-	d.crash()
+	d.Crash()
 	opened(t, d, at)
 }
 
@@ -225,16 +227,14 @@ func TestDropKeepsWhatTheCheckpointNames(t *testing.T) {
 // time leaves no gap in the log.
 func TestCrashWhileDroppingLeavesNoHole(t *testing.T) {
 	for seed := range uint64(50) {
-		d := newDisk(seed)
+		d := disktest.New(seed)
 		s := filled(d, 1000, 10_000)
 		at := checkpointed(t, d, s)
 		s.Drop(s.Next() - 100)
-		for range d.rng.Below(40) {
-			if len(d.answers) > 0 {
-				d.step()
-			}
+		for range prng.New(seed).Below(40) {
+			d.Step()
 		}
-		d.crash()
+		d.Crash()
 		s, _ = opened(t, d, at)
 		if s.Last() != at.Index {
 			t.Fatalf("seed %d: last %d, checkpoint %v", seed, s.Last(), at)
@@ -243,15 +243,15 @@ func TestCrashWhileDroppingLeavesNoHole(t *testing.T) {
 }
 
 func TestNoCheckpointAfterAFailedSync(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 10, 1<<20)
-	d.failSync = s.active().name
+	d.FailSyncOf(s.active().name)
 	var failures []error
 	for range 3 {
 		s.Checkpoint(func(_ Position, err error) { failures = append(failures, err) })
 		appendRecords(s, 1)
 	}
-	d.run()
+	d.Run()
 	for i, err := range failures {
 		if err == nil {
 			t.Errorf("checkpoint %d succeeded", i)
@@ -263,7 +263,7 @@ func TestNoCheckpointAfterAFailedSync(t *testing.T) {
 }
 
 func TestCopyGivesWhatThereIs(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 10, 1<<20)
 	end := s.Manifest()[0].Length
 	for _, c := range []struct {
@@ -281,15 +281,15 @@ func TestCopyGivesWhatThereIs(t *testing.T) {
 			}
 		})
 	}
-	d.run()
+	d.Run()
 }
 
 func TestImportIgnoresWhatItDidNotAskFor(t *testing.T) {
 	whole, _ := smallLog(t)
-	d := newDisk(1)
+	d := disktest.New(1)
 	manifest := []File{{1, int64(len(whole[fileName(folder, 1)]))}}
 	data := whole[fileName(folder, 1)]
-	im := NewImport(d.log(), manifest)
+	im := NewImport(logOn(d), manifest)
 	im.Write(1, 5, data[5:])
 	im.Write(2, 0, data)
 	im.Write(1, 0, data[:10])
@@ -302,17 +302,17 @@ func TestImportIgnoresWhatItDidNotAskFor(t *testing.T) {
 		t.Fatal("next asks for more than there is")
 	}
 	im.Write(1, 0, data)
-	if got := d.visible[fileName(folder, 1)].visible; !bytes.Equal(got, data) {
+	if got := d.Contents(fileName(folder, 1)); !bytes.Equal(got, data) {
 		t.Fatalf("%d bytes written of %d", len(got), len(data))
 	}
 }
 
 func TestRemoveAll(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	remove := func() {
 		err := errors.New("no answer")
-		RemoveAll(d.files, folder, func(e error) { err = e })
-		d.run()
+		RemoveAll(d.Files, folder, func(e error) { err = e })
+		d.Run()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -320,8 +320,8 @@ func TestRemoveAll(t *testing.T) {
 	remove()
 	checkpointed(t, d, filled(d, 1000, 10_000))
 	remove()
-	if len(d.visible) > 0 {
-		t.Fatalf("left: %v", contents(d))
+	if len(d.Names()) > 0 {
+		t.Fatalf("left: %v", d.Snapshot())
 	}
 	checkpointed(t, d, filled(d, 10, 10_000))
 }
@@ -337,7 +337,7 @@ func TestEntryThatDoesNotFollowPanics(t *testing.T) {
 		"state":       func(fr *Frame) { fr.Kind, fr.Count = KindState, 0 },
 		"kind":        func(fr *Frame) { fr.Kind = 9 },
 	} {
-		s := Create(newDisk(1).log(), firstState)
+		s := Create(logOn(disktest.New(1)), firstState)
 		appendRecords(s, 1)
 		appendRecords(s, 2)
 		fr := good
@@ -357,8 +357,8 @@ func TestEntryThatDoesNotFollowPanics(t *testing.T) {
 // The sparse index of even a very large segment has at most Limits.Points entries. Every offset can
 // still be read.
 func TestIndexPointsAreBounded(t *testing.T) {
-	d := newDisk(1)
-	s := Create(d.log(), firstState)
+	d := disktest.New(1)
+	s := Create(logOn(d), firstState)
 	data := make([]byte, s.limits.PointSpacingBytes)
 	for range 3*s.limits.Points + 17 {
 		s.Append(Frame{Kind: KindRecords, Index: s.Last() + 1, Term: 1, Base: s.Next(), Count: 3, Data: data})
@@ -368,7 +368,7 @@ func TestIndexPointsAreBounded(t *testing.T) {
 		t.Errorf("%d places are remembered", len(g.points))
 	}
 	s.tail.empty()
-	d.run()
+	d.Run()
 	for _, from := range []api.Offset{0, 1, 100, 5000, 20_000, s.Next() - 1} {
 		if got := read(t, d, s, from, 1); got[0].Base != from/3*3 {
 			t.Errorf("offset %d is read from the frame at %d", from, got[0].Base)
@@ -385,9 +385,9 @@ func TestIndexPointsAreBounded(t *testing.T) {
 // An idle log drops its cached frames and the in-memory indexes of its old segments. Reads then go
 // to the disk.
 func TestIdleLogKeepsNothing(t *testing.T) {
-	d := newDisk(1)
+	d := disktest.New(1)
 	s := filled(d, 1000, 20_000)
-	d.run()
+	d.Run()
 	s.tail.empty()
 	for o := api.Offset(0); o < s.Next(); o += 30 {
 		read(t, d, s, o, 1000)
@@ -400,14 +400,14 @@ func TestIdleLogKeepsNothing(t *testing.T) {
 	if s.DropCaches(); remembers() || s.segments[0].points != nil || s.tail.chunk != nil {
 		t.Error("an idle log remembers something")
 	}
-	d.run()
+	d.Run()
 	for _, from := range []api.Offset{0, 1500, s.Next() - 1} {
 		if got := read(t, d, s, from, 1); got[0].Base != from/3*3 {
 			t.Errorf("offset %d is read from the frame at %d", from, got[0].Base)
 		}
 	}
 	appendRecords(s, 100)
-	d.run()
+	d.Run()
 	if got := read(t, d, s, s.Next()-6, 1); got[0].Base != s.Next()-6 {
 		t.Errorf("the frame before the last is read as that at %d", got[0].Base)
 	}

@@ -21,6 +21,9 @@ type Crash struct {
 	// Tear is the chance in percent that a write is torn: only some of its sectors survive. It
 	// applies to files that lose some of their changes.
 	Tear int64
+	// Scatter makes each sector of a torn write survive by itself, with a chance of one half.
+	// Otherwise the sectors that survive, or those that are lost, are adjacent.
+	Scatter bool
 }
 
 // Loss counts the changes that a crash destroyed.
@@ -46,6 +49,14 @@ func (d *Disk) Wipe() Image {
 
 // Restore gives a wiped disk its old state.
 func (d *Disk) Restore(was Image) { d.tree = was.tree }
+
+// MarkClean takes the unsynced changes of a file for written, although they are not. The process
+// still reads them, but no sync makes them durable. Linux does this with the pages of a failed sync.
+// The file must exist.
+func (d *Disk) MarkClean(name string) {
+	f := d.files[name]
+	f.settled, f.pending = f.changeCount(), nil
+}
 
 // PowerOff invalidates the process's Handle and decides which unsynced changes survive.
 func (d *Disk) PowerOff(c Crash) Loss {
@@ -197,6 +208,9 @@ func (p *power) tearChange(f *file, c change, number uint64) {
 		func(s int64) bool { return s >= from && s < to },
 		func(s int64) bool { return s < from || s >= to },
 	}[prng.Scale(p.draw(f.number, number, drawShape, drawFrom), 4)]
+	if p.crash.Scatter {
+		keeps = func(s int64) bool { return p.draw(f.number, number, drawKeep, uint64(s))&1 == 0 }
+	}
 	p.loss.Torn++
 	for s := range count {
 		start := max((first+s)*sector, c.position) - c.position

@@ -55,6 +55,18 @@ func (c *call) finish() {
 
 func (c *call) is(s callState) bool { return c != nil && c.state == s }
 
+// Exit ends the process after the operating system has taken all its calls. Pending syncs never
+// complete, and the changes stay unsynced.
+func (d *Disk) Exit() {
+	for _, name := range d.sortedNames() {
+		d.files[name].queue = queue{}
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.folders)) {
+		d.folders[name].queue = queue{}
+	}
+	d.endLife()
+}
+
 // Kill simulates the death of the process while the machine keeps running. Each file loses a random
 // number of its last calls, as far as env.Disk allows. The changes that it keeps stay unsynced, so a
 // later crash may destroy them.
