@@ -3,7 +3,9 @@
 // answers, redirect clients, and leave outcomes in doubt. Partitions follow the rules of the real
 // ones (broker/partition) as far as clients can tell: dense offsets and duplicate detection.
 //
-// The package does not replace the simulator, because its cluster has no replicas.
+// The package does not replace the simulator, because its cluster has no replicas. Do not extend
+// it: it is a second broker, which can differ from the real one unnoticed. Test new features on
+// sim/testcluster, which runs real nodes.
 package coretest
 
 import (
