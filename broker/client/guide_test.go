@@ -217,6 +217,9 @@ func codeOf(t *testing.T, page string) (code []string) {
 	return code
 }
 
+// This runs testProduceWithKey, an example from the manual that is itself written as a test.
+func TestProduceWithKey(t *testing.T) { testProduceWithKey(t) }
+
 // isProgram reports whether a code block from the documentation is a whole program.
 func isProgram(code string) bool { return strings.HasPrefix(code, "package main\n") }
 
