@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // Scripts for an earlier release's command line work with the current one: every command, flag and
@@ -54,10 +56,7 @@ var (
 // returns the flags with their defaults, and the environment variables.
 func commands(t *testing.T, r *release, path []string) map[string]map[string]string {
 	t.Helper()
-	help, err := run(t, "", r.reprise, append(path, "--help")...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	help := processtest.Must(t, r.reprise.Command(t, append(path, "--help")...), "")
 	words := map[string]string{}
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		value := ""

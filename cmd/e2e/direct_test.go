@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // largeLines produces and checks records that are large enough to be written directly.
@@ -19,7 +21,7 @@ type largeLines struct {
 }
 
 func (l *largeLines) produce(r *release) {
-	l.c.t.Helper()
+	l.c.T.Helper()
 	var lines strings.Builder
 	for range 10 {
 		fmt.Fprintf(&lines, "%d %s\n", l.count, strings.Repeat("x", 200<<10))
@@ -30,10 +32,10 @@ func (l *largeLines) produce(r *release) {
 }
 
 func (l *largeLines) check(r *release) {
-	l.c.t.Helper()
+	l.c.T.Helper()
 	got := l.c.run(r, "consume", "--topic", "large", "--partition", "0", "--from", "earliest", "--max", fmt.Sprint(l.count))
 	if got != l.written.String() {
-		l.c.t.Errorf("the %s release reads %d bytes that are not the %d written", r, len(got), l.written.Len())
+		l.c.T.Errorf("the %s release reads %d bytes that are not the %d written", r, len(got), l.written.Len())
 	}
 }
 
@@ -41,21 +43,22 @@ func (l *largeLines) check(r *release) {
 // After the level rises, large records are written directly to segments. The first release then
 // refuses the journal, says why, and changes no segment.
 func TestDirectWrites(t *testing.T) {
-	need(t, first, today)
-	c := newCluster(t, first, setup{})
+	t.Parallel()
+	need(t, first)
+	c := newCluster(t, first, processtest.Setup{})
 	c.run(first, "topic", "create", "large")
-	lines, n := &largeLines{c: c}, c.nodes[0]
+	lines, n := &largeLines{c: c}, c.Nodes[0]
 	for _, r := range []*release{today, first, today} {
 		c.replace(n, r, syscall.SIGKILL)
 		lines.produce(r)
 	}
-	for _, other := range c.nodes[1:] {
+	for _, other := range c.Nodes[1:] {
 		c.replace(other, today, syscall.SIGTERM)
 	}
 	c.awaitLevel(today.level)
-	c.await("a converted journal", func() error {
+	c.Await("a converted journal", func() error {
 		lines.produce(first)
-		if _, err := os.Stat(filepath.Join(n.data, "journal", "00")); err == nil {
+		if _, err := os.Stat(filepath.Join(n.Data, "journal", "00")); err == nil {
 			return errors.New("the journal still has its first file")
 		}
 		return nil
@@ -63,24 +66,24 @@ func TestDirectWrites(t *testing.T) {
 	for range 5 {
 		lines.produce(today)
 	}
-	c.awaitCaughtUp(n)
-	n.process.end(syscall.SIGKILL)
+	c.AwaitCaughtUp(n)
+	n.Process.End(syscall.SIGKILL)
 
-	before := segments(t, n.data)
-	c.serve(n, first)
-	if code := n.process.wait(); code == 0 || !strings.Contains(n.process.lastLines(1), "another version") {
-		t.Errorf("the first release ends with exit code %d and says\n%s", code, n.process.lastLines(5))
+	before := segments(t, n.Data)
+	c.restart(n, first)
+	if code := n.Process.Wait(); code == 0 || !strings.Contains(n.Process.LastLines(1), "another version") {
+		t.Errorf("the first release ends with exit code %d and says\n%s", code, n.Process.LastLines(5))
 	}
-	if !maps.EqualFunc(before, segments(t, n.data), maps.Equal) {
+	if !maps.EqualFunc(before, segments(t, n.Data), maps.Equal) {
 		t.Error("the first release has changed segments")
 	}
-	for _, other := range c.nodes[1:] {
-		other.process.end(syscall.SIGKILL)
+	for _, other := range c.Nodes[1:] {
+		other.Process.End(syscall.SIGKILL)
 	}
-	for _, n := range c.nodes {
-		c.serve(n, today)
+	for _, n := range c.Nodes {
+		c.restart(n, today)
 	}
-	c.awaitVoters()
+	c.AwaitMetaVoters(3)
 	lines.check(first)
 	lines.check(today)
 	c.sameBytes()

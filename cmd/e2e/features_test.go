@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // expiring is the value of every record in the topic "brief".
@@ -28,7 +29,7 @@ type newFeatures struct {
 }
 
 func prepareFeatures(c *cluster, old *release, topic string) newFeatures {
-	c.t.Helper()
+	c.T.Helper()
 	c.run(old, "topic", "create", "brief", "--config", "retention.ms=100")
 	return newFeatures{c, topic}
 }
@@ -38,28 +39,26 @@ func prepareFeatures(c *cluster, old *release, topic string) newFeatures {
 // old node.
 func (f newFeatures) expectHeldBack() {
 	c := f.c
-	c.t.Helper()
+	c.T.Helper()
 	c.run(today, "topic", "create", "passing")
 	c.run(today, "topic", "delete", "passing")
 	c.run(today, "produce", "--topic", "brief", expiring)
-	_, err := run(c.t, "", today.reprise, "--bootstrap", strings.Join(c.addresses(), ","),
-		"topic", "config", f.topic, "--set", "replication.factor=2")
-	if err == nil || !factorRefused.MatchString(err.Error()) {
-		c.t.Errorf("a change of replication.factor beside an old node: %v", err)
+	if out := c.Attempt("topic", "config", f.topic, "--set", "replication.factor=2"); out.Code == 0 || !factorRefused.MatchString(strings.TrimSpace(out.Errors)) {
+		c.T.Errorf("a change of replication.factor beside an old node: %+v", out)
 	}
 }
 
 // awaitExpiry waits until the topic "brief" has no record left.
 func (f newFeatures) awaitExpiry() {
-	f.c.t.Helper()
-	f.c.await("the expiry of all records", func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), patience/4)
+	f.c.T.Helper()
+	f.c.Await("the expiry of all records", func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), processtest.Patience/4)
 		defer cancel()
-		start, err := f.c.client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_EARLIEST)
+		start, err := f.c.Client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_EARLIEST)
 		if err != nil {
 			return err
 		}
-		if end, err := f.c.client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_LATEST); err != nil || start != end {
+		if end, err := f.c.Client.ListOffsets(ctx, "brief", 0, api.OffsetSpec_LATEST); err != nil || start != end {
 			return fmt.Errorf("the log is from %d to %d, %v", start, end, err)
 		}
 		return nil
@@ -70,13 +69,13 @@ func (f newFeatures) awaitExpiry() {
 // the records that expired beside old nodes leave the disks.
 func (f newFeatures) expectWorking() {
 	c := f.c
-	c.t.Helper()
+	c.T.Helper()
 	for _, factor := range []int{2, 3} {
 		c.run(today, "topic", "config", f.topic, "--set", fmt.Sprint("replication.factor=", factor))
-		c.await(fmt.Sprint(factor, " replicas"), func() error { return f.hasReplicas(factor) })
+		c.Await(fmt.Sprint(factor, " replicas"), func() error { return f.hasReplicas(factor) })
 	}
-	for _, n := range c.nodes {
-		c.await("the removal of expired records", func() error {
+	for _, n := range c.Nodes {
+		c.Await("the removal of expired records", func() error {
 			if paths := segmentsWith(n, expiring); len(paths) > 0 {
 				return fmt.Errorf("%v has them in %v", n, paths)
 			}
@@ -86,7 +85,7 @@ func (f newFeatures) expectWorking() {
 }
 
 func (f newFeatures) hasReplicas(count int) error {
-	m, err := f.c.look(f.topic)
+	m, err := f.c.Look(f.topic)
 	if err != nil {
 		return err
 	}
@@ -99,8 +98,8 @@ func (f newFeatures) hasReplicas(count int) error {
 }
 
 // segmentsWith lists the segment files of a running node that contain a text.
-func segmentsWith(n *node, text string) []string {
-	paths, _ := filepath.Glob(filepath.Join(n.data, "groups", "*", "*", "*.seg"))
+func segmentsWith(n *processtest.Node, text string) []string {
+	paths, _ := filepath.Glob(filepath.Join(n.Data, "groups", "*", "*", "*.seg"))
 	return slices.DeleteFunc(paths, func(path string) bool {
 		data, _ := os.ReadFile(path) // the node may have removed the file meanwhile
 		return !strings.Contains(string(data), text)

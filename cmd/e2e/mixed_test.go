@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // One node runs a different release from the other two, so all data that it receives crosses
@@ -19,36 +21,36 @@ func repairAndCopy(t *testing.T, old *release) {
 	for _, pair := range [][2]*release{{old, today}, {today, old}} {
 		one, others := pair[0], pair[1]
 		t.Run(fmt.Sprintf("%s from %s", one, others), func(t *testing.T) {
-			c := newCluster(t, old, setup{founder: []string{"--segment-bytes", "65536"}})
+			c := newCluster(t, old, processtest.Setup{Founder: []string{"--segment-bytes", "65536"}})
 			c.run(old, "topic", "create", "lines")
 			c.run(old, "topic", "create", "idle", "--partitions", "70")
 			for i, r := range []*release{one, others, others} {
-				c.replace(c.nodes[i], r, syscall.SIGTERM)
+				c.replace(c.Nodes[i], r, syscall.SIGTERM)
 			}
-			n := c.nodes[0]
+			n := c.Nodes[0]
 
 			// Deleting records forces a checkpoint. So the node cannot rebuild the segment that is
 			// removed below from its journal.
 			c.fillSegments(others, 4)
 			c.dropRecords(others, 1, 3, n)
-			n.process.end(syscall.SIGKILL)
+			n.Process.End(syscall.SIGKILL)
 			if err := os.Remove(segmentsOfLines(n)[1]); err != nil {
 				t.Fatal(err)
 			}
-			c.serve(n, one)
-			c.await("a repair", func() error {
-				if said := n.process.printed(); !strings.Contains(said, "damaged segment restored") {
+			c.restart(n, one)
+			c.Await("a repair", func() error {
+				if said := n.Process.Printed(); !strings.Contains(said, "damaged segment restored") {
 					return fmt.Errorf("%v says\n%s", n, said)
 				}
 				return nil
 			})
-			c.awaitCaughtUp(n)
+			c.AwaitCaughtUp(n)
 
-			n.process.end(syscall.SIGKILL)
+			n.Process.End(syscall.SIGKILL)
 			c.fillSegments(others, 3)
-			c.dropRecords(others, 6, 1, c.nodes[1:]...)
-			c.serve(n, one)
-			c.awaitCaughtUp(n)
+			c.dropRecords(others, 6, 1, c.Nodes[1:]...)
+			c.restart(n, one)
+			c.AwaitCaughtUp(n)
 			if files := segmentsOfLines(n); !strings.HasSuffix(filepath.Dir(files[len(files)-1]), "-2") {
 				t.Errorf("%v has %v, and no second log", n, files)
 			}
@@ -59,7 +61,7 @@ func repairAndCopy(t *testing.T, old *release) {
 
 // fillSegments appends records to the topic "lines", each of which fills a segment.
 func (c *cluster) fillSegments(r *release, count int) {
-	c.t.Helper()
+	c.T.Helper()
 	for range count {
 		c.feed(strings.Repeat("x", 70_000)+"\n", r, "produce", "--topic", "lines")
 	}
@@ -67,18 +69,18 @@ func (c *cluster) fillSegments(r *release, count int) {
 
 // segmentsOfLines lists a node's files of the topic "lines". As the cluster's first topic, it is
 // group 1.
-func segmentsOfLines(n *node) []string {
-	paths, _ := filepath.Glob(filepath.Join(n.data, "groups", "1", "*", "*.seg"))
+func segmentsOfLines(n *processtest.Node) []string {
+	paths, _ := filepath.Glob(filepath.Join(n.Data, "groups", "1", "*", "*.seg"))
 	return paths
 }
 
 // dropRecords deletes the records of the topic "lines" before an offset. It waits until the nodes
 // have only the files of the records that are left.
-func (c *cluster) dropRecords(r *release, before, left int, nodes ...*node) {
-	c.t.Helper()
+func (c *cluster) dropRecords(r *release, before, left int, nodes ...*processtest.Node) {
+	c.T.Helper()
 	c.run(r, "topic", "delete-records", "--topic", "lines", "--partition", "0", "--before", fmt.Sprint(before))
 	for _, n := range nodes {
-		await(c.t, "the removal of old segments", func() error {
+		processtest.Await(c.T, "the removal of old segments", func() error {
 			if files := segmentsOfLines(n); len(files) != left+1 { // the active segment is empty
 				return fmt.Errorf("%v has %v", n, files)
 			}

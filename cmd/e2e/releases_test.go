@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // root is the project's folder.
@@ -32,14 +33,14 @@ type release struct {
 	// refusal matches the error with which the release refuses data of a higher level.
 	refusal *regexp.Regexp
 
-	// built guards the build, which sets the fields below.
-	built sync.Once
-	err   error
+	// extracted guards extract, which sets the fields below.
+	extracted sync.Once
+	err       error
 	// source is the folder with the release's source code.
 	source string
-	// reprise and worker are paths of binaries: the release's reprise command, and the test program
-	// in ./worker, compiled against the release's client library.
-	reprise, worker string
+	// reprise is the release's command. worker is the test program in ./worker, compiled against the
+	// release's client library.
+	reprise, worker *processtest.Program
 }
 
 func (r *release) String() string { return r.name }
@@ -57,71 +58,49 @@ var (
 		published: []string{"broker/client", "broker/embed", "sim", "sim/plan", "checker", "histories"},
 		refusal:   regexp.MustCompile(`written by a newer release`),
 	}
-	today = &release{name: "current", level: api.HighestLevel}
+	today = &release{
+		name: "current", level: api.HighestLevel, source: root,
+		reprise: processtest.Reprise, worker: &processtest.Program{Name: "current", Folder: ".", Package: "./worker"},
+	}
 )
 
-// buildFolder holds the binaries; TestMain removes it.
-var buildFolder string
-
-func TestMain(m *testing.M) {
-	var err error
-	if buildFolder, err = os.MkdirTemp("", "reprise-e2e-"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(buildFolder)
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
 
 // withEachEarlier runs a test once for each earlier release. The runs are parallel, because they
 // mostly wait.
 func withEachEarlier(t *testing.T, test func(t *testing.T, old *release)) {
+	t.Parallel()
 	for _, old := range []*release{first, previous} {
 		t.Run(old.name, func(t *testing.T) {
 			t.Parallel()
-			need(t, old, today)
+			need(t, old)
 			test(t, old)
 		})
 	}
 }
 
-// need builds those of the releases that are not built yet.
-func need(t *testing.T, releases ...*release) {
+// need builds an earlier release, and today's. It does so before a node starts, so that no wait of
+// the test includes a build.
+func need(t *testing.T, old *release) {
 	t.Helper()
-	for _, r := range releases {
-		if r.built.Do(func() { r.err = r.build() }); r.err != nil {
-			t.Fatalf("build the %s release: %v", r, r.err)
-		}
+	if old.extracted.Do(func() { old.err = old.extract() }); old.err != nil {
+		t.Fatalf("the source of the %s release: %v", old, old.err)
+	}
+	for _, p := range []*processtest.Program{old.reprise, old.worker, today.reprise, today.worker} {
+		p.Path(t)
 	}
 }
 
-// build compiles the release's two binaries.
-func (r *release) build() error {
-	r.source = root
-	workers := "."
-	if r.commit != "" {
-		r.source = filepath.Join(buildFolder, r.name)
-		workers = filepath.Join(r.source, "cmd")
-		if err := extract(r.commit, r.source); err != nil {
-			return err
-		}
-		// Copy the worker into the old module, so that it is built with the old client.
-		if err := os.CopyFS(filepath.Join(workers, "worker"), os.DirFS("worker")); err != nil {
-			return err
-		}
+// extract writes the source of an earlier release to a folder. The worker is copied into it, so
+// that it is built with the old client.
+func (r *release) extract() error {
+	r.source = filepath.Join(processtest.Scratch(), r.name)
+	r.reprise = &processtest.Program{Name: r.name, Folder: r.source, Package: "./cmd/reprise"}
+	r.worker = &processtest.Program{Name: r.name, Folder: r.source, Package: "./cmd/worker"}
+	if err := extract(r.commit, r.source); err != nil {
+		return err
 	}
-	r.reprise, r.worker = filepath.Join(buildFolder, r.name+"-reprise"), filepath.Join(buildFolder, r.name+"-worker")
-	return errors.Join(compile(r.source, "./cmd/reprise", r.reprise), compile(workers, "./worker", r.worker))
-}
-
-func compile(folder, program, binary string) error {
-	command := exec.Command("go", "build", "-o", binary, program)
-	command.Dir = folder
-	if out, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", program, err, out)
-	}
-	return nil
+	return os.CopyFS(filepath.Join(r.source, "cmd", "worker"), os.DirFS("worker"))
 }
 
 // extract writes the project's files to a folder, as they were at a commit.

@@ -13,18 +13,18 @@ import (
 // sameBytes shuts the nodes down after all have caught up, and compares their logs. All replicas of
 // a raft group must have the same segment files.
 func (c *cluster) sameBytes() {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		c.awaitCaughtUp(n)
+	c.T.Helper()
+	for _, n := range c.Nodes {
+		c.AwaitCaughtUp(n)
 	}
 	logs := map[string][]map[string]string{} // by raft group: each replica's file contents by name
-	for _, n := range c.nodes {
-		if code := n.process.end(syscall.SIGTERM); code != 0 {
-			c.t.Errorf("%v ends with exit code %d", n, code)
+	for _, n := range c.Nodes {
+		if code := n.Process.End(syscall.SIGTERM); code != 0 {
+			c.T.Errorf("%v ends with exit code %d", n, code)
 		}
 	}
-	for _, n := range c.nodes {
-		for group, files := range segments(c.t, n.data) {
+	for _, n := range c.Nodes {
+		for group, files := range segments(c.T, n.Data) {
 			logs[group] = append(logs[group], files)
 		}
 	}
@@ -32,10 +32,10 @@ func (c *cluster) sameBytes() {
 	for _, group := range slices.Sorted(maps.Keys(logs)) {
 		replicas := logs[group]
 		for _, other := range replicas[1:] {
-			compared += compare(c.t, group, replicas[0], other)
+			compared += compare(c.T, group, replicas[0], other)
 		}
 	}
-	c.t.Logf("%d groups, %d segment files compared", len(logs), compared)
+	c.T.Logf("%d groups, %d segment files compared", len(logs), compared)
 }
 
 // segments reads the segment files in a node's data folder, by raft group and name.

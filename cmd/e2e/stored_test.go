@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // All nodes of a cluster are upgraded at once, so the current release opens the data that an earlier
@@ -24,16 +26,16 @@ func storedData(t *testing.T, old *release) {
 	l.begin(old)
 	l.goesOn()
 	before := look(c, old)
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		how := []syscall.Signal{syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM}[i]
-		n.process.end(how)
+		n.Process.End(how)
 	}
-	for _, n := range c.nodes {
-		c.serve(n, today)
+	for _, n := range c.Nodes {
+		c.restart(n, today)
 	}
-	c.awaitVoters()
-	for _, n := range c.nodes {
-		c.awaitCaughtUp(n)
+	c.AwaitMetaVoters(3)
+	for _, n := range c.Nodes {
+		c.AwaitCaughtUp(n)
 	}
 	c.awaitLevel(today.level)
 	after := look(c, today)
@@ -48,7 +50,7 @@ func storedData(t *testing.T, old *release) {
 }
 
 // passwordSetup returns the setup of a cluster that authenticates all clients by password.
-func passwordSetup(t *testing.T) setup {
+func passwordSetup(t *testing.T) processtest.Setup {
 	t.Helper()
 	const password = "of the admin"
 	folder := t.TempDir()
@@ -60,17 +62,17 @@ func passwordSetup(t *testing.T) setup {
 		return path
 	}
 	admin := file("admin", password)
-	return setup{
-		founder: []string{"--segment-bytes", "65536", "--first-user", "admin", "--first-password-file", admin},
-		every:   []string{"--auth", "--super-users", "User:admin", "--peer-secret-file", file("peers", "between nodes")},
-		command: []string{"--user", "admin", "--password-file", admin},
-		user:    "admin", password: password,
+	return processtest.Setup{
+		Founder: []string{"--segment-bytes", "65536", "--first-user", "admin", "--first-password-file", admin},
+		Every:   []string{"--auth", "--super-users", "User:admin", "--peer-secret-file", file("peers", "between nodes")},
+		Command: []string{"--user", "admin", "--password-file", admin},
+		User:    "admin", Password: password,
 	}
 }
 
 // fill creates data of every kind that a cluster stores.
 func fill(c *cluster, r *release) {
-	c.t.Helper()
+	c.T.Helper()
 	c.run(r, "topic", "create", "orders", "--partitions", "2", "--config", "retention.ms=315360000000")
 	c.run(r, "topic", "create", "events", "--config", "retention.bytes=300000", "--config", "segment.bytes=32768")
 	c.run(r, "topic", "create", "trimmed", "--config", "max.message.bytes=2000000")
@@ -98,7 +100,7 @@ func fill(c *cluster, r *release) {
 // look reads the cluster's topics, records, consumer groups, users, ACLs and producers with the
 // commands of release r. It returns their decoded JSON output.
 func look(c *cluster, r *release) map[string]any {
-	c.t.Helper()
+	c.T.Helper()
 	views := map[string]any{}
 	for _, command := range []string{
 		"topic list", "topic describe orders", "topic describe events", "topic describe trimmed",
@@ -107,13 +109,13 @@ func look(c *cluster, r *release) map[string]any {
 	} {
 		var view any
 		if err := json.Unmarshal([]byte(c.run(r, append(strings.Fields(command), "--json")...)), &view); err != nil {
-			c.t.Errorf("%s: %v", command, err)
+			c.T.Errorf("%s: %v", command, err)
 		}
 		views[command] = view
 	}
 	var status any
 	if err := json.Unmarshal([]byte(c.run(r, "cluster", "status", "--json")), &status); err != nil {
-		c.t.Error(err)
+		c.T.Error(err)
 	}
 	views["fields of cluster status"] = fields(status)
 	for _, partition := range []struct {
@@ -147,12 +149,12 @@ func fields(v any) any {
 
 // records returns all records of a partition in the form of 'consume --format json'.
 func records(c *cluster, r *release, topic string, partition int) (list []any) {
-	c.t.Helper()
+	c.T.Helper()
 	var v struct {
 		Partitions []struct{ Start, End int64 }
 	}
 	if err := json.Unmarshal([]byte(c.run(r, "topic", "describe", topic, "--json")), &v); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	p := v.Partitions[partition]
 	out := c.run(r, "consume", "--topic", topic, "--partition", fmt.Sprint(partition), "--from", fmt.Sprint(p.Start),
@@ -160,7 +162,7 @@ func records(c *cluster, r *release, topic string, partition int) (list []any) {
 	for line := range strings.Lines(out) {
 		var record any
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		list = append(list, record)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // Three nodes of an earlier release are upgraded one by one, downgraded, and upgraded again. Some
@@ -18,7 +19,7 @@ func TestRollingUpgrade(t *testing.T) { withEachEarlier(t, rollingUpgrade) }
 
 func rollingUpgrade(t *testing.T, old *release) {
 	const topic, partitions = "orders", 3
-	c := newCluster(t, old, setup{founder: []string{"--segment-bytes", "65536"}})
+	c := newCluster(t, old, processtest.Setup{Founder: []string{"--segment-bytes", "65536"}})
 	c.run(old, "topic", "create", topic, "--partitions", fmt.Sprint(partitions))
 	c.run(old, "topic", "create", "lines")
 	features := prepareFeatures(c, old, topic)
@@ -49,7 +50,7 @@ func rollingUpgrade(t *testing.T, old *release) {
 		if i == len(steps)-1 {
 			features.awaitExpiry()
 		}
-		c.replace(c.nodes[step.node-1], step.to, step.how)
+		c.replace(c.Nodes[step.node-1], step.to, step.how)
 		l.goesOn()
 		lines.use()
 	}
@@ -65,11 +66,11 @@ func rollingUpgrade(t *testing.T, old *release) {
 
 // level returns the highest cluster level that a node reports.
 func (c *cluster) level() (level api.Level) {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		d, err := c.describe(n)
+	c.T.Helper()
+	for _, n := range c.Nodes {
+		d, err := c.Describe(n)
 		if err != nil {
-			c.t.Error(err)
+			c.T.Error(err)
 		}
 		level = max(level, api.Level(d.GetLevel()))
 	}
@@ -78,10 +79,10 @@ func (c *cluster) level() (level api.Level) {
 
 // awaitLevel waits until every node reports a cluster level.
 func (c *cluster) awaitLevel(want api.Level) {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		c.await(fmt.Sprintf("level %d on %v", want, n), func() error {
-			if d, err := c.describe(n); api.Level(d.GetLevel()) != want {
+	c.T.Helper()
+	for _, n := range c.Nodes {
+		c.Await(fmt.Sprintf("level %d on %v", want, n), func() error {
+			if d, err := c.Describe(n); api.Level(d.GetLevel()) != want {
 				return fmt.Errorf("it is %d, %v", d.GetLevel(), err)
 			}
 			return nil
@@ -93,30 +94,30 @@ func (c *cluster) awaitLevel(want api.Level) {
 // log format. If it is started on the data of a member, it must fail, because it cannot read this
 // data. If it is started as a new node, the other nodes must reject it.
 func (c *cluster) refusesOld(old *release) {
-	c.t.Helper()
-	member := c.nodes[2]
-	if code := member.process.end(syscall.SIGTERM); code != 0 {
-		c.t.Errorf("%v ends with exit code %d", member, code)
+	c.T.Helper()
+	member := c.Nodes[2]
+	if code := member.Process.End(syscall.SIGTERM); code != 0 {
+		c.T.Errorf("%v ends with exit code %d", member, code)
 	}
-	c.serve(member, old)
-	if code := member.process.wait(); code == 0 || !old.refusal.MatchString(member.process.lastLines(1)) {
-		c.t.Errorf("the old release on newer data ends with exit code %d and says\n%s", code, member.process.lastLines(5))
+	c.restart(member, old)
+	if code := member.Process.Wait(); code == 0 || !old.refusal.MatchString(member.Process.LastLines(1)) {
+		c.T.Errorf("the old release on newer data ends with exit code %d and says\n%s", code, member.Process.LastLines(5))
 	}
-	c.serve(member, today)
-	c.awaitCaughtUp(member)
+	c.restart(member, today)
+	c.AwaitCaughtUp(member)
 
-	folder := c.t.TempDir()
-	fresh := launch(c.t, filepath.Join(folder, "log"), old.reprise,
-		"serve", "--data", filepath.Join(folder, "data"), "--listen", freeAddress(c.t), "--join", c.nodes[0].address)
-	await(c.t, "the old release is told why it cannot join", func() error {
-		if said := fresh.printed(); !strings.Contains(said, "start a newer release") {
+	folder := c.T.TempDir()
+	fresh := old.reprise.Start(c.T, filepath.Join(folder, "log"),
+		"serve", "--data", filepath.Join(folder, "data"), "--listen", processtest.FreeAddress(c.T), "--join", c.Nodes[0].Address)
+	processtest.Await(c.T, "the old release is told why it cannot join", func() error {
+		if said := fresh.Printed(); !strings.Contains(said, "start a newer release") {
 			return fmt.Errorf("it says\n%s", said)
 		}
 		return nil
 	})
-	fresh.end(syscall.SIGKILL)
-	if m, err := c.look(); err != nil || len(m.Nodes) != len(c.nodes) {
-		c.t.Errorf("the members are %v, %v", m.GetNodes(), err)
+	fresh.Kill()
+	if m, err := c.Look(); err != nil || len(m.Nodes) != len(c.Nodes) {
+		c.T.Errorf("the members are %v, %v", m.GetNodes(), err)
 	}
 }
 
@@ -133,7 +134,7 @@ type lineUsers struct {
 // use appends one line with each release. Then each release reads all lines. Each release also
 // reads one line as a member of a consumer group: the first line that the group has not read.
 func (u *lineUsers) use() {
-	t := u.c.t
+	t := u.c.T
 	t.Helper()
 	for _, r := range u.releases {
 		line := fmt.Sprintf("line %d of the %s release", len(u.written), r)
@@ -150,7 +151,7 @@ func (u *lineUsers) use() {
 			t.Errorf("the group's member of the %s release is handed %q, want %q", r, next, want)
 		}
 		u.read++
-		if out := u.c.run(r, "cluster", "status"); strings.Count(out, "127.0.0.1:") < len(u.c.nodes) {
+		if out := u.c.run(r, "cluster", "status"); strings.Count(out, "127.0.0.1:") < len(u.c.Nodes) {
 			t.Errorf("the %s release shows the cluster as\n%s", r, out)
 		}
 	}

@@ -89,7 +89,7 @@ func writeQuickPlan(t *testing.T) (file string) {
 
 // A plan runs in a child process, and its outcome has the documented fields.
 func TestRunPlan(t *testing.T) {
-	program, file := build(t, nil), writeQuickPlan(t)
+	program, file := self(t), writeQuickPlan(t)
 	out, err := exec.Command(program, "run", "--plan", file, "--json").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -273,7 +273,7 @@ func TestCrashIsContained(t *testing.T) {
 	if err := os.WriteFile(name, []byte("{"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	program := build(t, nil)
+	program := self(t)
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
 	tasks := make(chan task, 3)

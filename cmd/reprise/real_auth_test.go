@@ -1,16 +1,18 @@
+//go:build linux
+
 package main_test
 
 import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/rpc/tlstest"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // guarded is a cluster of processes that authenticates clients.
@@ -18,7 +20,7 @@ type guarded struct {
 	t         *testing.T
 	folder    string
 	bootstrap []string
-	nodes     []*process
+	nodes     []*processtest.Process
 }
 
 func newGuarded(t *testing.T) *guarded {
@@ -28,14 +30,14 @@ func newGuarded(t *testing.T) *guarded {
 			t.Fatal(err)
 		}
 	}
-	first := freeAddress(t)
+	first := processtest.FreeAddress(t)
 	g.serve("n1", first, "peers", "--init", "--first-user", "admin", "--first-password-file", g.file("admin"))
 	for _, name := range []string{"n2", "n3"} {
-		g.serve(name, freeAddress(t), "peers", "--join", first)
+		g.serve(name, processtest.FreeAddress(t), "peers", "--join", first)
 	}
-	await(t, settleTime, "three nodes", func() error {
-		if out := g.runAs("admin", "cluster", "status"); out.code != 0 || strings.Count(out.output, "127.0.0.1:") != 3 {
-			return fmt.Errorf("%s%s", out.output, out.errors)
+	processtest.Await(t, "three nodes", func() error {
+		if out := g.runAs("admin", "cluster", "status"); out.Code != 0 || strings.Count(out.Output, "127.0.0.1:") != 3 {
+			return fmt.Errorf("%s%s", out.Output, out.Errors)
 		}
 		return nil
 	})
@@ -44,9 +46,9 @@ func newGuarded(t *testing.T) *guarded {
 
 func (g *guarded) file(name string) string { return filepath.Join(g.folder, name) }
 
-func (g *guarded) serve(name, address, secret string, more ...string) *process {
+func (g *guarded) serve(name, address, secret string, more ...string) *processtest.Process {
 	g.bootstrap = append(g.bootstrap, address)
-	p := start(g.t, g.file(name+".log"), append([]string{"serve", "--data", g.file(name), "--listen", address, "--auth",
+	p := reprise.Start(g.t, g.file(name+".log"), append([]string{"serve", "--data", g.file(name), "--listen", address, "--auth",
 		"--super-users", "User:admin", "--peer-secret-file", g.file(secret)}, more...)...)
 	g.nodes = append(g.nodes, p)
 	return p
@@ -59,18 +61,18 @@ func (g *guarded) flags(user string, password ...string) []string {
 		"--user", user, "--password-file", g.file(append(password, user)[0])}
 }
 
-func (g *guarded) runAs(user string, args ...string) outcome {
+func (g *guarded) runAs(user string, args ...string) processtest.Outcome {
 	g.t.Helper()
-	return run(g.t, "", slices.Concat(args, g.flags(user))...)
+	return reprise.Run(g.t, "", slices.Concat(args, g.flags(user))...)
 }
 
 func (g *guarded) wantDone(user string, args ...string) string {
 	g.t.Helper()
 	out := g.runAs(user, args...)
-	if out.code != 0 {
-		g.t.Errorf("%s: reprise %v: exit code %d: %s", user, args, out.code, out.errors)
+	if out.Code != 0 {
+		g.t.Errorf("%s: reprise %v: exit code %d: %s", user, args, out.Code, out.Errors)
 	}
-	return out.output
+	return out.Output
 }
 
 func (g *guarded) wantDenied(says, user string, args ...string) {
@@ -81,12 +83,13 @@ func (g *guarded) wantDenied(says, user string, args ...string) {
 // Every node rejects a client with a wrong password. A user may do what the ACLs allow, and a
 // changed ACL takes effect.
 func TestRealAuth(t *testing.T) {
+	t.Parallel()
 	g := newGuarded(t)
 	const noOne = "SASL_AUTHENTICATION_FAILED"
 	list := []string{"topic", "list"}
-	wantRefused(t, run(t, "", "topic", "list", "--bootstrap", g.bootstrap[1], "--timeout", "60s"), "topic list as nobody", failed, noOne)
-	wantRefused(t, run(t, "", slices.Concat(list, g.flags("admin", "wrong"))...), "topic list with a wrong password", failed, noOne)
-	wantRefused(t, run(t, "", slices.Concat(list, g.flags("eve", "wrong"))...), "topic list as an unknown user", failed, noOne)
+	wantRefused(t, reprise.Run(t, "", "topic", "list", "--bootstrap", g.bootstrap[1], "--timeout", "60s"), "topic list as nobody", failed, noOne)
+	wantRefused(t, reprise.Run(t, "", slices.Concat(list, g.flags("admin", "wrong"))...), "topic list with a wrong password", failed, noOne)
+	wantRefused(t, reprise.Run(t, "", slices.Concat(list, g.flags("eve", "wrong"))...), "topic list as an unknown user", failed, noOne)
 
 	g.wantDone("admin", "topic", "create", "orders", "--partitions", "2")
 	g.wantDone("admin", "topic", "create", "secret")
@@ -135,27 +138,27 @@ func (g *guarded) checkAllowed() {
 	g.wantDenied("GROUP_AUTHORIZATION_FAILED", "alice", "group", "describe", "other")
 	g.wantDone("alice", "group", "describe", "billing")
 	// The user can also come from the environment.
-	command := exec.Command(binary(t, product), "topic", "describe", "orders", "--bootstrap", g.bootstrap[2])
+	command := reprise.Command(t, "topic", "describe", "orders", "--bootstrap", g.bootstrap[2])
 	command.Env = append(os.Environ(), "REPRISE_USER=alice", "REPRISE_PASSWORD=rabbit hole")
-	if out := runTo(t, command, ""); out.code != 0 || !strings.Contains(out.output, "orders") {
-		t.Errorf("by the environment: %s%s", out.output, out.errors)
+	if out := processtest.Run(t, command, ""); out.Code != 0 || !strings.Contains(out.Output, "orders") {
+		t.Errorf("by the environment: %s%s", out.Output, out.Errors)
 	}
 }
 
 // checkRevocation revokes a permission of alice while she uses it.
 func (g *guarded) checkRevocation() {
 	t := g.t
-	follow := start(t, g.file("follow.log"), slices.Concat([]string{"consume", "--topic", "orders", "--partition", "0", "--from", "latest"}, g.flags("alice"))...)
-	await(t, settleTime, "what alice follows", func() error {
+	follow := reprise.Start(t, g.file("follow.log"), slices.Concat([]string{"consume", "--topic", "orders", "--partition", "0", "--from", "latest"}, g.flags("alice"))...)
+	processtest.Await(t, "what alice follows", func() error {
 		g.wantDone("admin", "produce", "--topic", "orders", "--partition", "0", "followed")
-		if !strings.Contains(follow.printed(), "followed") {
-			return fmt.Errorf("she reads %q", follow.printed())
+		if !strings.Contains(follow.Printed(), "followed") {
+			return fmt.Errorf("she reads %q", follow.Printed())
 		}
 		return nil
 	})
 	g.wantDone("admin", "acl", "add", "--principal", "User:alice", "--operation", "read", "--topic", "orders", "--deny")
-	if code := follow.wait(); code != failed || !strings.Contains(follow.printed(), "TOPIC_AUTHORIZATION_FAILED") {
-		t.Errorf("alice is denied what she follows: exit code %d, %s", code, follow.printed())
+	if code := follow.Wait(); code != failed || !strings.Contains(follow.Printed(), "TOPIC_AUTHORIZATION_FAILED") {
+		t.Errorf("alice is denied what she follows: exit code %d, %s", code, follow.Printed())
 	}
 	g.wantDone("alice", "produce", "--topic", "orders", "y")
 	if out := g.wantDone("admin", "acl", "list", "--deny"); strings.Count(out, "alice") != 1 || !strings.Contains(out, "deny") {
@@ -171,23 +174,24 @@ func (g *guarded) checkRevocation() {
 	}
 	g.wantDone("admin", "user", "alter", "alice", "--new-password-file", g.file("new"))
 	g.wantDenied("SASL_AUTHENTICATION_FAILED", "alice", "topic", "list")
-	if out := run(t, "", slices.Concat([]string{"topic", "list"}, g.flags("alice", "new"))...); out.code != 0 {
-		t.Errorf("with the new password: %s", out.errors)
+	if out := reprise.Run(t, "", slices.Concat([]string{"topic", "list"}, g.flags("alice", "new"))...); out.Code != 0 {
+		t.Errorf("with the new password: %s", out.Errors)
 	}
 	g.wantDone("admin", "user", "delete", "alice")
-	wantRefused(t, run(t, "", slices.Concat([]string{"topic", "list"}, g.flags("alice", "new"))...), "topic list as who was deleted", failed, "SASL_AUTHENTICATION_FAILED")
+	wantRefused(t, reprise.Run(t, "", slices.Concat([]string{"topic", "list"}, g.flags("alice", "new"))...), "topic list as who was deleted", failed, "SASL_AUTHENTICATION_FAILED")
 }
 
 // A node without the peer secret is rejected, and both sides report that. Users and ACLs survive
 // restarts of the nodes.
 func TestRealPeerSecret(t *testing.T) {
+	t.Parallel()
 	g := newGuarded(t)
 	g.wantDone("admin", "user", "create", "alice", "--new-password-file", g.file("alice"))
 	g.wantDone("admin", "acl", "add", "--principal", "User:alice", "--operation", "describe", "--cluster")
-	stranger := g.serve("n4", freeAddress(t), "wrong", "--join", g.bootstrap[0])
+	stranger := g.serve("n4", processtest.FreeAddress(t), "wrong", "--join", g.bootstrap[0])
 	g.bootstrap = g.bootstrap[:3]
-	await(t, settleTime, "a word about the stranger", func() error {
-		if log := stranger.printed(); !strings.Contains(log, "does not let this one in") {
+	processtest.Await(t, "a word about the stranger", func() error {
+		if log := stranger.Printed(); !strings.Contains(log, "does not let this one in") {
 			return fmt.Errorf("it says %q", log)
 		}
 		data, err := os.ReadFile(g.file("n1.log"))
@@ -199,18 +203,18 @@ func TestRealPeerSecret(t *testing.T) {
 	if out := g.wantDone("alice", "cluster", "status"); strings.Count(out, "127.0.0.1:") != 3 {
 		t.Errorf("the nodes are\n%s", out)
 	}
-	stranger.kill()
+	stranger.Kill()
 	for _, p := range g.nodes {
-		p.kill()
+		p.Kill()
 	}
 	addresses := g.bootstrap
 	g.bootstrap = nil
 	for i, address := range addresses {
 		g.serve(fmt.Sprint("n", i+1), address, "peers")
 	}
-	await(t, settleTime, "alice is known again", func() error {
-		if out := g.runAs("alice", "cluster", "status"); out.code != 0 {
-			return fmt.Errorf("%s", out.errors)
+	processtest.Await(t, "alice is known again", func() error {
+		if out := g.runAs("alice", "cluster", "status"); out.Code != 0 {
+			return fmt.Errorf("%s", out.Errors)
 		}
 		return nil
 	})
@@ -220,6 +224,7 @@ func TestRealPeerSecret(t *testing.T) {
 // Nodes accept each other if their certificates belong to super users. A node with another
 // certificate is rejected, even if its own flags list it as a super user.
 func TestRealPeersByCertificate(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	ca, err := tlstest.New(folder)
 	if err != nil {
@@ -232,35 +237,36 @@ func TestRealPeersByCertificate(t *testing.T) {
 		}
 		return []string{"--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-ca", files.CA}
 	}
-	serve := func(name, address, supers string, more ...string) *process {
+	serve := func(name, address, supers string, more ...string) *processtest.Process {
 		args := []string{"serve", "--data", filepath.Join(folder, name), "--listen", address, "--auth", "--super-users", supers}
-		return start(t, filepath.Join(folder, name+".log"), slices.Concat(args, more, flags(name))...)
+		return reprise.Start(t, filepath.Join(folder, name+".log"), slices.Concat(args, more, flags(name))...)
 	}
-	first, second, third := freeAddress(t), freeAddress(t), freeAddress(t)
+	first, second, third := processtest.FreeAddress(t), processtest.FreeAddress(t), processtest.FreeAddress(t)
 	const supers = "User:CN=n1;User:CN=n2"
 	serve("n1", first, supers, "--init")
 	serve("n2", second, supers, "--join", first)
 	stranger := serve("n3", third, "User:CN=n3", "--join", first)
 	status := append([]string{"cluster", "status", "--bootstrap", first, "--timeout", "20s"}, flags("n1")...)
-	await(t, settleTime, "two nodes, and a word about the third", func() error {
-		if out := run(t, "", status...); out.code != 0 || !strings.Contains(out.output, second) {
-			return fmt.Errorf("%s%s", out.output, out.errors)
+	processtest.Await(t, "two nodes, and a word about the third", func() error {
+		if out := reprise.Run(t, "", status...); out.Code != 0 || !strings.Contains(out.Output, second) {
+			return fmt.Errorf("%s%s", out.Output, out.Errors)
 		}
 		if log, err := os.ReadFile(filepath.Join(folder, "n1.log")); !strings.Contains(string(log), "a peer is not let in") {
 			return fmt.Errorf("node 1 says %s, %v", log, err)
 		}
 		return nil
 	})
-	if out := run(t, "", status...); strings.Contains(out.output, third) || !stranger.running() {
-		t.Errorf("the stranger has joined, or ended: %s%s", out.output, stranger.printed())
+	if out := reprise.Run(t, "", status...); strings.Contains(out.Output, third) || !stranger.Running() {
+		t.Errorf("the stranger has joined, or ended: %s%s", out.Output, stranger.Printed())
 	}
-	out := run(t, "", slices.Concat([]string{"serve", "--data", folder, "--init", "--listen", third, "--auth", "--super-users", "User:CN=n1"}, flags("n9"))...)
+	out := reprise.Run(t, "", slices.Concat([]string{"serve", "--data", folder, "--init", "--listen", third, "--auth", "--super-users", "User:CN=n1"}, flags("n9"))...)
 	wantRefused(t, out, "serve with a certificate that is no super user's", usage, "User:CN=n9")
 }
 
 // If one side uses TLS and the other does not, or a certificate is not trusted, both the node and
 // the command report the cause, long before the command's timeout.
 func TestRealCauses(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	ca, err := tlstest.New(folder)
 	if err != nil {
@@ -270,10 +276,10 @@ func TestRealCauses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure, plain := freeAddress(t), freeAddress(t)
-	logs := map[string]*process{
-		secure: start(t, filepath.Join(folder, "secure.log"), "serve", "--data", filepath.Join(folder, "secure"), "--init", "--listen", secure, "--tls-cert", files.Cert, "--tls-key", files.Key),
-		plain:  start(t, filepath.Join(folder, "plain.log"), "serve", "--data", filepath.Join(folder, "plain"), "--init", "--listen", plain),
+	secure, plain := processtest.FreeAddress(t), processtest.FreeAddress(t)
+	logs := map[string]*processtest.Process{
+		secure: reprise.Start(t, filepath.Join(folder, "secure.log"), "serve", "--data", filepath.Join(folder, "secure"), "--init", "--listen", secure, "--tls-cert", files.Cert, "--tls-key", files.Key),
+		plain:  reprise.Start(t, filepath.Join(folder, "plain.log"), "serve", "--data", filepath.Join(folder, "plain"), "--init", "--listen", plain),
 	}
 	for _, c := range []struct {
 		at, says, logged string
@@ -284,16 +290,16 @@ func TestRealCauses(t *testing.T) {
 		{plain, "it speaks plain text", "it speaks TLS", []string{"--tls-ca", files.CA}},
 	} {
 		list := append([]string{"topic", "list", "--bootstrap", c.at, "--timeout", "1h"}, c.flags...)
-		await(t, settleTime, "the node", func() error {
+		processtest.Await(t, "the node", func() error {
 			if conn, err := net.Dial("tcp", c.at); err != nil {
 				return err
 			} else {
 				return conn.Close()
 			}
 		})
-		wantRefused(t, run(t, "", list...), strings.Join(list, " "), failed, c.says)
-		await(t, settleTime, "a word of the node", func() error {
-			if log := logs[c.at].printed(); !strings.Contains(log, c.logged) {
+		wantRefused(t, reprise.Run(t, "", list...), strings.Join(list, " "), failed, c.says)
+		processtest.Await(t, "a word of the node", func() error {
+			if log := logs[c.at].Printed(); !strings.Contains(log, c.logged) {
 				return fmt.Errorf("it says %s", log)
 			}
 			return nil
@@ -303,6 +309,7 @@ func TestRealCauses(t *testing.T) {
 
 // Invalid flags for authentication are refused at once.
 func TestRealAuthFlags(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	secret, empty := filepath.Join(folder, "secret"), filepath.Join(folder, "empty")
 	for name, text := range map[string]string{secret: "word", empty: "\nword"} {
@@ -323,7 +330,7 @@ func TestRealAuthFlags(t *testing.T) {
 		"and do everything":          {"--listen", "0.0.0.0:1"},
 		"give --tls-cert and --tls-": {"--listen", "0.0.0.0:1", "--peer-secret-file", secret},
 	} {
-		out := run(t, "", append([]string{"serve", "--data", folder, "--init", "--listen", "127.0.0.1:1"}, args...)...)
+		out := reprise.Run(t, "", append([]string{"serve", "--data", folder, "--init", "--listen", "127.0.0.1:1"}, args...)...)
 		wantRefused(t, out, fmt.Sprint(args), usage, says)
 	}
 	for says, args := range map[string][]string{
@@ -331,7 +338,7 @@ func TestRealAuthFlags(t *testing.T) {
 		"the password of user":         {"--user", "a"},
 		"is empty":                     {"--user", "a", "--password-file", empty},
 	} {
-		wantRefused(t, run(t, "", append([]string{"topic", "list", "--bootstrap", "127.0.0.1:1"}, args...)...), fmt.Sprint(args), usage, says)
+		wantRefused(t, reprise.Run(t, "", append([]string{"topic", "list", "--bootstrap", "127.0.0.1:1"}, args...)...), fmt.Sprint(args), usage, says)
 	}
 	for says, args := range map[string][]string{
 		"acl add needs":         {"acl", "add", "--principal", "User:a", "--operation", "read"},
@@ -341,6 +348,6 @@ func TestRealAuthFlags(t *testing.T) {
 		"password is missing":   {"user", "create", "a"},
 		"needs one of its comm": {"user"},
 	} {
-		wantRefused(t, run(t, "", args...), fmt.Sprint(args), usage, says)
+		wantRefused(t, reprise.Run(t, "", args...), fmt.Sprint(args), usage, says)
 	}
 }

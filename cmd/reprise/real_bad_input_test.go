@@ -1,3 +1,5 @@
+//go:build linux
+
 package main_test
 
 import (
@@ -12,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // Exit codes, as documented by the command.
@@ -81,51 +85,39 @@ var badCommands = []struct {
 
 // Invalid commands get an error, and the cluster continues to serve.
 func TestRealBadCommands(t *testing.T) {
-	c := newCluster(t, 1)
-	c.command("topic", "create", "t", "--partitions", "2")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
+	t.Parallel()
+	c := processtest.NewCluster(t, 1, processtest.Setup{})
+	c.Command("topic", "create", "t", "--partitions", "2")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
 	for _, test := range badCommands {
-		args := append(strings.Fields(test.args), "--bootstrap", c.bootstrap())
+		args := append(strings.Fields(test.args), "--bootstrap", c.Bootstrap())
 		if test.args == "topic" {
 			args = strings.Fields(test.args) // "topic" without a subcommand has no --bootstrap flag
 		}
-		wantRefused(t, run(t, "", args...), test.args, test.code, test.says)
+		wantRefused(t, reprise.Run(t, "", args...), test.args, test.code, test.says)
 	}
 	for _, args := range []string{"topic list --bootstrap nonsense", "topic list --bootstrap 127.0.0.1:65536", "nonsense"} {
-		wantRefused(t, run(t, "", strings.Fields(args)...), args, usage, "See 'reprise help'")
+		wantRefused(t, reprise.Run(t, "", strings.Fields(args)...), args, usage, "See 'reprise help'")
 	}
-	nobody := "topic list --timeout 1s --bootstrap " + freeAddress(t)
-	wantRefused(t, run(t, "", strings.Fields(nobody)...), nobody, failed, "is the node running")
-	c.wantServing("first")
+	nobody := "topic list --timeout 1s --bootstrap " + processtest.FreeAddress(t)
+	wantRefused(t, reprise.Run(t, "", strings.Fields(nobody)...), nobody, failed, "is the node running")
+	c.WantServing("first")
 }
 
 // wantRefused checks a failed command's exit code and error, which must not contain a stack trace.
-func wantRefused(t *testing.T, out outcome, what string, code int, says string) {
+func wantRefused(t *testing.T, out processtest.Outcome, what string, code int, says string) {
 	t.Helper()
-	if out.code != code || !strings.Contains(out.errors, says) || strings.Contains(out.errors, "goroutine") {
-		t.Errorf("reprise %s: exit code %d, and it says\n%s\nwant %d and %q", what, out.code, out.errors, code, says)
-	}
-}
-
-// wantServing checks that partition 0 of topic t still has its first record, and accepts another.
-func (c *cluster) wantServing(first string) {
-	c.t.Helper()
-	c.command("produce", "--topic", "t", "--partition", "0", "another")
-	if out := c.command("consume", "--topic", "t", "--partition", "0", "--from", "earliest", "--max", "1"); out != first+"\n" {
-		c.t.Errorf("the first record is %q, want %q", out, first)
-	}
-	for _, n := range c.nodes {
-		if !n.process.running() {
-			c.t.Errorf("node %d has ended:\n%s", n.id, n.process.printed())
-		}
+	if out.Code != code || !strings.Contains(out.Errors, says) || strings.Contains(out.Errors, "goroutine") {
+		t.Errorf("reprise %s: exit code %d, and it says\n%s\nwant %d and %q", what, out.Code, out.Errors, code, says)
 	}
 }
 
 // A node survives any bytes sent to its port.
 func TestRealGarbageOnThePort(t *testing.T) {
-	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
+	t.Parallel()
+	c := processtest.NewCluster(t, 1, processtest.Setup{})
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
 	noise := make([]byte, 1<<20)
 	_, _ = rand.Read(noise) // never fails
 	preface := "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -138,17 +130,17 @@ func TestRealGarbageOnThePort(t *testing.T) {
 		preface + settings + "\x00\x00\x04\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff",
 	} {
 		for range 4 {
-			all.Go(func() { throw(t, c.nodes[0].address, garbage) })
+			all.Go(func() { throw(t, c.Nodes[0].Address, garbage) })
 		}
 	}
 	all.Wait()
-	c.wantServing("first")
+	c.WantServing("first")
 }
 
 // throw sends garbage to a node, and reads until the node closes the connection or 2 s pass.
 func throw(t *testing.T, address, garbage string) {
 	const while = 2 * time.Second
-	link, err := net.DialTimeout("tcp", address, settleTime)
+	link, err := net.DialTimeout("tcp", address, processtest.Patience)
 	if err != nil {
 		t.Error(err)
 		return
@@ -167,40 +159,41 @@ func throw(t *testing.T, address, garbage string) {
 // 'reprise serve' with invalid flags, or an unusable address or data folder, exits with an error
 // that names the cause. A node that is already running keeps its data and still serves.
 func TestRealUnusableNodes(t *testing.T) {
-	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
-	member := c.nodes[0]
+	t.Parallel()
+	c := processtest.NewCluster(t, 1, processtest.Setup{})
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
+	member := c.Nodes[0]
 	fresh := filepath.Join(t.TempDir(), "fresh")
 	notFolder := filepath.Join(t.TempDir(), "file")
 	put(t, notFolder, "a file")
-	journal := beginning(t, filepath.Join(member.data, "journal/00"))
+	journal := beginning(t, filepath.Join(member.Data, "journal/00"))
 	for _, test := range []struct {
 		name, data, listen string
 		flags              []string
 		code               int
 		says               string
 	}{
-		{"an empty folder without --init or --join", fresh, freeAddress(t), nil, failed, "found a new cluster with --init, or join one with --join"},
-		{"--segment-bytes without --init", fresh, freeAddress(t), []string{"--segment-bytes", "4096"}, usage, "--segment-bytes belongs to --init"},
-		{"a rate below 0", fresh, freeAddress(t), []string{"--init", "--copy-rate", "-1"}, usage, "--copy-rate"},
-		{"a reserve below 0", fresh, freeAddress(t), []string{"--init", "--reserve-bytes", "-1"}, usage, "--reserve-bytes"},
+		{"an empty folder without --init or --join", fresh, processtest.FreeAddress(t), nil, failed, "found a new cluster with --init, or join one with --join"},
+		{"--segment-bytes without --init", fresh, processtest.FreeAddress(t), []string{"--segment-bytes", "4096"}, usage, "--segment-bytes belongs to --init"},
+		{"a rate below 0", fresh, processtest.FreeAddress(t), []string{"--init", "--copy-rate", "-1"}, usage, "--copy-rate"},
+		{"a reserve below 0", fresh, processtest.FreeAddress(t), []string{"--init", "--reserve-bytes", "-1"}, usage, "--reserve-bytes"},
 		{"no port", fresh, "127.0.0.1", []string{"--init"}, usage, "no HOST:PORT"},
 		{"absurd port", fresh, "127.0.0.1:99999", []string{"--init"}, usage, "no HOST:PORT"},
 		{"an address that is not of this machine", fresh, "192.0.2.1:9001", []string{"--init", "--insecure"}, failed, "choose an address of this machine"},
-		{"a port in use", fresh, member.address, []string{"--init"}, failed, "choose another port"},
-		{"a folder in use", member.data, freeAddress(t), nil, failed, "another process is using it"},
-		{"a folder that is a file", notFolder, freeAddress(t), []string{"--init"}, failed, "a file stands where a folder belongs"},
-		{"a folder below a file", filepath.Join(notFolder, "data"), freeAddress(t), []string{"--init"}, failed, "a file stands where a folder belongs"},
-		{"a file in place of the journal", folderWithFiles(t, "journal", "a file"), freeAddress(t), []string{"--init"}, failed, "a file stands where a folder of the node belongs"},
-		{"a file in place of the groups", folderWithFiles(t, "groups", "a file"), freeAddress(t), []string{"--init"}, failed, "a file stands where a folder of the node belongs"},
-		{"a folder in place of the identity", folderWithFiles(t, "identity/x", "a file"), freeAddress(t), []string{"--init"}, failed, "a folder stands where a file of the node belongs"},
-		{"an identity of garbage beside a journal", folderWithFiles(t, "identity", "garbage", "journal/00", journal), freeAddress(t), []string{"--init"}, failed, "damaged"},
+		{"a port in use", fresh, member.Address, []string{"--init"}, failed, "choose another port"},
+		{"a folder in use", member.Data, processtest.FreeAddress(t), nil, failed, "another process is using it"},
+		{"a folder that is a file", notFolder, processtest.FreeAddress(t), []string{"--init"}, failed, "a file stands where a folder belongs"},
+		{"a folder below a file", filepath.Join(notFolder, "data"), processtest.FreeAddress(t), []string{"--init"}, failed, "a file stands where a folder belongs"},
+		{"a file in place of the journal", folderWithFiles(t, "journal", "a file"), processtest.FreeAddress(t), []string{"--init"}, failed, "a file stands where a folder of the node belongs"},
+		{"a file in place of the groups", folderWithFiles(t, "groups", "a file"), processtest.FreeAddress(t), []string{"--init"}, failed, "a file stands where a folder of the node belongs"},
+		{"a folder in place of the identity", folderWithFiles(t, "identity/x", "a file"), processtest.FreeAddress(t), []string{"--init"}, failed, "a folder stands where a file of the node belongs"},
+		{"an identity of garbage beside a journal", folderWithFiles(t, "identity", "garbage", "journal/00", journal), processtest.FreeAddress(t), []string{"--init"}, failed, "damaged"},
 	} {
 		args := append([]string{"serve", "--data", test.data, "--listen", test.listen}, test.flags...)
-		wantRefused(t, run(t, "", args...), test.name, test.code, test.says)
+		wantRefused(t, reprise.Run(t, "", args...), test.name, test.code, test.says)
 	}
-	c.wantServing("first")
+	c.WantServing("first")
 }
 
 // folderWithFiles creates a folder with files, given as pairs of path and content.
@@ -240,20 +233,21 @@ func put(t *testing.T, path, content string) {
 
 // A node with the data of another cluster does not join. It can still serve in its own cluster.
 func TestRealFolderOfAnotherCluster(t *testing.T) {
-	mine, theirs := newCluster(t, 1), newCluster(t, 1)
-	mine.command("topic", "create", "t")
-	mine.command("produce", "--topic", "t", "--partition", "0", "first")
-	n, other := mine.nodes[0], theirs.nodes[0]
-	n.process.kill()
-	other.process.kill()
-	mine.serve(n, "--join", other.address)
-	theirs.serve(other)
-	if code := n.process.wait(); code != failed || !strings.Contains(n.process.printed(), "the data folder belongs to another cluster") {
-		t.Errorf("exit code %d, want %d; the node said:\n%s", code, failed, n.process.printed())
+	t.Parallel()
+	mine, theirs := processtest.NewCluster(t, 1, processtest.Setup{}), processtest.NewCluster(t, 1, processtest.Setup{})
+	mine.Command("topic", "create", "t")
+	mine.Command("produce", "--topic", "t", "--partition", "0", "first")
+	n, other := mine.Nodes[0], theirs.Nodes[0]
+	n.Process.Kill()
+	other.Process.Kill()
+	mine.Serve(n, "--join", other.Address)
+	theirs.Serve(other)
+	if code := n.Process.Wait(); code != failed || !strings.Contains(n.Process.Printed(), "the data folder belongs to another cluster") {
+		t.Errorf("exit code %d, want %d; the node said:\n%s", code, failed, n.Process.Printed())
 	}
-	mine.serve(n)
-	mine.wantServing("first")
-	if m := theirs.metadata(); len(m.Nodes) != 1 {
+	mine.Serve(n)
+	mine.WantServing("first")
+	if m := theirs.Metadata(); len(m.Nodes) != 1 {
 		t.Errorf("the other cluster has %v, want its one node", m.Nodes)
 	}
 }
@@ -261,53 +255,55 @@ func TestRealFolderOfAnotherCluster(t *testing.T) {
 // A node with less free disk space than --reserve-bytes refuses produces with STORAGE_FULL, but
 // still serves reads. Restarted without the huge reserve, it accepts records again.
 func TestRealReserve(t *testing.T) {
-	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
-	n := c.nodes[0]
-	n.process.kill()
-	c.serve(n, "--reserve-bytes", strconv.FormatInt(1<<60, 10))
-	produce := "produce --topic t --partition 0 --timeout 2s x --bootstrap " + c.bootstrap()
+	t.Parallel()
+	c := processtest.NewCluster(t, 1, processtest.Setup{})
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
+	n := c.Nodes[0]
+	n.Process.Kill()
+	c.Serve(n, "--reserve-bytes", strconv.FormatInt(1<<60, 10))
+	produce := "produce --topic t --partition 0 --timeout 2s x --bootstrap " + c.Bootstrap()
 	// Retry, because a node that is still starting refuses with an error other than STORAGE_FULL.
-	await(t, settleTime, "a refusal", func() error {
-		if out := run(t, "", strings.Fields(produce)...); out.code != failed || !strings.Contains(out.errors, "STORAGE_FULL") {
-			return fmt.Errorf("exit code %d: %s", out.code, out.errors)
+	processtest.Await(t, "a refusal", func() error {
+		if out := reprise.Run(t, "", strings.Fields(produce)...); out.Code != failed || !strings.Contains(out.Errors, "STORAGE_FULL") {
+			return fmt.Errorf("exit code %d: %s", out.Code, out.Errors)
 		}
 		return nil
 	})
-	if out := c.command("consume", "--topic", "t", "--partition", "0", "--from", "earliest", "--max", "1"); out != "first\n" {
+	if out := c.Command("consume", "--topic", "t", "--partition", "0", "--from", "earliest", "--max", "1"); out != "first\n" {
 		t.Errorf("the first record is %q", out)
 	}
-	if out := run(t, "", "cluster", "status", "--exit-code", "--bootstrap", c.bootstrap()); out.code != 3 || !strings.Contains(out.output, "new records are refused for want of room in 1 of 1 partitions") {
+	if out := reprise.Run(t, "", "cluster", "status", "--exit-code", "--bootstrap", c.Bootstrap()); out.Code != 3 || !strings.Contains(out.Output, "new records are refused for want of room in 1 of 1 partitions") {
 		t.Errorf("cluster status: %+v", out)
 	}
-	n.process.kill()
-	c.serve(n)
-	c.wantServing("first")
+	n.Process.Kill()
+	c.Serve(n)
+	c.WantServing("first")
 }
 
 // A node that is asked to stop ends with exit code 0, and has its data when it starts again.
 func TestRealShutdown(t *testing.T) {
-	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
-	n := c.nodes[0]
+	t.Parallel()
+	c := processtest.NewCluster(t, 1, processtest.Setup{})
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
+	n := c.Nodes[0]
 	begun := time.Now()
-	if code := n.process.terminate(); code != 0 {
+	if code := n.Process.Terminate(); code != 0 {
 		t.Errorf("exit code %d after SIGTERM, want 0", code)
 	}
 	t.Logf("the node stopped in %v", time.Since(begun).Round(time.Millisecond))
-	c.serve(n)
-	c.wantServing("first")
-	if out := run(t, "", "--version"); out.code != 0 || out.output == "" {
+	c.Serve(n)
+	c.WantServing("first")
+	if out := reprise.Run(t, "", "--version"); out.Code != 0 || out.Output == "" {
 		t.Errorf("--version: %+v", out)
 	}
-	if out := run(t, "", "help"); out.code != 0 || !strings.Contains(out.output, "serve") {
+	if out := reprise.Run(t, "", "help"); out.Code != 0 || !strings.Contains(out.Output, "serve") {
 		t.Errorf("help: %+v", out)
 	}
 	lines := strings.Repeat("line\n", 1000)
-	out := run(t, lines, "produce", "--topic", "t", "--partition", "0", "--bootstrap", c.bootstrap())
-	if want := fmt.Sprintf("%d records acknowledged\n", 1000); out.output != want {
-		t.Errorf("produce of 1000 lines printed %q and %q, want %q", out.output, out.errors, want)
+	out := reprise.Run(t, lines, "produce", "--topic", "t", "--partition", "0", "--bootstrap", c.Bootstrap())
+	if want := fmt.Sprintf("%d records acknowledged\n", 1000); out.Output != want {
+		t.Errorf("produce of 1000 lines printed %q and %q, want %q", out.Output, out.Errors, want)
 	}
 }

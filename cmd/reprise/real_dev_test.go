@@ -1,3 +1,5 @@
+//go:build linux
+
 package main_test
 
 import (
@@ -7,13 +9,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // This is a new user's first minute. "reprise dev" starts a cluster, and the commands that it
 // prints work unchanged. This is so even if the default address is taken.
 func TestRealDev(t *testing.T) {
 	tryDev(t, false)
-	other, err := net.Listen("tcp", defaultOfTests)
+	other, err := net.Listen("tcp", processtest.DefaultAddress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,16 +27,16 @@ func TestRealDev(t *testing.T) {
 
 // A script starts "reprise dev" in the background, and creates a topic as soon as the port is open.
 func TestRealDevAnswersOnceWhole(t *testing.T) {
-	start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")
-	await(t, settleTime, "the port", func() error {
-		conn, err := net.Dial("tcp", defaultOfTests)
+	reprise.Start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")
+	processtest.Await(t, "the port", func() error {
+		conn, err := net.Dial("tcp", processtest.DefaultAddress)
 		if err != nil {
 			return err
 		}
 		return conn.Close()
 	})
-	if out := run(t, "", "topic", "create", "early", "--replicas", "3", "--timeout", settleTime.String()); out.code != 0 {
-		t.Errorf("exit code %d:\n%s", out.code, out.errors)
+	if out := reprise.Run(t, "", "topic", "create", "early", "--replicas", "3", "--timeout", processtest.Patience.String()); out.Code != 0 {
+		t.Errorf("exit code %d:\n%s", out.Code, out.Errors)
 	}
 }
 
@@ -40,12 +44,12 @@ func TestRealDevAnswersOnceWhole(t *testing.T) {
 // default address is taken; the examples must then export REPRISE_BOOTSTRAP.
 func tryDev(t *testing.T, named bool) {
 	t.Helper()
-	cluster := start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")
+	cluster := reprise.Start(t, filepath.Join(t.TempDir(), "dev.log"), "dev")
 	var commands string
-	await(t, settleTime, "the commands", func() error {
-		_, printed, _ := strings.Cut(cluster.printed(), "In another terminal:\n")
+	processtest.Await(t, "the commands", func() error {
+		_, printed, _ := strings.Cut(cluster.Printed(), "In another terminal:\n")
 		if !strings.HasSuffix(printed, "cluster status\n") {
-			return errors.New(cluster.printed())
+			return errors.New(cluster.Printed())
 		}
 		commands = printed
 		return nil
@@ -53,11 +57,11 @@ func tryDev(t *testing.T, named bool) {
 	if strings.Contains(commands, "export REPRISE_BOOTSTRAP=") != named || strings.Contains(commands, "--bootstrap") {
 		t.Errorf("the commands are\n%s", commands)
 	}
-	out := runTo(t, exec.Command("sh", "-ec", commands), "")
-	if out.code != 0 || !strings.Contains(out.output, "\n1000\n") || !strings.Contains(out.output, "orders") {
-		t.Errorf("exit code %d:\n%s%s", out.code, out.output, out.errors)
+	out := processtest.Run(t, exec.Command("sh", "-ec", commands), "")
+	if out.Code != 0 || !strings.Contains(out.Output, "\n1000\n") || !strings.Contains(out.Output, "orders") {
+		t.Errorf("exit code %d:\n%s%s", out.Code, out.Output, out.Errors)
 	}
-	if code := cluster.terminate(); code != 0 {
-		t.Errorf("it ends with exit code %d:\n%s", code, cluster.printed())
+	if code := cluster.Terminate(); code != 0 {
+		t.Errorf("it ends with exit code %d:\n%s", code, cluster.Printed())
 	}
 }

@@ -1,10 +1,11 @@
+//go:build linux
+
 package main_test
 
 import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -16,32 +17,35 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/rpc/tlstest"
 	"github.com/reprise-mq/reprise/broker/server"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // A node takes its settings from a file, the environment and flags. It reports its state over HTTP.
 func TestRealMonitor(t *testing.T) {
-	folder, listen, monitor := t.TempDir(), freeAddress(t), freeAddress(t)
+	t.Parallel()
+	folder, listen, monitor := t.TempDir(), processtest.FreeAddress(t), processtest.FreeAddress(t)
 	file := filepath.Join(folder, "node.yaml")
 	settings := fmt.Sprintf("data: %s\nlisten: %s\ninit: true\nmonitor: 127.0.0.1:1\nlog-level: error\n", filepath.Join(folder, "data"), listen)
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("REPRISE_LOG_LEVEL", "debug")
-	p := start(t, filepath.Join(folder, "log"), "serve", "--config", file, "--monitor", monitor)
-	await(t, settleTime, "ready", func() error { return get(monitor, "/readyz", "ok") })
+	command := reprise.Command(t, "serve", "--config", file, "--monitor", monitor)
+	command.Env = append(os.Environ(), "REPRISE_LOG_LEVEL=debug")
+	p := processtest.Launch(t, filepath.Join(folder, "log"), command)
+	processtest.Await(t, "ready", func() error { return processtest.Probe(monitor, "/readyz", "ok") })
 	for path, part := range map[string]string{"/healthz": "ok", "/metrics": "\nreprise_node_serves 1\n"} {
-		if err := get(monitor, path, part); err != nil {
+		if err := processtest.Probe(monitor, path, part); err != nil {
 			t.Error(err)
 		}
 	}
-	if !strings.Contains(p.printed(), "level=INFO") {
-		t.Errorf("the level of the file goes before that of the environment:\n%s", p.printed())
+	if !strings.Contains(p.Printed(), "level=INFO") {
+		t.Errorf("the level of the file goes before that of the environment:\n%s", p.Printed())
 	}
 	http.DefaultClient.CloseIdleConnections()
 	watchers := make([]net.Conn, server.MaxMonitors)
 	for i := range watchers {
 		watchers[i] = watcher(t, monitor)
-		if err := awaitAnswer(watchers[i], settleTime); err != nil {
+		if err := awaitAnswer(watchers[i], processtest.Patience); err != nil {
 			t.Fatalf("connection %d of the monitor: %v", i+1, err)
 		}
 	}
@@ -50,15 +54,15 @@ func TestRealMonitor(t *testing.T) {
 		t.Errorf("%d connections of the monitor are open, and another is answered: %v", len(watchers), err)
 	}
 	watchers[0].Close()
-	if err := awaitAnswer(further, settleTime); err != nil {
+	if err := awaitAnswer(further, processtest.Patience); err != nil {
 		t.Errorf("a connection of the monitor has ended, and the next is not answered: %v", err)
 	}
-	taken := run(t, "", "serve", "--data", filepath.Join(folder, "other"), "--listen", freeAddress(t), "--init", "--monitor", monitor)
+	taken := reprise.Run(t, "", "serve", "--data", filepath.Join(folder, "other"), "--listen", processtest.FreeAddress(t), "--init", "--monitor", monitor)
 	wantRefused(t, taken, "serve --monitor of another node", failed, "--monitor")
-	if code := p.terminate(); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, p.printed())
+	if code := p.Terminate(); code != 0 {
+		t.Errorf("exit code %d:\n%s", code, p.Printed())
 	}
-	if err := get(monitor, "/healthz", ""); err == nil {
+	if err := processtest.Probe(monitor, "/healthz", ""); err == nil {
 		t.Error("the monitor outlives its node")
 	}
 }
@@ -85,22 +89,9 @@ func awaitAnswer(c net.Conn, patience time.Duration) error {
 	return err
 }
 
-// get returns an error unless the page at a path contains a text.
-func get(address, path, part string) error {
-	r, err := http.Get("http://" + address + path)
-	if err != nil {
-		return err
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	if err == nil && (r.StatusCode != http.StatusOK || !strings.Contains("\n"+string(body), part)) {
-		err = fmt.Errorf("%s: %s\n%s\nwant %q", path, r.Status, body, part)
-	}
-	return err
-}
-
 // Two nodes and their clients communicate by mutual TLS, and accept nobody else.
 func TestRealTLS(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	ca, err := tlstest.New(folder)
 	if err != nil {
@@ -113,20 +104,20 @@ func TestRealTLS(t *testing.T) {
 		}
 		return []string{"--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-ca", files.CA}
 	}
-	first, second := freeAddress(t), freeAddress(t)
+	first, second := processtest.FreeAddress(t), processtest.FreeAddress(t)
 	serve := func(name, address string, more ...string) {
 		args := append([]string{"serve", "--data", filepath.Join(folder, name), "--listen", address}, more...)
-		start(t, filepath.Join(folder, name+".log"), append(args, flags(name)...)...)
+		reprise.Start(t, filepath.Join(folder, name+".log"), append(args, flags(name)...)...)
 	}
 	serve("n1", first, "--init")
 	serve("n2", second, "--join", first)
 	mine := flags("client")
-	command := func(args ...string) outcome {
-		return run(t, "", slices.Concat([]string{"--bootstrap", first, "--timeout", "60s"}, args)...)
+	command := func(args ...string) processtest.Outcome {
+		return reprise.Run(t, "", slices.Concat([]string{"--bootstrap", first, "--timeout", "60s"}, args)...)
 	}
-	await(t, settleTime, "two nodes", func() error {
-		if out := command(append([]string{"cluster", "status"}, mine...)...); out.code != 0 || !strings.Contains(out.output, second) {
-			return fmt.Errorf("%s%s", out.output, out.errors)
+	processtest.Await(t, "two nodes", func() error {
+		if out := command(append([]string{"cluster", "status"}, mine...)...); out.Code != 0 || !strings.Contains(out.Output, second) {
+			return fmt.Errorf("%s%s", out.Output, out.Errors)
 		}
 		return nil
 	})
@@ -135,8 +126,8 @@ func TestRealTLS(t *testing.T) {
 		{"produce", "--topic", "t", "secret"},
 		{"consume", "--topic", "t", "--from", "earliest", "--max", "1"},
 	} {
-		if out := command(append(args, mine...)...); out.code != 0 {
-			t.Errorf("%v: %s", args, out.errors)
+		if out := command(append(args, mine...)...); out.Code != 0 {
+			t.Errorf("%v: %s", args, out.Errors)
 		}
 	}
 	wantRefused(t, command("topic", "list", "--timeout", "5s"), "topic list in plain text", failed, "TLS")
@@ -147,42 +138,44 @@ func TestRealTLS(t *testing.T) {
 // Without TLS, a node refuses to listen on an address that other machines can reach. The flag
 // --insecure would allow it.
 func TestRealInsecure(t *testing.T) {
-	_, port, err := net.SplitHostPort(freeAddress(t))
+	t.Parallel()
+	_, port, err := net.SplitHostPort(processtest.FreeAddress(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, host := range []string{"0.0.0.0", "[::]", ""} {
-		out := run(t, "", "serve", "--data", t.TempDir(), "--init", "--listen", host+":"+port)
+		out := reprise.Run(t, "", "serve", "--data", t.TempDir(), "--init", "--listen", host+":"+port)
 		wantRefused(t, out, "serve at "+host, usage, "--insecure")
 	}
-	out := run(t, "", "serve", "--data", t.TempDir(), "--init", "--listen", "127.0.0.1:"+port, "--tls-ca", "ca.pem")
+	out := reprise.Run(t, "", "serve", "--data", t.TempDir(), "--init", "--listen", "127.0.0.1:"+port, "--tls-ca", "ca.pem")
 	wantRefused(t, out, "serve with a CA alone", usage, "--tls-cert")
 }
 
 // An operator drains a node and then removes it. The commands can print JSON for scripts.
 func TestRealDrain(t *testing.T) {
-	c := newCluster(t, 3)
-	c.awaitMember(c.join())
-	c.command("topic", "create", "t", "--partitions", "3")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
+	t.Parallel()
+	c := processtest.NewCluster(t, 3, processtest.Setup{})
+	c.Join()
+	c.Command("topic", "create", "t", "--partitions", "3")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
 	var before, after clusterView
-	c.status(&before)
+	readStatus(c, &before)
 	if len(before.Nodes) != 4 || len(before.Partitions) != 3 || before.Partitions[0].End == nil || *before.Partitions[0].End != 1 {
 		t.Errorf("the cluster is described as %+v", before)
 	}
 	var topics []struct{ Name string }
-	if err := json.Unmarshal([]byte(c.command("topic", "list", "--json")), &topics); err != nil || len(topics) != 1 || topics[0].Name != "t" {
+	if err := json.Unmarshal([]byte(c.Command("topic", "list", "--json")), &topics); err != nil || len(topics) != 1 || topics[0].Name != "t" {
 		t.Errorf("topics %+v, %v", topics, err)
 	}
 	node := before.Partitions[0].Leader
-	if out := c.command("cluster", "drain", "--node", fmt.Sprint(node), "--dry-run"); !strings.Contains(out, "t/0") {
+	if out := c.Command("cluster", "drain", "--node", fmt.Sprint(node), "--dry-run"); !strings.Contains(out, "t/0") {
 		t.Errorf("the drain is planned as\n%s", out)
 	}
-	wantRefused(t, c.attempt("cluster", "remove", "--node", fmt.Sprint(node)), "cluster remove of a node with replicas", failed, "replicas")
-	if out := c.command("cluster", "drain", "--node", fmt.Sprint(node)); !strings.Contains(out, " 0 replicas left") {
+	wantRefused(t, c.Attempt("cluster", "remove", "--node", fmt.Sprint(node)), "cluster remove of a node with replicas", failed, "replicas")
+	if out := c.Command("cluster", "drain", "--node", fmt.Sprint(node)); !strings.Contains(out, " 0 replicas left") {
 		t.Errorf("the drain says\n%s", out)
 	}
-	c.status(&after)
+	readStatus(c, &after)
 	for _, p := range after.Partitions {
 		for _, r := range p.Replicas {
 			if r.Node == node {
@@ -190,23 +183,24 @@ func TestRealDrain(t *testing.T) {
 			}
 		}
 	}
-	c.command("cluster", "remove", "--node", fmt.Sprint(node))
-	wantRefused(t, c.attempt("cluster", "drain", "--node", fmt.Sprint(node)), "cluster drain of a node that is out", failed, "no such node")
-	wantRefused(t, c.attempt("cluster", "drain"), "cluster drain of nobody", usage, "--node")
-	c.wantServing("first")
+	c.Command("cluster", "remove", "--node", fmt.Sprint(node))
+	wantRefused(t, c.Attempt("cluster", "drain", "--node", fmt.Sprint(node)), "cluster drain of a node that is out", failed, "no such node")
+	wantRefused(t, c.Attempt("cluster", "drain"), "cluster drain of nobody", usage, "--node")
+	c.WantServing("first")
 }
 
 // The producers of a partition are shown as a table and as JSON, whichever node leads.
 func TestRealProducers(t *testing.T) {
-	c := newCluster(t, 3)
-	c.command("topic", "create", "t")
-	if out := c.command("producer", "describe", "--topic", "t", "--partition", "0", "--json"); !strings.Contains(out, `"producers": []`) {
+	t.Parallel()
+	c := processtest.NewCluster(t, 3, processtest.Setup{})
+	c.Command("topic", "create", "t")
+	if out := c.Command("producer", "describe", "--topic", "t", "--partition", "0", "--json"); !strings.Contains(out, `"producers": []`) {
 		t.Errorf("of an empty partition: %s", out)
 	}
-	c.command("produce", "--topic", "t", "first")
-	c.command("produce", "--topic", "t", "second")
-	for _, n := range c.nodes {
-		c.command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", fmt.Sprint(n.id))
+	c.Command("produce", "--topic", "t", "first")
+	c.Command("produce", "--topic", "t", "second")
+	for _, n := range c.Nodes {
+		c.Command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", fmt.Sprint(n.ID))
 		var v struct {
 			Known     int
 			Producers []struct {
@@ -215,14 +209,14 @@ func TestRealProducers(t *testing.T) {
 				LastOffset   int64 `json:"last_offset"`
 			}
 		}
-		out := c.command("producer", "describe", "--topic", "t", "--partition", "0", "--json")
+		out := c.Command("producer", "describe", "--topic", "t", "--partition", "0", "--json")
 		if err := json.Unmarshal([]byte(out), &v); err != nil || v.Known != 2 || len(v.Producers) != 2 ||
 			v.Producers[0].LastOffset != 1 || v.Producers[1].LastOffset != 0 || v.Producers[0].LastSequence != 0 ||
 			v.Producers[0].Producer == v.Producers[1].Producer {
-			t.Errorf("node %d, error %v: %s", n.id, err, out)
+			t.Errorf("node %d, error %v: %s", n.ID, err, out)
 		}
 	}
-	out := c.command("producer", "describe", "--topic", "t", "--partition", "0", "--max", "1")
+	out := c.Command("producer", "describe", "--topic", "t", "--partition", "0", "--max", "1")
 	if lines := strings.Split(out, "\n"); len(lines) != 4 || !strings.HasPrefix(lines[0], "PRODUCER") || lines[2] != "and 1 more, which were used before these" {
 		t.Errorf("the table is\n%s", out)
 	}
@@ -240,15 +234,9 @@ type clusterView struct {
 	}
 }
 
-func (c *cluster) status(v *clusterView) {
-	c.t.Helper()
-	if err := json.Unmarshal([]byte(c.command("cluster", "status", "--json")), v); err != nil {
-		c.t.Fatal(err)
+func readStatus(c *processtest.Cluster, v *clusterView) {
+	c.T.Helper()
+	if err := json.Unmarshal([]byte(c.Command("cluster", "status", "--json")), v); err != nil {
+		c.T.Fatal(err)
 	}
-}
-
-// attempt runs a command that may fail.
-func (c *cluster) attempt(args ...string) outcome {
-	c.t.Helper()
-	return run(c.t, "", append(args, "--bootstrap", c.bootstrap())...)
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main_test
 
 import (
@@ -7,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // permission describes the permissions that a command needs according to docs/permissions.md.
@@ -107,32 +109,33 @@ func (p *permission) acls(user, together string, prefixed bool) []*api.Acl {
 // docs/permissions.md lists every command with the permission that it needs. Each command works
 // with only this permission.
 func TestRealPermissions(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/permissions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder, listen := t.TempDir(), freeAddress(t)
+	folder, listen := t.TempDir(), processtest.FreeAddress(t)
 	password := filepath.Join(folder, "password")
 	if err := os.WriteFile(password, []byte("rabbit hole\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	start(t, filepath.Join(folder, "log"), "serve", "--data", filepath.Join(folder, "data"), "--listen", listen, "--init", "--auth",
+	reprise.Start(t, filepath.Join(folder, "log"), "serve", "--data", filepath.Join(folder, "data"), "--listen", listen, "--init", "--auth",
 		"--super-users", "User:admin", "--peer-secret-file", password, "--first-user", "admin", "--first-password-file", password)
-	as := func(user, args string, number int) outcome {
+	as := func(user, args string, number int) processtest.Outcome {
 		args = strings.ReplaceAll(strings.ReplaceAll(args, "PASSWORD", password), "%d", fmt.Sprint(number))
 		flags := []string{"--bootstrap", listen, "--user", user, "--password-file", password}
-		return run(t, "", slices.Concat(strings.Fields(args), flags)...)
+		return reprise.Run(t, "", slices.Concat(strings.Fields(args), flags)...)
 	}
-	await(t, 60*time.Second, "a topic", func() error {
-		if out := as("admin", "topic create orders", 0); out.code != 0 {
-			return fmt.Errorf("%s", out.errors)
+	processtest.Await(t, "a topic", func() error {
+		if out := as("admin", "topic create orders", 0); out.Code != 0 {
+			return fmt.Errorf("%s", out.Errors)
 		}
 		return nil
 	})
 	for _, args := range []string{"topic create old", "produce --topic orders x", "user create bob --new-password-file PASSWORD",
 		"consume --topic orders --from earliest --max 1 --group billing"} {
-		if out := as("admin", args, 0); out.code != 0 {
-			t.Fatalf("%s: %s", args, out.errors)
+		if out := as("admin", args, 0); out.Code != 0 {
+			t.Fatalf("%s: %s", args, out.Errors)
 		}
 	}
 	admin, err := client.New(client.Config{Bootstrap: []string{listen}, User: "admin", Password: "rabbit hole"})
@@ -161,8 +164,8 @@ func TestRealPermissions(t *testing.T) {
 				args = p.command
 			}
 			out := as(user, args, number)
-			if (out.code == 0) != (p.refused == "") || !strings.Contains(out.errors, p.refused) {
-				t.Errorf("reprise %s with %q alone: exit code %d, %s", args, together, out.code, out.errors)
+			if (out.Code == 0) != (p.refused == "") || !strings.Contains(out.Errors, p.refused) {
+				t.Errorf("reprise %s with %q alone: exit code %d, %s", args, together, out.Code, out.Errors)
 			}
 		}
 	}

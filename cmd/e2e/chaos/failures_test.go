@@ -1,4 +1,4 @@
-package main_test
+package chaos
 
 import (
 	"context"
@@ -16,12 +16,14 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 	"github.com/reprise-mq/reprise/histories"
 )
 
 // Each subtest checks that Reprise does not have a bug known from other brokers, and is named after
-// that bug. TestRealCluster and the simulator cover the same scenarios combined and under load.
-func TestRealFailures(t *testing.T) {
+// that bug. TestCluster and the simulator cover the same scenarios combined and under load.
+func TestFailures(t *testing.T) {
+	t.Parallel()
 	for _, f := range []struct {
 		name string
 		test func(*testing.T)
@@ -49,9 +51,9 @@ func TestRealFailures(t *testing.T) {
 func repeatedSequences(t *testing.T) {
 	const first = 10
 	c := newCluster(t, 3)
-	c.command("topic", "create", "t")
+	c.Command("topic", "create", "t")
 	send := func(sequence int) *api.Response {
-		return newRaw(t, c.leader("t", 0).address).ask(rawProduce("t", batch.Producer{ID: 77, Sequence: api.Sequence(sequence)}, "x"))
+		return newRaw(t, c.leader("t", 0).Address).ask(rawProduce("t", batch.Producer{ID: 77, Sequence: api.Sequence(sequence)}, "x"))
 	}
 	for i := range first {
 		if r := send(i); r.GetProduce().GetBaseOffset() != int64(i) || r.GetError() != nil {
@@ -71,19 +73,19 @@ func repeatedSequences(t *testing.T) {
 	}
 	again()
 	victim := c.leader("t", 0)
-	victim.process.kill()
-	await(t, settleTime, "another leader", func() error {
+	victim.Process.Kill()
+	processtest.Await(t, "another leader", func() error {
 		if c.leader("t", 0) == victim {
 			return errors.New("the one that was killed still counts as it")
 		}
 		return nil
 	})
 	again()
-	c.serve(victim)
-	c.awaitCaughtUp(victim)
-	c.command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(victim.id, 10))
+	c.Serve(victim)
+	c.AwaitCaughtUp(victim)
+	c.Command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(victim.ID, 10))
 	again()
-	if end, err := c.client.ListOffsets(t.Context(), "t", 0, api.OffsetSpec_LATEST); err != nil || end != first {
+	if end, err := c.Client.ListOffsets(t.Context(), "t", 0, api.OffsetSpec_LATEST); err != nil || end != first {
 		t.Errorf("there are %d records, want %d: %v", end, first, err)
 	}
 }
@@ -91,18 +93,18 @@ func repeatedSequences(t *testing.T) {
 func manyInFlight(t *testing.T) {
 	const inFlight, records = 16, 500
 	c := newCluster(t, 3)
-	c.command("topic", "create", "raw")
-	c.command("topic", "create", "t")
+	c.Command("topic", "create", "raw")
+	c.Command("topic", "create", "t")
 	var list []*api.Request
 	for i := range inFlight {
 		list = append(list, rawProduce("raw", batch.Producer{ID: 5, Sequence: api.Sequence(i)}, strconv.Itoa(i)))
 	}
-	for i, r := range newRaw(t, c.leader("raw", 0).address).pipeline(list) {
+	for i, r := range newRaw(t, c.leader("raw", 0).Address).pipeline(list) {
 		if r.GetProduce().GetBaseOffset() != int64(i) || r.GetError() != nil {
 			t.Errorf("batch %d of %d in flight: %v", i, inFlight, r)
 		}
 	}
-	cl := c.newClient(client.Config{BatchBytes: 256})
+	cl := c.NewClient(client.Config{BatchBytes: 256})
 	var all []*client.Produced
 	for i := range records {
 		all = append(all, cl.ProduceAsync(t.Context(), client.Idempotent, "t", 0, client.Record{Value: histories.Payload(histories.Value(i), 100)}))
@@ -112,7 +114,7 @@ func manyInFlight(t *testing.T) {
 			t.Fatalf("record %d is at offset %d: %v", i, offset, err)
 		}
 	}
-	log := readAll(t, cl, "t", 0)
+	log := processtest.ReadAll(t, cl, "t", 0)
 	for i, r := range log {
 		if r.Value != histories.Value(i) || r.Corrupt {
 			t.Fatalf("record %d is %+v", i, r)
@@ -125,24 +127,24 @@ func manyInFlight(t *testing.T) {
 
 func offsetsOnEveryNode(t *testing.T) {
 	c := newCluster(t, 3)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "one")
-	if out := c.command("consume", "--topic", "t", "--group", "g", "--from", "earliest", "--max", "1"); out != "one\n" {
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "one")
+	if out := c.Command("consume", "--topic", "t", "--group", "g", "--from", "earliest", "--max", "1"); out != "one\n" {
 		t.Errorf("the group reads %q", out)
 	}
-	m := c.metadata(api.GroupsTopic, "t")
+	m := c.Metadata(api.GroupsTopic, "t")
 	shard := int(api.GroupShard("g", len(m.Topics[0].Partitions)))
-	for _, n := range c.nodes {
-		await(t, settleTime, fmt.Sprintf("node %d coordinates the group", n.id), func() error {
-			c.command("cluster", "elect", "--topic", api.GroupsTopic, "--partition", strconv.Itoa(shard), "--node", strconv.FormatUint(n.id, 10))
-			r := newRaw(t, n.address).ask(api.NewRequest(&api.FetchOffsetsRequest{
+	for _, n := range c.Nodes {
+		processtest.Await(t, fmt.Sprintf("node %d coordinates the group", n.ID), func() error {
+			c.Command("cluster", "elect", "--topic", api.GroupsTopic, "--partition", strconv.Itoa(shard), "--node", strconv.FormatUint(n.ID, 10))
+			r := newRaw(t, n.Address).ask(api.NewRequest(&api.FetchOffsetsRequest{
 				Shard: &api.TopicRef{Name: api.GroupsTopic}, Group: "g",
 			}))
 			switch offsets := r.GetFetchOffsets().GetOffsets(); {
 			case r.GetError() != nil:
 				return r.GetError()
 			case len(offsets) != 1 || offsets[0].GetOffset() != 1 || offsets[0].GetPartition().GetTopicId() != m.Topics[1].Id:
-				t.Errorf("node %d: %v", n.id, r)
+				t.Errorf("node %d: %v", n.ID, r)
 			}
 			return nil
 		})
@@ -152,12 +154,12 @@ func offsetsOnEveryNode(t *testing.T) {
 func readYourWrites(t *testing.T) {
 	const records = 200
 	c := newCluster(t, 3)
-	c.command("topic", "create", "t")
-	producer, reader := c.newClient(client.Config{}), c.newClient(client.Config{})
+	c.Command("topic", "create", "t")
+	producer, reader := c.NewClient(client.Config{}), c.NewClient(client.Config{})
 	for i := range records {
 		if i == records/2 {
-			n := c.nodes[i%len(c.nodes)]
-			c.command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(n.id, 10))
+			n := c.Nodes[i%len(c.Nodes)]
+			c.Command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(n.ID, 10))
 		}
 		offset, err := producer.Produce(t.Context(), "t", 0, client.Record{Value: histories.Payload(histories.Value(i), 50)})
 		if err != nil || offset != int64(i) {
@@ -173,31 +175,31 @@ func readYourWrites(t *testing.T) {
 func restartAfterRetention(t *testing.T) {
 	const records, bytes = 300, 2 << 10
 	c := newCluster(t, 3, "--segment-bytes", "65536")
-	c.command("topic", "create", "t")
-	cl := c.newClient(client.Config{})
+	c.Command("topic", "create", "t")
+	cl := c.NewClient(client.Config{})
 	produceValues(t, cl, "t", 0, records, bytes)
-	c.command("topic", "config", "t", "--set", "retention.bytes=200000")
+	c.Command("topic", "config", "t", "--set", "retention.bytes=200000")
 	var start int64
-	await(t, settleTime, "a log that has lost its front", func() (err error) {
+	processtest.Await(t, "a log that has lost its front", func() (err error) {
 		if start, err = cl.ListOffsets(t.Context(), "t", 0, api.OffsetSpec_EARLIEST); err == nil && start == 0 {
 			err = fmt.Errorf("it starts at 0")
 		}
 		return err
 	})
-	c.command("topic", "config", "t", "--unset", "retention.bytes")
+	c.Command("topic", "config", "t", "--unset", "retention.bytes")
 	produceValues(t, cl, "t", records, 2*records, bytes)
-	for _, n := range c.nodes {
-		n.process.kill()
-		c.serve(n)
-		c.awaitCaughtUp(n)
-		c.command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(n.id, 10))
-		log := readAll(t, cl, "t", 0)
+	for _, n := range c.Nodes {
+		n.Process.Kill()
+		c.Serve(n)
+		c.AwaitCaughtUp(n)
+		c.Command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(n.ID, 10))
+		log := processtest.ReadAll(t, cl, "t", 0)
 		if first := int64(log[0].Offset); first < start || first+int64(len(log)) != 2*records {
-			t.Errorf("node %d serves offsets %d to %d, want %d or more to %d", n.id, first, first+int64(len(log)), start, 2*records)
+			t.Errorf("node %d serves offsets %d to %d, want %d or more to %d", n.ID, first, first+int64(len(log)), start, 2*records)
 		}
 		for _, r := range log {
 			if int64(r.Value) != int64(r.Offset) || r.Corrupt {
-				t.Fatalf("node %d serves %+v", n.id, r)
+				t.Fatalf("node %d serves %+v", n.ID, r)
 			}
 		}
 	}
@@ -206,23 +208,23 @@ func restartAfterRetention(t *testing.T) {
 func replacedOneByOne(t *testing.T) {
 	const records = 300
 	c := newCluster(t, 3)
-	c.command("topic", "create", "t")
-	produceValues(t, c.client, "t", 0, records, 100)
+	c.Command("topic", "create", "t")
+	produceValues(t, c.Client, "t", 0, records, 100)
 	for range 3 {
-		old, fresh := c.nodes[0], c.join()
-		id := strconv.FormatUint(old.id, 10)
-		c.command("cluster", "drain", "--node", id)
-		c.command("cluster", "remove", "--node", id)
-		old.process.kill()
-		if err := os.RemoveAll(old.data); err != nil {
+		old, fresh := c.Nodes[0], c.Join()
+		id := strconv.FormatUint(old.ID, 10)
+		c.Command("cluster", "drain", "--node", id)
+		c.Command("cluster", "remove", "--node", id)
+		old.Process.Kill()
+		if err := os.RemoveAll(old.Data); err != nil {
 			t.Fatal(err)
 		}
-		c.nodes = c.nodes[1:]
-		c.awaitMetaVoters(3)
-		c.command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(fresh.id, 10))
+		c.Nodes = c.Nodes[1:]
+		c.AwaitMetaVoters(3)
+		c.Command("cluster", "elect", "--topic", "t", "--partition", "0", "--node", strconv.FormatUint(fresh.ID, 10))
 	}
-	cl := c.newClient(client.Config{})
-	log := readAll(t, cl, "t", 0)
+	cl := c.NewClient(client.Config{})
+	log := processtest.ReadAll(t, cl, "t", 0)
 	for i, r := range log {
 		if r.Value != histories.Value(i) {
 			t.Fatalf("record %d is %+v", i, r)
@@ -239,16 +241,16 @@ func replacedOneByOne(t *testing.T) {
 func killedAtAnyInstant(t *testing.T) {
 	const shortest, latest = 8 * time.Second, 400 * time.Millisecond
 	c := newCluster(t, 1)
-	c.command("topic", "create", "t", "--partitions", "2")
+	c.Command("topic", "create", "t", "--partitions", "2")
 	l := startLoad(c, newRecording(), loadPlan{topic: "t", producers: 4, partitions: 2, period: 2 * time.Millisecond})
-	n, kills := c.nodes[0], 0
+	n, kills := c.Nodes[0], 0
 	for lasts, begun := testTime(t, shortest), time.Now(); time.Since(begun) < lasts; kills++ {
 		time.Sleep(rand.N(latest))
-		if !n.process.running() {
-			t.Fatalf("after %d kills the node does not run:\n%s", kills, n.process.printed())
+		if !n.Process.Running() {
+			t.Fatalf("after %d kills the node does not run:\n%s", kills, n.Process.Printed())
 		}
-		n.process.kill()
-		c.serve(n)
+		n.Process.Kill()
+		c.Serve(n)
 		if kills%8 == 0 {
 			l.awaitPulse(time.Now())
 		}
@@ -256,18 +258,18 @@ func killedAtAnyInstant(t *testing.T) {
 	l.awaitPulse(time.Now())
 	l.stop()
 	for i := range 2 {
-		if err := l.holds(i, readAll(t, c.client, "t", i)); err != nil {
+		if err := l.holds(i, processtest.ReadAll(t, c.Client, "t", i)); err != nil {
 			t.Errorf("partition %d: %v", i, err)
 		}
 	}
-	t.Logf("killed %d times, and served in %d of the lives; %d records in doubt", kills, strings.Count(n.process.printed(), "node serves"), l.unknown.Load())
+	t.Logf("killed %d times, and served in %d of the lives; %d records in doubt", kills, strings.Count(n.Process.Printed(), "node serves"), l.unknown.Load())
 }
 
 func absurdNumbers(t *testing.T) {
 	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
-	node, topic := newRaw(t, c.nodes[0].address), &api.TopicRef{Name: "t"}
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
+	node, topic := newRaw(t, c.Nodes[0].Address), &api.TopicRef{Name: "t"}
 	fetch := func(q *api.FetchRequest) *api.Request {
 		q.Topic = topic
 		return api.NewRequest(q)
@@ -299,14 +301,14 @@ func absurdNumbers(t *testing.T) {
 			t.Errorf("%v is answered %v, want %v", test.q, r.GetError(), test.want)
 		}
 	}
-	c.wantServing("first")
+	c.WantServing("first")
 }
 
 func topicOutside(t *testing.T) {
 	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	c.command("produce", "--topic", "t", "--partition", "0", "first")
-	node := newRaw(t, c.nodes[0].address)
+	c.Command("topic", "create", "t")
+	c.Command("produce", "--topic", "t", "--partition", "0", "first")
+	node := newRaw(t, c.Nodes[0].Address)
 	for _, name := range []string{"../../x", "../x", "/tmp/x", "..", "a/../../x", "x\x00y"} {
 		create := &api.CreateTopicRequest{Name: name, Partitions: 1}
 		if r := node.ask(api.NewRequest(create)); r.GetError().GetCode() != api.Code_INVALID_TOPIC_NAME {
@@ -316,29 +318,29 @@ func topicOutside(t *testing.T) {
 			t.Errorf("produce to topic %q: %v", name, r)
 		}
 	}
-	found, err := filepath.Glob(filepath.Join(c.folder, "*"))
+	found, err := filepath.Glob(filepath.Join(c.Folder, "*"))
 	if err != nil || len(found) != 2 {
 		t.Errorf("beside the node's folder and its output there is something: %v, %v", found, err)
 	}
-	c.wantServing("first")
+	c.WantServing("first")
 }
 
 func produceTooEarly(t *testing.T) {
 	// The node joins a cluster that does not exist, so it is never ready.
-	address := freeAddress(t)
-	start(t, filepath.Join(t.TempDir(), "log"), "serve", "--data", t.TempDir(), "--listen", address, "--join", freeAddress(t))
+	address := processtest.FreeAddress(t)
+	processtest.Reprise.Start(t, filepath.Join(t.TempDir(), "log"), "serve", "--data", t.TempDir(), "--listen", address, "--join", processtest.FreeAddress(t))
 	r := newRaw(t, address).ask(rawProduce("t", batch.NoProducer, "x"))
 	if code := r.GetError().GetCode(); code != api.Code_NOT_READY || !code.Retriable() || !code.Definite() {
 		t.Errorf("it answers %v", r)
 	}
 	// If a node is down, a client waits until it is ready again.
 	c := newCluster(t, 1)
-	c.command("topic", "create", "t")
-	n := c.nodes[0]
-	n.process.kill()
-	cl := c.newClient(client.Config{})
+	c.Command("topic", "create", "t")
+	n := c.Nodes[0]
+	n.Process.Kill()
+	cl := c.NewClient(client.Config{})
 	p := cl.ProduceAsync(context.Background(), client.Idempotent, "t", 0, client.Record{Value: []byte("x")})
-	c.serve(n)
+	c.Serve(n)
 	if offset, err := p.Wait(t.Context()); err != nil || offset != 0 {
 		t.Errorf("a record that was sent while the node was down is at offset %d: %v", offset, err)
 	}
@@ -349,7 +351,7 @@ func produceTooEarly(t *testing.T) {
 func costOfProducers(t *testing.T) {
 	const few, many, rounds, records, inFlight, limit = 10, 20_000, 50, 1000, 500, 4
 	c := newCluster(t, 1)
-	node := newRaw(t, c.nodes[0].address)
+	node := newRaw(t, c.Nodes[0].Address)
 	see := func(topic string, from, count int, next func(i int) batch.Producer) time.Duration {
 		begun := time.Now()
 		for i := from; i < from+count; i += inFlight {
@@ -367,7 +369,7 @@ func costOfProducers(t *testing.T) {
 	}
 	best := map[string]time.Duration{}
 	for name, producers := range map[string]int{"few": few, "many": many} {
-		c.command("topic", "create", name)
+		c.Command("topic", "create", name)
 		c.leader(name, 0)
 		best[name] = time.Hour
 		see(name, 0, producers, func(i int) batch.Producer { return batch.Producer{ID: api.ProducerID(1000 + i)} })

@@ -1,4 +1,4 @@
-package main_test
+package chaos
 
 import (
 	"bufio"
@@ -18,6 +18,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -144,7 +145,7 @@ func say(what string, err error) {
 func keepLines(to io.Writer, begun histories.Time) func(histories.Event) {
 	w := histories.NewWriter(to)
 	return func(e histories.Event) {
-		e.Time = machineTime() - begun
+		e.Time = processtest.Now() - begun
 		if err := errors.Join(w.Write(e), w.Flush()); err != nil {
 			panic(err)
 		}
@@ -153,7 +154,7 @@ func keepLines(to io.Writer, begun histories.Time) func(histories.Event) {
 
 // life is one process that runs a consumer group member, from its start to its exit.
 type life struct {
-	*process
+	*processtest.Process
 	plan memberPlan
 	// crashed: the test killed the process.
 	crashed bool
@@ -174,12 +175,12 @@ func beginLife(t *testing.T, folder string, number int, plan memberPlan) *life {
 	}
 	command := exec.Command(self)
 	command.Env = append(os.Environ(), memberVariable+"="+string(text))
-	return &life{process: launch(t, name+".log", command), plan: plan}
+	return &life{Process: processtest.Launch(t, name+".log", command), plan: plan}
 }
 
 func (l *life) crash() {
 	l.crashed = true
-	l.kill()
+	l.Kill()
 }
 
 // history reads the history of a process that has ended.

@@ -1,20 +1,19 @@
-package main_test
+package chaos
 
 import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // manifest holds the fields of a Kubernetes object in docs/kubernetes.md that the test needs.
@@ -46,7 +45,7 @@ type container struct {
 // manifests returns the Kubernetes objects in docs/kubernetes.md by their kinds.
 func manifests(t *testing.T) map[string]manifest {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/kubernetes.md")
+	page, err := os.ReadFile("../../../docs/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +67,8 @@ func manifests(t *testing.T) map[string]manifest {
 
 // The pods of docs/kubernetes.md form one cluster, also after all pods have restarted at the same
 // time. Here each pod is a process on this machine.
-func TestRealKubernetes(t *testing.T) {
+func TestKubernetes(t *testing.T) {
+	t.Parallel()
 	all := manifests(t)
 	if s := all["Service"].Spec; !s.PublishNotReadyAddresses || s.ClusterIP != "None" {
 		t.Errorf("nodes that are not ready do not find each other: %+v", s)
@@ -83,15 +83,15 @@ func TestRealKubernetes(t *testing.T) {
 	var names []string
 	monitors := make([]string, set.Replicas)
 	for i := range set.Replicas {
-		address := freeAddress(t)
-		monitors[i] = freeAddress(t)
+		address := processtest.FreeAddress(t)
+		monitors[i] = processtest.FreeAddress(t)
 		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9001", i), address)
 	}
-	pod := func(i int) *process {
+	pod := func(i int) *processtest.Process {
 		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9001", names[2*i+1], "0.0.0.0:9100", monitors[i],
 			"/data", filepath.Join(folder, fmt.Sprint(i)))...)
 		c := set.Template.Spec.Containers[0]
-		command := exec.Command(binary(t, product), c.Command[1:]...)
+		command := processtest.Reprise.Command(t, c.Command[1:]...)
 		// Kubernetes sets such variables for a service named reprise. The node must tolerate them.
 		command.Env = append(os.Environ(), "REPRISE_PORT=tcp://10.0.0.1:9001", "REPRISE_SERVICE_HOST=10.0.0.1")
 		fields := map[string]string{"metadata.name": fmt.Sprintf("reprise-%d", i), "metadata.namespace": "test"}
@@ -101,44 +101,30 @@ func TestRealKubernetes(t *testing.T) {
 			known = append(known, "$("+e.Name+")", value)
 			command.Env = append(command.Env, e.Name+"="+value)
 		}
-		return launch(t, filepath.Join(folder, fmt.Sprintf("%d.log", i)), command)
+		return processtest.Launch(t, filepath.Join(folder, fmt.Sprintf("%d.log", i)), command)
 	}
-	var pods []*process
+	var pods []*processtest.Process
 	for range 2 {
 		pods = pods[:0]
 		for i := range set.Replicas {
 			pods = append(pods, pod(i))
 		}
 		for _, monitor := range monitors {
-			await(t, 2*time.Minute, "a ready pod", func() error { return ask("http://" + monitor + "/readyz") })
+			processtest.Await(t, "a ready pod", func() error { return processtest.Probe(monitor, "/readyz", "") })
 		}
-		out := run(t, "", "cluster", "status", "--bootstrap", names[1])
+		out := processtest.Reprise.Run(t, "", "cluster", "status", "--bootstrap", names[1])
 		for i := range set.Replicas {
-			if !strings.Contains(out.output, names[2*i+1]) {
-				t.Fatalf("pod %d is not in the cluster:\n%s%s", i, out.output, out.errors)
+			if !strings.Contains(out.Output, names[2*i+1]) {
+				t.Fatalf("pod %d is not in the cluster:\n%s%s", i, out.Output, out.Errors)
 			}
 		}
 		for _, p := range pods {
-			p.signal(syscall.SIGTERM)
+			p.Signal(syscall.SIGTERM)
 		}
 		for _, p := range pods {
-			if code := p.wait(); code != 0 {
-				t.Errorf("a pod ends with exit code %d:\n%s", code, p.printed())
+			if code := p.Wait(); code != 0 {
+				t.Errorf("a pod ends with exit code %d:\n%s", code, p.Printed())
 			}
 		}
 	}
-}
-
-// ask requests a URL, as a Kubernetes probe does. Any answer but 200 is an error.
-func ask(url string) error {
-	answer, err := http.Get(url)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(answer.Body)
-		return errors.Join(fmt.Errorf("%s: %s", answer.Status, text), err)
-	}
-	return nil
 }

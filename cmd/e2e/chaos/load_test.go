@@ -1,26 +1,20 @@
-package main_test
+package chaos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
-	"unsafe"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -40,99 +34,26 @@ type recording struct {
 }
 
 func newRecording() *recording {
-	r := &recording{begun: machineTime()}
+	r := &recording{begun: processtest.Now()}
 	r.history = client.NewHistory(func(e histories.Event) {
 		reads := e.Op == histories.Fetch || e.Op == histories.ListOffsets
 		if e.Kind == histories.Invoke && reads && r.final.Load() {
 			e.Call.Final = true
 		}
-		e.Time = machineTime() - r.begun
+		e.Time = processtest.Now() - r.begun
 		r.events.Append(e)
 	})
 	return r
 }
 
-func (r *recording) fault(name string, n *node) {
-	r.history.Note(histories.Note{Op: histories.Fault, Name: name, Target: fmt.Sprintf("node %d", n.id)})
+func (r *recording) fault(name string, n *processtest.Node) {
+	r.history.Note(histories.Note{Op: histories.Fault, Name: name, Target: fmt.Sprintf("node %d", n.ID)})
 }
 
-// judge writes the history as JSON Lines and has it judged by the checker and by `reprise-sim
-// check`. No client may be running.
+// judge checks the history. No client may be running.
 func (r *recording) judge(t *testing.T) {
 	t.Helper()
-	path := filepath.Join(t.ArtifactDir(), "history.jsonl")
-	if err := r.write(path); err != nil {
-		t.Fatal(err)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	h, err := histories.Read(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	begun := time.Now()
-	report := checker.Check(h, nil, checker.Options{Thresholds: checker.Thresholds{
-		Operations: 1500, Acknowledged: 500, FinalRead: true,
-	}})
-	t.Logf("checker: %s in %v: %+v", report.Verdict, time.Since(begun).Round(time.Millisecond), report.Counts)
-	if len(report.Groups) > 0 {
-		var all checker.GroupReport
-		for _, g := range report.Groups {
-			all.Commits, all.Reads, all.Spells, all.Handed = all.Commits+g.Commits, all.Reads+g.Reads, all.Spells+g.Spells, all.Handed+g.Handed
-		}
-		t.Logf("groups in %d partitions: %d commits, %d reads of offsets, %d spells of members, %d records handed out",
-			len(report.Groups), all.Commits, all.Reads, all.Spells, all.Handed)
-	}
-	if report.Verdict != checker.Pass {
-		t.Errorf("verdict %s: %q", report.Verdict, report.Reasons)
-		for _, a := range report.Anomalies[:min(len(report.Anomalies), 10)] {
-			t.Errorf("%s at %s/%d: %s", a.Name, a.Topic, a.Partition, a.Message)
-		}
-	}
-	if out := runTo(t, exec.Command(binary(t, laboratory), "check", path), ""); out.code != 0 {
-		t.Errorf("reprise-sim check: exit code %d\n%s%s", out.code, out.output, out.errors)
-	}
-}
-
-func (r *recording) write(path string) error {
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(merge(append(r.elsewhere, &r.events)).Write(file), file.Close())
-}
-
-// merge merges the histories of several processes of one machine by time.
-func merge(parts []*histories.History) *histories.History {
-	all, last := &histories.History{}, histories.Process(0)
-	for _, part := range parts {
-		first := last
-		for _, e := range part.Events {
-			if e.Process >= 0 {
-				e.Process += first
-				last = max(last, e.Process+1)
-			}
-			all.Append(e)
-		}
-	}
-	slices.SortStableFunc(all.Events, func(a, b histories.Event) int { return cmp.Compare(a.Time, b.Time) })
-	for i := range all.Events {
-		all.Events[i].Index = histories.Index(i)
-	}
-	return all
-}
-
-// machineTime is a monotonic clock that all processes of the machine share.
-func machineTime() histories.Time {
-	const monotonic = 1 // CLOCK_MONOTONIC
-	var now syscall.Timespec
-	if _, _, e := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, monotonic, uintptr(unsafe.Pointer(&now)), 0); e != 0 {
-		panic(e)
-	}
-	return histories.Time(now.Nano())
+	processtest.Judge(t, checker.Thresholds{Operations: 1500, Acknowledged: 500, FinalRead: true}, append(r.elsewhere, &r.events)...)
 }
 
 // ack is an acknowledged record.
@@ -168,17 +89,17 @@ type loadPlan struct {
 // startLoad starts a load with one client for each producer, and one for all readers.
 func startLoad(c *cluster, r *recording, plan loadPlan) *load {
 	ctx, stop := context.WithCancel(context.Background())
-	l := &load{t: c.t, plan: plan, acked: make([][]ack, plan.producers), stopping: stop}
-	c.t.Cleanup(l.stop)
+	l := &load{t: c.T, plan: plan, acked: make([][]ack, plan.producers), stopping: stop}
+	c.T.Cleanup(l.stop)
 	for range plan.partitions {
 		l.pulses = append(l.pulses, newPulse())
 	}
 	for i := range plan.producers {
-		cl := c.newClient(client.Config{History: r.history})
+		cl := c.NewClient(client.Config{History: r.history})
 		l.ended.Go(func() { l.produce(ctx, cl, i) })
 	}
 	if plan.read {
-		readers := c.newClient(client.Config{History: r.history})
+		readers := c.NewClient(client.Config{History: r.history})
 		for i := range plan.partitions {
 			l.ended.Go(func() { l.read(ctx, readers.Consume(plan.topic, int32(i), client.Earliest)) })
 		}
@@ -232,7 +153,7 @@ func (l *load) stop() {
 // time.
 func (l *load) awaitPulse(since time.Time) {
 	l.t.Helper()
-	await(l.t, settleTime, "acknowledgements on every partition", func() error {
+	processtest.Await(l.t, "acknowledgements on every partition", func() error {
 		for i, p := range l.pulses {
 			if !p.beats(since) {
 				return fmt.Errorf("none on partition %d", i)
@@ -245,7 +166,7 @@ func (l *load) awaitPulse(since time.Time) {
 // inFlight waits until a partition has operations in flight, and returns their number.
 func (l *load) inFlight(partition int) int {
 	l.t.Helper()
-	for limit := time.Now().Add(settleTime); time.Now().Before(limit); {
+	for limit := time.Now().Add(processtest.Patience); time.Now().Before(limit); {
 		if n := l.pulses[partition].flying(); n > 0 {
 			return n
 		}
@@ -338,31 +259,6 @@ func (p *pulse) gap() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return max(p.longest, time.Since(p.last))
-}
-
-// readAll reads a partition from start to end.
-func readAll(t *testing.T, cl *client.Client, topic string, partition int) []histories.Record {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*settleTime)
-	defer cancel()
-	next, err := cl.ListOffsets(ctx, topic, int32(partition), api.OffsetSpec_EARLIEST)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var list []histories.Record
-	for {
-		got, err := cl.Fetch(ctx, topic, int32(partition), next, client.FetchOptions{MaxBytes: math.MaxInt32})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(got.Messages) == 0 {
-			return list
-		}
-		for _, m := range got.Messages {
-			list = append(list, histories.ParsePayload(m.Offset, m.Value))
-		}
-		next = int64(list[len(list)-1].Offset) + 1
-	}
 }
 
 // holds returns an error if an acknowledged record is missing from a log, is there twice, or has

@@ -1,4 +1,4 @@
-package main_test
+package chaos
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/rpc"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
 // raw sends requests to one node, even requests that no client would send. It never retries, and
@@ -32,7 +33,7 @@ func newRaw(t *testing.T, address string) *raw {
 // ask sends one request, as soon as the node accepts requests.
 func (r *raw) ask(q *api.Request) (response *api.Response) {
 	r.t.Helper()
-	await(r.t, settleTime, "an answer", func() (err error) {
+	processtest.Await(r.t, "an answer", func() (err error) {
 		response, err = r.broker.Call(context.Background(), q)
 		return err
 	})
@@ -42,7 +43,7 @@ func (r *raw) ask(q *api.Request) (response *api.Response) {
 // pipeline sends requests without waiting, and returns their answers in the order of the requests.
 func (r *raw) pipeline(list []*api.Request) []*api.Response {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), processtest.Patience)
 	defer cancel()
 	stream, err := r.broker.Link(ctx)
 	if err != nil {

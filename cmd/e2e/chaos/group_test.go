@@ -1,4 +1,4 @@
-package main_test
+package chaos
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -21,7 +22,7 @@ import (
 // nodes are killed, stopped and frozen. Every acknowledged record is processed, and committed
 // offsets never go back. A record is processed again only after a crash, a lost partition or a
 // failed commit. REPRISE_TEST_SECONDS=60 extends the faults to a minute.
-func TestRealGroup(t *testing.T) {
+func TestGroup(t *testing.T) {
 	const members, partitions, shortest = 6, 12, 10 * time.Second
 	g := newGroupRun(t, "flock", members, partitions)
 	faults := []func(){g.killMemberAndCoordinator, g.stopMember, g.freezeMember, g.killMembers, g.killMemberAndLeader}
@@ -76,14 +77,14 @@ func newGroupRun(t *testing.T, group string, members, partitions int) *groupRun 
 	t.Helper()
 	c := newCluster(t, 3)
 	const topic = "flow"
-	c.command("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "--replicas", "3")
+	c.Command("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "--replicas", "3")
 	r := newRecording()
 	g := &groupRun{
 		chaos: &chaos{cluster: c, recording: r, topic: topic}, group: group,
-		topicID: c.metadata(topic).Topics[0].Id, partitions: partitions, folder: t.TempDir(), members: make([]*life, members),
+		topicID: c.Metadata(topic).Topics[0].Id, partitions: partitions, folder: t.TempDir(), members: make([]*life, members),
 	}
 	t.Cleanup(g.explainMembers)
-	g.onlooker = c.newClient(client.Config{History: r.history})
+	g.onlooker = c.NewClient(client.Config{History: r.history})
 	g.load = startLoad(c, r, loadPlan{topic: topic, producers: partitions, partitions: partitions, period: 20 * time.Millisecond})
 	for place := range members {
 		g.begin(place)
@@ -97,38 +98,38 @@ func newGroupRun(t *testing.T, group string, members, partitions int) *groupRun 
 // explainMembers logs the last output of the members if the test failed.
 func (g *groupRun) explainMembers() {
 	const bytes = 2000
-	if !g.t.Failed() {
+	if !g.T.Failed() {
 		return
 	}
 	for i, l := range g.lives {
-		text := l.printed()
-		g.t.Logf("life %d of a member, crashed %t, said last:\n%s", i, l.crashed, text[max(0, len(text)-bytes):])
+		text := l.Printed()
+		g.T.Logf("life %d of a member, crashed %t, said last:\n%s", i, l.crashed, text[max(0, len(text)-bytes):])
 	}
 }
 
 // begin starts a member process, and stores it as members[place]. The member in the last place is
-// static: it has an instance id, like Kafka's group.instance.id.
+// static: it has an instance id, like Kafka's group.instance.ID.
 func (g *groupRun) begin(place int) {
-	g.t.Helper()
-	plan := memberPlan{Bootstrap: g.addresses(), Group: g.group, Topic: g.topic, Session: memberSession, Begun: g.recording.begun}
+	g.T.Helper()
+	plan := memberPlan{Bootstrap: g.Addresses(), Group: g.group, Topic: g.topic, Session: memberSession, Begun: g.recording.begun}
 	if place == len(g.members)-1 {
 		plan.Instance = "static"
 	}
-	g.members[place] = beginLife(g.t, g.folder, len(g.lives), plan)
+	g.members[place] = beginLife(g.T, g.folder, len(g.lives), plan)
 	g.lives = append(g.lives, g.members[place])
 }
 
 // awaitSettled waits until the group has a given number of members, and has committed offsets up to
 // the current end of every partition.
 func (g *groupRun) awaitSettled(since time.Time, members int) {
-	g.t.Helper()
+	g.T.Helper()
 	ends := g.ends()
-	await(g.t, settleTime, "a group that reads all partitions", func() error { return g.checkCommitted(ends) })
+	processtest.Await(g.T, "a group that reads all partitions", func() error { return g.checkCommitted(ends) })
 	working := time.Since(since)
-	await(g.t, settleTime, fmt.Sprintf("%d members", members), func() error {
+	processtest.Await(g.T, fmt.Sprintf("%d members", members), func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		d, err := g.client.DescribeGroup(ctx, g.group)
+		d, err := g.Client.DescribeGroup(ctx, g.group)
 		if err == nil && len(d.Members) != members {
 			err = fmt.Errorf("there are %d", len(d.Members))
 		}
@@ -139,12 +140,12 @@ func (g *groupRun) awaitSettled(since time.Time, members int) {
 
 // ends returns the current end offset of every partition.
 func (g *groupRun) ends() (list []int64) {
-	g.t.Helper()
+	g.T.Helper()
 	for i := range g.partitions {
-		await(g.t, settleTime, fmt.Sprintf("the end of partition %d", i), func() error {
+		processtest.Await(g.T, fmt.Sprintf("the end of partition %d", i), func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
-			end, err := g.client.ListOffsets(ctx, g.topic, int32(i), api.OffsetSpec_LATEST)
+			end, err := g.Client.ListOffsets(ctx, g.topic, int32(i), api.OffsetSpec_LATEST)
 			if err == nil {
 				list = append(list, end)
 			}
@@ -174,7 +175,7 @@ func (g *groupRun) lookOn() {
 	ctx, stop := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
 	g.stopLooking = func() { stop(); ended.Wait() }
-	g.t.Cleanup(g.stopLooking)
+	g.T.Cleanup(g.stopLooking)
 	ended.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			// Ignore errors. The answers go into the history, where the checker judges them.
@@ -186,7 +187,7 @@ func (g *groupRun) lookOn() {
 
 // committed returns the group's committed offset in a partition.
 func (g *groupRun) committed(ctx context.Context, partition int) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, settleTime/2)
+	ctx, cancel := context.WithTimeout(ctx, processtest.Patience/2)
 	defer cancel()
 	list, err := g.onlooker.FetchOffsets(ctx, g.group, &api.GroupPartition{TopicId: g.topicID, Topic: g.topic, Partition: int32(partition)})
 	if err != nil {
@@ -196,26 +197,26 @@ func (g *groupRun) committed(ctx context.Context, partition int) (int64, error) 
 }
 
 // coordinator returns the node that coordinates the group.
-func (g *groupRun) coordinator() *node {
-	g.t.Helper()
-	shards := len(g.metadata(api.GroupsTopic).Topics[0].Partitions)
+func (g *groupRun) coordinator() *processtest.Node {
+	g.T.Helper()
+	shards := len(g.Metadata(api.GroupsTopic).Topics[0].Partitions)
 	return g.leader(api.GroupsTopic, int(api.GroupShard(g.group, shards)))
 }
 
 func (g *groupRun) killMemberAndCoordinator() {
-	g.t.Helper()
+	g.T.Helper()
 	place := rand.IntN(len(g.members))
 	g.members[place].crash()
 	victim := g.coordinator()
 	begun := time.Now()
 	g.crash(victim)
 	g.begin(place)
-	g.what = fmt.Sprintf("kill -9 of member %d and of coordinator %d", place, victim.id)
+	g.what = fmt.Sprintf("kill -9 of member %d and of coordinator %d", place, victim.ID)
 	g.awaitSettled(begun, len(g.members))
 }
 
 func (g *groupRun) killMemberAndLeader() {
-	g.t.Helper()
+	g.T.Helper()
 	place := rand.IntN(len(g.members))
 	g.members[place].crash()
 	g.begin(place)
@@ -227,7 +228,7 @@ func (g *groupRun) killMemberAndLeader() {
 
 // killMembers kills two members, one of them the static one, and restarts them.
 func (g *groupRun) killMembers() {
-	g.t.Helper()
+	g.T.Helper()
 	begun, static, other := time.Now(), len(g.members)-1, rand.IntN(len(g.members)-1)
 	g.members[static].crash()
 	g.members[other].crash()
@@ -239,10 +240,10 @@ func (g *groupRun) killMembers() {
 
 // stopMember makes a member leave the group properly, and starts another in its place.
 func (g *groupRun) stopMember() {
-	g.t.Helper()
+	g.T.Helper()
 	begun, place := time.Now(), rand.IntN(len(g.members)-1)
-	if code := g.members[place].terminate(); code != 0 {
-		g.t.Errorf("member %d ended with exit code %d after SIGTERM:\n%s", place, code, g.members[place].printed())
+	if code := g.members[place].Terminate(); code != 0 {
+		g.T.Errorf("member %d ended with exit code %d after SIGTERM:\n%s", place, code, g.members[place].Printed())
 	}
 	g.begin(place)
 	g.what = fmt.Sprintf("clean stop of member %d", place)
@@ -251,44 +252,44 @@ func (g *groupRun) stopMember() {
 
 // freezeMember freezes a member for longer than its session.
 func (g *groupRun) freezeMember() {
-	g.t.Helper()
+	g.T.Helper()
 	begun, place := time.Now(), rand.IntN(len(g.members)-1)
-	g.members[place].signal(syscall.SIGSTOP)
+	g.members[place].Signal(syscall.SIGSTOP)
 	g.awaitSettled(begun, len(g.members)-1)
-	g.members[place].signal(syscall.SIGCONT)
+	g.members[place].Signal(syscall.SIGCONT)
 	g.what = fmt.Sprintf("member %d frozen for %d ms", place, time.Since(begun).Milliseconds())
 	g.awaitSettled(time.Now(), len(g.members))
 }
 
 // awaitDrained waits until the group has committed offsets up to the end of every partition.
 func (g *groupRun) awaitDrained() {
-	g.t.Helper()
+	g.T.Helper()
 	g.stopLooking()
 	begun := time.Now()
 	ends := g.ends()
-	await(g.t, settleTime, "the group has processed everything", func() error { return g.checkCommitted(ends) })
-	g.t.Logf("the group has caught up %v after the load", time.Since(begun).Round(time.Millisecond))
+	processtest.Await(g.T, "the group has processed everything", func() error { return g.checkCommitted(ends) })
+	g.T.Logf("the group has caught up %v after the load", time.Since(begun).Round(time.Millisecond))
 }
 
 // endMembers stops every member; all but the static one leave the group.
 func (g *groupRun) endMembers() {
-	g.t.Helper()
+	g.T.Helper()
 	begun := time.Now()
-	defer func() { g.t.Logf("the members end in %v", time.Since(begun).Round(time.Millisecond)) }()
+	defer func() { g.T.Logf("the members end in %v", time.Since(begun).Round(time.Millisecond)) }()
 	for place, m := range g.members {
-		if code := m.terminate(); code != 0 {
-			g.t.Errorf("member %d ended with exit code %d after SIGTERM:\n%s", place, code, m.printed())
+		if code := m.Terminate(); code != 0 {
+			g.T.Errorf("member %d ended with exit code %d after SIGTERM:\n%s", place, code, m.Printed())
 		}
 	}
 }
 
 // finalRead reads every partition, and compares it with the acknowledged records.
 func (g *groupRun) finalRead() {
-	g.t.Helper()
+	g.T.Helper()
 	g.recording.final.Store(true)
 	for i := range g.partitions {
-		if err := g.load.holds(i, readAll(g.t, g.onlooker, g.topic, i)); err != nil {
-			g.t.Errorf("partition %d: %v", i, err)
+		if err := g.load.holds(i, processtest.ReadAll(g.T, g.onlooker, g.topic, i)); err != nil {
+			g.T.Errorf("partition %d: %v", i, err)
 		}
 	}
 }
@@ -297,18 +298,18 @@ func (g *groupRun) finalRead() {
 // record was processed, and was redelivered only after a crash, a lost partition or a failed
 // commit.
 func (g *groupRun) judgeMembers() {
-	g.t.Helper()
+	g.T.Helper()
 	processed, shared := map[recordAt]histories.Value{}, newHandings()
 	for _, l := range g.lives {
 		h, err := l.history()
 		if err != nil {
-			g.t.Fatalf("%s: %v", filepath.Base(l.plan.Events), err)
+			g.T.Fatalf("%s: %v", filepath.Base(l.plan.Events), err)
 		}
 		g.recording.elsewhere = append(g.recording.elsewhere, h)
 		shared.add(l, h)
 		records, err := l.processed()
 		if err != nil {
-			g.t.Fatal(err)
+			g.T.Fatal(err)
 		}
 		for at, value := range records {
 			processed[at] = value
@@ -319,11 +320,11 @@ func (g *groupRun) judgeMembers() {
 		for _, a := range list {
 			if value, ok := processed[recordAt{a.partition, a.offset}]; !ok || value != a.value {
 				if missing++; missing <= 5 {
-					g.t.Errorf("value %d at %d/%d is acknowledged and was not processed: there is %d (%t)", a.value, a.partition, a.offset, value, ok)
+					g.T.Errorf("value %d at %d/%d is acknowledged and was not processed: there is %d (%t)", a.value, a.partition, a.offset, value, ok)
 				}
 			}
 		}
 	}
-	shared.judge(g.t)
-	g.t.Logf("%d lives of members processed %d records, %d of those acknowledged are missing; %v", len(g.lives), len(processed), missing, shared)
+	shared.judge(g.T)
+	g.T.Logf("%d lives of members processed %d records, %d of those acknowledged are missing; %v", len(g.lives), len(processed), missing, shared)
 }
