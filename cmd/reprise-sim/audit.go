@@ -22,6 +22,7 @@ type auditFlags struct {
 	samples int
 	staged  int
 	budget  time.Duration
+	quick   bool
 }
 
 func newAudit() *cobra.Command {
@@ -38,7 +39,10 @@ received is not the same. Last come the marks, which the broker sets on rare pat
 for them each scenario is played too.
 
 A kind that was never planned, fired or effective, a mark never hit, and a scenario
-that does not pass, fail the audit.`,
+that does not pass, fail the audit.
+
+With --quick the audit ends as soon as each scenario was played, each kind has shown
+an effect and each mark was hit. --seeds and --staged are then only upper bounds.`,
 		Example: "  reprise-sim audit --seeds 1..100 --budget 20m",
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -58,6 +62,7 @@ that does not pass, fail the audit.`,
 	flags.IntVar(&f.samples, "samples", 2, "plans to run again for each kind; more, if they have shown no effect")
 	flags.IntVar(&f.staged, "staged", 30, "seeds to play each scenario with, from the first of --seeds on")
 	flags.DurationVar(&f.budget, "budget", 10*time.Minute, "how long to go on at most; half of it is for the seeds")
+	flags.BoolVar(&f.quick, "quick", false, "end as soon as everything was seen once")
 	return cmd
 }
 
@@ -75,13 +80,10 @@ func (f *auditFlags) run(cmd *cobra.Command, first, last uint64) error {
 		ledger: newLedger(), pool: pool{program: self, jobs: f.jobs}, folder: folder,
 		line: newLiveLine(cmd.ErrOrStderr()),
 	}
-	began := time.Now()
-	err = a.runSeeds(cmd.Context(), first, last, began.Add(f.budget/2))
-	if err == nil {
-		err = a.stage(cmd.Context(), first, uint64(f.staged), began.Add(f.budget))
-	}
-	if err == nil {
-		err = a.tryWithoutFaults(cmd.Context(), f.samples, began.Add(f.budget))
+	if f.quick {
+		err = a.runQuickly(cmd.Context(), f, first, last)
+	} else {
+		err = a.runAll(cmd.Context(), f, first, last)
 	}
 	a.line.clear()
 	if err != nil {
@@ -103,6 +105,49 @@ type auditor struct {
 	line   *liveLine
 }
 
+// runAll runs all seeds, then all scenarios, and then the plans without a fault.
+func (a *auditor) runAll(ctx context.Context, f *auditFlags, first, last uint64) error {
+	began := time.Now()
+	if err := a.runSeeds(ctx, first, last, began.Add(f.budget/2)); err != nil {
+		return err
+	}
+	if err := a.stage(ctx, first, uint64(f.staged), began.Add(f.budget)); err != nil {
+		return err
+	}
+	return a.tryWithoutFaults(ctx, f.samples, began.Add(f.budget))
+}
+
+// seedsPerRound is how many seeds a round of runQuickly runs.
+const seedsPerRound = 8
+
+// runQuickly works in rounds, until the ledger has seen everything or nothing is left to run. A
+// round runs the next seeds, plays each scenario once more while a mark is missing, and tries the
+// kinds of fault that have shown no effect yet.
+func (a *auditor) runQuickly(ctx context.Context, f *auditFlags, first, last uint64) error {
+	end := time.Now().Add(f.budget)
+	for round := uint64(0); !a.ledger.hasSeenAll() && time.Now().Before(end) && ctx.Err() == nil; round++ {
+		seeds := round <= (last-first)/seedsPerRound
+		scenarios := round < uint64(f.staged) && (round == 0 || len(a.ledger.missingMarks()) > 0)
+		if !seeds && !scenarios {
+			break
+		}
+		var err error
+		if from := first + round*seedsPerRound; seeds {
+			err = a.runSeeds(ctx, from, from+min(seedsPerRound-1, last-from), end)
+		}
+		if err == nil && scenarios {
+			err = a.stage(ctx, first+round, 1, end)
+		}
+		if err == nil {
+			err = a.tryWithoutFaults(ctx, 1, end)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // runSeeds runs the unchanged plan of each seed, as the baseline for tryWithoutFaults. It starts no
 // run after the deadline end.
 func (a *auditor) runSeeds(ctx context.Context, first, last uint64, end time.Time) error {
@@ -122,7 +167,7 @@ func (a *auditor) runSeeds(ctx context.Context, first, last uint64, end time.Tim
 	}()
 	return a.play(ctx, tasks, func(_ task, o *outcome) {
 		a.ledger.add(plan.Generate(o.Seed), o)
-		a.line.show(func() string { return fmt.Sprintf("%d of %d seeds", len(a.ledger.seeds), last-first+1) })
+		a.line.show(a.progress)
 	})
 }
 
@@ -146,14 +191,14 @@ const patience = 4
 // tryWithoutFaults removes one fault from a plan and runs the plan again, to see whether the fault
 // had an effect. In each round it does this once for each kind of fault.
 func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Time) error {
-	for round := range patience * samples {
+	for range patience * samples {
 		byFile := make(map[string]trial)
 		tasks := make(chan task, len(a.ledger.entries))
 		for i, acc := range a.ledger.entries {
-			if round >= samples && acc.effective > 0 {
+			if acc.tried >= samples && acc.effective > 0 {
 				continue
 			}
-			if t, ok := a.ledger.trial(acc, round); ok {
+			if t, ok := a.ledger.trial(acc, acc.tried); ok {
 				file := filepath.Join(a.folder, fmt.Sprintf("%d.plan.json", i))
 				if err := os.WriteFile(file, plan.Encode(t.plan), 0o644); err != nil {
 					return err
@@ -192,10 +237,12 @@ func (a *auditor) playUntil(ctx context.Context, tasks <-chan task, end time.Tim
 	}()
 	return a.play(ctx, timely, func(t task, o *outcome) {
 		took(t, o)
-		a.line.show(func() string {
-			return fmt.Sprintf("%d seeds, %d scenarios, %d plans run again", len(a.ledger.seeds), a.ledger.stages, a.ledger.trials)
-		})
+		a.line.show(a.progress)
 	})
+}
+
+func (a *auditor) progress() string {
+	return fmt.Sprintf("%d seeds, %d scenarios, %d plans run again", len(a.ledger.seeds), a.ledger.stages, a.ledger.trials)
 }
 
 func (a *auditor) play(ctx context.Context, tasks chan task, took func(task, *outcome)) error {

@@ -97,6 +97,15 @@ func TestZeros(t *testing.T) {
 	}
 }
 
+// A quick audit goes on while a kind of fault has shown no effect, or a mark is missing.
+func TestSeenAll(t *testing.T) {
+	effect, mark := audited(), audited()
+	effect.entries[0].effective, mark.marks[marks()[0]] = 0, 0
+	if !audited().hasSeenAll() || effect.hasSeenAll() || mark.hasSeenAll() {
+		t.Errorf("with all %t, without an effect %t, without a mark %t", audited().hasSeenAll(), effect.hasSeenAll(), mark.hasSeenAll())
+	}
+}
+
 // A fault has no effect if a rerun without it reports the same hash of received messages as the
 // original run (here the fake hash "base"). Such a rerun is counted in e.tried, but not in
 // e.effective.

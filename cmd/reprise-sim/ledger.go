@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,13 +88,15 @@ func (l *ledger) countScenario(t task, o *outcome) {
 }
 
 // trial returns a seed's plan with one occurrence of the entry's fault, operation or setting
-// removed, or false if a.seeds is empty. Successive rounds cycle through a.seeds: the first pass
-// removes each plan's first occurrence, the next pass its second, and so on.
+// removed, or false if a.seeds is empty. Successive rounds cycle through a.seeds, the shortest run
+// first. The first pass removes each plan's first occurrence, the next pass its second, and so on.
 func (l *ledger) trial(a *entry, round int) (trial, bool) {
 	if len(a.seeds) == 0 {
 		return trial{}, false
 	}
-	slices.Sort(a.seeds)
+	slices.SortFunc(a.seeds, func(x, y uint64) int {
+		return cmp.Or(cmp.Compare(l.seeds[x].Events, l.seeds[y].Events), cmp.Compare(x, y))
+	})
 	p := plan.Generate(a.seeds[round%len(a.seeds)])
 	a.without(p, round/len(a.seeds)%a.count(p))
 	return trial{entry: a, plan: p}, true
@@ -113,6 +116,15 @@ func (l *ledger) countTrial(t trial, o *outcome) {
 	}
 }
 
+// hasSeenAll reports whether every kind of fault has shown an effect, and every mark was hit.
+func (l *ledger) hasSeenAll() bool {
+	return len(l.missingMarks()) == 0 && !slices.ContainsFunc(l.entries, func(a *entry) bool { return a.effective == 0 })
+}
+
+func (l *ledger) missingMarks() []string {
+	return slices.DeleteFunc(marks(), func(m string) bool { return l.marks[m] > 0 })
+}
+
 // zeros lists the reasons why 'reprise-sim audit' fails: faults that never occurred or had no
 // effect, rare code paths (marks) that were never taken, and failed runs.
 func (l *ledger) zeros() (found []string) {
@@ -128,10 +140,8 @@ func (l *ledger) zeros() (found []string) {
 			found = append(found, fmt.Sprintf("%s has no effect, in %d plans run again without one", a.name, a.tried))
 		}
 	}
-	for _, m := range marks() {
-		if l.marks[m] == 0 {
-			found = append(found, fmt.Sprintf("mark %q was never hit", m))
-		}
+	for _, m := range l.missingMarks() {
+		found = append(found, fmt.Sprintf("mark %q was never hit", m))
 	}
 	found = append(found, l.finds...)
 	if l.failed > 0 {
