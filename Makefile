@@ -2,13 +2,15 @@
 # whoever works on Reprise.
 
 GO      ?= go
-JOBS    ?= $(shell nproc)
+JOBS    ?= $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 BUF      = $(GO) run github.com/bufbuild/buf/cmd/buf@v1.75.0
 CHECK    = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-# Runs tests with progress and a summary. A package may take long where other work slows
-# the machine down.
-TEST     = $(GO) run github.com/reprise-mq/reprise/cmd/testrun -timeout 60m
+# $(call TEST,MODULE) runs tests of the module in that folder, with progress and a summary. A package
+# may take long where other work slows the machine down. Vet is left to `make lint`.
+TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) test -C $(1) -json -vet=off -timeout 60m
+# Many tests mostly wait, so more of them run at a time than there are cores.
+CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
 .PHONY: sim test dev e2e race lint generate campaign planted fuzz build bench benchtest benchdiff
 
@@ -16,19 +18,19 @@ TEST     = $(GO) run github.com/reprise-mq/reprise/cmd/testrun -timeout 60m
 sim: build
 	bin/reprise-sim run --seeds 1..200 --jobs $(JOBS)
 
-# Every test that needs no more than Go, git and make. The packages that take longest come
-# first.
+# The tests that take seconds. The packages that take longest come first. Most tests have
+# small heaps, and would spend much of their time in garbage collections.
 test:
-	$(TEST) ./cmd/reprise ./sim ./...
+	GOGC=400 $(call TEST,.) $(CROWD) ./broker/rpc ./cmd/reprise ./broker ./sim ./broker/server ./...
 
 # A cluster in one process, to try things. It prints how.
 dev: build
 	bin/reprise dev
 
-# Today's nodes, clients and data beside those of the first and the previous release, which git must have; and
-# the pages of runs in Chromium, if there is one.
+# The tests that take minutes or need other builds: real clusters under faults, earlier releases (which
+# git must have), other systems and processors, and the pages of runs in Chromium, if there is one.
 e2e:
-	cd cmd/e2e && $(TEST) -count=1 ./...
+	$(call TEST,cmd/e2e) -count=1 ./...
 
 # The version is the revision, also where GOFLAGS keep Go from stamping it.
 VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
@@ -36,9 +38,9 @@ VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/de
 build:
 	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/ ./cmd/reprise ./cmd/reprise-sim
 
-# The concurrent shells under the race detector.
+# The concurrent shells under the race detector. The client's core has no goroutines.
 race:
-	$(TEST) -race ./broker/rpc/... ./broker/osenv/... ./broker/client/... ./broker/server/... ./broker/embed/...
+	$(call TEST,.) $(CROWD) -race ./broker/rpc/... ./broker/osenv/... ./broker/client ./broker/client/clientprom ./broker/server/... ./broker/embed/...
 
 # Go's own checks and the rules of the house, cmd/detvet.
 lint:
@@ -56,7 +58,7 @@ bench: build
 
 # The tests of the benchmark itself. They start neither Kafka nor NATS.
 benchtest:
-	cd cmd/bench && $(TEST) -count=1 ./...
+	$(call TEST,cmd/bench) -count=1 ./...
 
 # The Go benchmarks of the working tree beside those of the commit BASE.
 PACKAGES  ?= ./broker/...
