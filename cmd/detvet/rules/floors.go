@@ -58,6 +58,7 @@ var plan = map[string]int{
 	"broker/partition":     4,
 	"broker/consumergroup": 4,
 	"broker/client/core":   4,
+	"sim/disk/disktest":    4,
 	"sim/world":            4,
 	"sim/shrink":           4,
 
@@ -135,7 +136,7 @@ var only = map[string][]string{
 	"github.com/spf13/pflag":              {"cmd"},
 	"github.com/xdg-go/scram":             {"broker/rpc"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
-	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/bench/machine"},
+	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine"},
 	"golang.org/x/sync":                   {"cmd/bench"},
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
