@@ -24,7 +24,7 @@ func TestMissingIsExplained(t *testing.T) {
 	r.setUp(p, w, Options{})
 	want := func(pattern string) {
 		t.Helper()
-		if got := r.missing(); !regexp.MustCompile(pattern).MatchString(got) {
+		if got := r.missing().Text; !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("%q does not match %q", got, pattern)
 		}
 	}

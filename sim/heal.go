@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"cmp"
-
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -43,10 +41,10 @@ func (r *run) awaitRecovery(from string) {
 		r.clients.GiveUp() // without a majority, the pending operations may never finish
 	case !recovered:
 		name := testbed.Stuck
-		if r.convergence.Damage() != "" {
+		if r.convergence.Damage().Exists() {
 			name = DamageLeft
 		}
-		r.Fail(name, "%d ms after %s: %s", r.Plan.Liveness, from, r.missing())
+		r.FailUnmet(name, r.missing(), "%d ms after %s", r.Plan.Liveness, from)
 	default:
 		took := (r.World.Agenda.Now() - began) / env.Millisecond
 		r.Counts.HealMillis = max(r.Counts.HealMillis, int64(took))
@@ -64,9 +62,9 @@ func (r *run) awaitBalance() {
 		return
 	}
 	for restless := true; restless && !r.Over(); {
-		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && r.convergence.Unbalanced() == "" }) {
-			r.Fail(Unbalanced, "%d ms after all was well: %s. %s",
-				r.Plan.Liveness, cmp.Or(r.convergence.Unbalanced(), r.convergence.Explain()), r.convergence.Leaders())
+		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && !r.convergence.Unbalanced().Exists() }) {
+			why := r.convergence.Unbalanced().Or(r.convergence.Explain())
+			r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s. %s", r.Plan.Liveness, why.Text, r.convergence.Leaders())
 			return
 		}
 		r.LogEvent("", "leaders are balanced")
@@ -76,7 +74,8 @@ func (r *run) awaitBalance() {
 		// sync of the file reports the error. An election after such a stop is expected, so the
 		// loop starts over.
 		if restless && r.Counts.Marks[testbed.NodeStopped] == failures {
-			r.Fail(Restless, "%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced. %s",
+			r.FailAbout(Restless, oracle.About(oracle.Votes).On(r.elected).In(r.election.Group),
+				"%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced. %s",
 				r.elected, r.election.Group, r.election.Term, r.convergence.Leaders())
 		}
 	}
@@ -93,7 +92,8 @@ func (r *run) awaitAlarmsEnd() {
 	}
 	if !r.Until(alarmLimit, func() bool { return r.alarmedNode() == nil }) && !r.Over() {
 		n := r.alarmedNode()
-		r.Fail(FalseAlarm, "all has been well for %d s, and %s still says: %q", alarmLimit/env.Second, n.Host.Name, n.Alarms())
+		r.FailAbout(FalseAlarm, oracle.About().On(n.Host.Name),
+			"all has been well for %d s, and %s still says: %q", alarmLimit/env.Second, n.Host.Name, n.Alarms())
 	}
 }
 
@@ -125,7 +125,7 @@ func (r *run) endRetention() {
 	done := false
 	r.clients.Admin.EndRetention(func() { done = true })
 	if !r.Until(r.Liveness(), func() bool { return done && r.convergence.Converged() }) {
-		r.Fail(testbed.Stuck, "%d ms after the request to turn retention off: %s", r.Plan.Liveness, r.missing())
+		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after the request to turn retention off", r.Plan.Liveness)
 	}
 }
 
@@ -137,10 +137,10 @@ func (r *run) readAll() {
 	case done:
 		r.Counts.FinalRead = reads.Complete
 	case r.Plan.Unrestricted:
-	case reads.Missing() != "":
-		r.Fail(testbed.Stuck, "%d ms after the heal %s", r.Plan.Liveness, reads.Missing())
+	case reads.Missing().Exists():
+		r.FailUnmet(testbed.Stuck, reads.Missing(), "%d ms after the heal", r.Plan.Liveness)
 	default:
-		r.Fail(testbed.Stuck, "the final reads are not done %d ms after the heal: %s", r.Plan.Liveness, r.missing())
+		r.FailUnmet(testbed.Stuck, r.missing(), "the final reads are not done %d ms after the heal", r.Plan.Liveness)
 	}
 }
 

@@ -1,11 +1,10 @@
 package clients
 
 import (
-	"fmt"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
@@ -48,17 +47,18 @@ func (c *Clients) partitions() int {
 // Done reports whether all reads have finished, and every client has found the leader of every
 // partition.
 func (f *FinalReads) Done() bool {
-	return f.done && f.clients.run.Pending() == 0 && f.Missing() == ""
+	return f.done && f.clients.run.Pending() == 0 && !f.Missing().Exists()
 }
 
-// Missing describes a client that has not found a partition's leader yet, or returns "".
-func (f *FinalReads) Missing() string {
+// Missing describes a client that has not found a partition's leader yet, if there is one.
+func (f *FinalReads) Missing() testbed.Unmet {
 	for _, s := range f.searches {
 		if !s.found {
-			return fmt.Sprintf("client %s finds no leader of %s/%d; its last error: %v", s.client.Host.Name, s.topic.Recorded, s.partition, s.lastError)
+			about := f.clients.run.AboutPartition(s.topic.Recorded, s.partition, oracle.Clients).On(s.client.Host.Name)
+			return testbed.NotYet(about, "client %s finds no leader of %s/%d; its last error: %v", s.client.Host.Name, s.topic.Recorded, s.partition, s.lastError)
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // search is a client's search for the leader of a partition. The client is not restarted after the

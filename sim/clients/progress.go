@@ -6,6 +6,8 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // Answered reports whether all clients are done, and no operation is under way.
@@ -18,22 +20,23 @@ func (c *Clients) isProducingDone() bool {
 	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.member == nil && !one.done })
 }
 
-// Missing describes what the clients still have to do, "" if all are done.
-func (c *Clients) Missing() string {
+// Missing describes what the clients still have to do, if anything.
+func (c *Clients) Missing() testbed.Unmet {
 	if c.audit != nil && c.isProducingDone() && !c.Answered() {
 		return c.audit.missing()
 	}
 	for _, one := range c.All {
 		if !one.done && one.runner != nil {
-			return fmt.Sprintf("client %s is not done (operations not begun: %d); %s", one.Host.Name, one.runner.Left(), c.Unanswered())
+			oldest := c.Unanswered()
+			return testbed.NotYet(oldest.About.On(one.Host.Name), "client %s is not done (operations not begun: %d); %s", one.Host.Name, one.runner.Left(), oldest.Text)
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // Unanswered describes the operation that has waited longest for its answer.
-func (c *Clients) Unanswered() string {
-	text, later := "no operation waits for an answer", make(map[histories.Process]bool)
+func (c *Clients) Unanswered() testbed.Unmet {
+	oldest, later := testbed.NotYet(oracle.About(), "no operation waits for an answer"), make(map[histories.Process]bool)
 	for _, e := range slices.Backward(c.run.Recorded.Events) {
 		if e.Kind == histories.Noted {
 			continue
@@ -43,12 +46,13 @@ func (c *Clients) Unanswered() string {
 			if e.Op == histories.Produce || e.Op == histories.Fetch {
 				what += fmt.Sprintf(" in partition %d of %s", e.Call.Partition, e.Call.Topic)
 			}
-			text = fmt.Sprintf("the oldest operation without an answer (of %d) began %d ms ago: %s",
+			about := c.run.AboutPartition(e.Call.Topic, e.Call.Partition, oracle.Clients).ShownBy(e.Index)
+			oldest = testbed.NotYet(about, "the oldest operation without an answer (of %d) began %d ms ago: %s",
 				c.run.Pending(), env.Time(c.run.Now()-e.Time)/env.Millisecond, what)
 		}
 		later[e.Process] = true
 	}
-	return text
+	return oldest
 }
 
 // GiveUp crashes every client that has not finished, and marks it as done.

@@ -8,17 +8,19 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// missing explains why the consumer group has not finished. It returns "" once the group has
-// committed all records and its consumers have closed.
-func (a *audit) missing() string {
+// missing explains why the consumer group has not finished, if it has not.
+func (a *audit) missing() testbed.Unmet {
+	about := oracle.About(oracle.Consumers)
 	switch {
 	case !a.stopping && a.lastError != nil:
-		return fmt.Sprintf("the committed offsets of group %q cannot be read: %v", plan.GroupName, a.lastError)
+		return testbed.NotYet(about, "the committed offsets of group %q cannot be read: %v", plan.GroupName, a.lastError)
 	case !a.known:
-		return fmt.Sprintf("the committed offsets of group %q have not been read since the last produce", plan.GroupName)
+		return testbed.NotYet(about, "the committed offsets of group %q have not been read since the last produce", plan.GroupName)
 	case !a.stopping:
 		return a.describeLag()
 	}
@@ -26,20 +28,22 @@ func (a *audit) missing() string {
 	for _, one := range a.clients.All {
 		if !one.done {
 			open = append(open, string(one.Host.Name))
+			about = about.On(one.Host.Name)
 		}
 	}
 	if len(open) == 0 {
-		return ""
+		return testbed.Unmet{}
 	}
-	return fmt.Sprintf("group %q has committed all records, but closing the consumer does not end on %s", plan.GroupName, strings.Join(open, ", "))
+	return testbed.NotYet(about, "group %q has committed all records, but closing the consumer does not end on %s", plan.GroupName, strings.Join(open, ", "))
 }
 
 // describeLag describes the partitions whose committed offset is behind the end of the log, and the
 // members that own them.
-func (a *audit) describeLag() string {
+func (a *audit) describeLag() testbed.Unmet {
 	c, run := a.clients, a.clients.run
 	members := run.Oracle.Members(plan.GroupName)
 	var partitions, owners []string
+	about := oracle.About(oracle.Consumers)
 	for p, committed := range a.committed {
 		start, end := c.cluster.LogBounds(api.Partition(p))
 		if max(committed, start) == end {
@@ -55,11 +59,12 @@ func (a *audit) describeLag() string {
 			state += fmt.Sprintf("; it is assigned to member %d, but not granted to it", next)
 		}
 		partitions = append(partitions, fmt.Sprintf("partition %d of %s ends at offset %d, %s, and %s", p, run.Plan.Workload.Topic, end, progress, state))
-		if text := c.describeMember(member); member != 0 && !slices.Contains(owners, text) {
-			owners = append(owners, text)
+		about = about.In(run.AboutPartition(run.Plan.Workload.Topic, partition.Number).Groups...)
+		if member != 0 && !slices.Contains(about.Members, member) {
+			owners, about = append(owners, c.describeMember(member)), about.Of(member)
 		}
 	}
-	return fmt.Sprintf("group %q is not done. At the coordinator, %s%s", plan.GroupName, strings.Join(partitions, "; "), strings.Join(owners, ""))
+	return testbed.NotYet(about, "group %q is not done. At the coordinator, %s%s", plan.GroupName, strings.Join(partitions, "; "), strings.Join(owners, ""))
 }
 
 // ownerOf returns the id of the member that owns a partition, or 0, and a phrase for a failure

@@ -98,14 +98,14 @@ func (n *Node) hasState() bool {
 	return len(all) > 0 && all[0].Group == api.MetaGroup && all[0].Applied > 0
 }
 
-// Misplaced describes a node whose address in the meta group's state is wrong, "" if there is none.
-func (c *Cluster) Misplaced() string {
+// Misplaced describes a node whose address in the meta group's state is wrong, if there is one.
+func (c *Cluster) Misplaced() testbed.Unmet {
 	for _, n := range c.Nodes {
 		if recorded := n.wrongRecord(); n.Host.Up() && recorded != "" {
-			return fmt.Sprintf("%s is at %s, and the meta group has recorded %s", n.Host.Name, n.Host.Address, recorded)
+			return testbed.NotYet(oracle.About(oracle.Addresses).On(n.Host.Name), "%s is at %s, and the meta group has recorded %s", n.Host.Name, n.Host.Address, recorded)
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // addressRevisions checks the addresses that nodes report. Each address has a revision. A node that

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -56,14 +57,14 @@ func (c *Cluster) OneIsLeaving() bool {
 	})
 }
 
-// StillLeaving describes a node that is not out of the cluster yet, "" if there is none.
-func (c *Cluster) StillLeaving() string {
+// StillLeaving describes a node that is not out of the cluster yet, if there is one.
+func (c *Cluster) StillLeaving() testbed.Unmet {
 	for _, d := range c.decommissions {
 		if !d.done {
-			return fmt.Sprintf("%s is not out of the cluster yet%s", d.node.Host.Name, d.blocked)
+			return testbed.NotYet(oracle.About(oracle.Nodes, oracle.Replicas).On(d.node.Host.Name), "%s is not out of the cluster yet%s", d.node.Host.Name, d.blocked)
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // ExplainLeaving says what the removal of the node in StillLeaving waits for. The text is "" or

@@ -5,7 +5,6 @@
 package convergence
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -38,40 +37,39 @@ func (c *Check) Converged() bool {
 		return false
 	}
 	c.next = now + checkEvery
-	return c.Missing() == ""
+	return !c.Missing().Exists()
 }
 
-// Missing names a condition for the recovery that is not met yet, "" if there is none. Every node
+// Missing names a condition for the recovery that is not met yet, if there is one. Every node
 // must serve. Every raft group must have a leader, the members that meta wants, and the whole log
 // on each of them.
-func (c *Check) Missing() string {
-	for _, missing := range []func() string{c.Damage, c.absentNode, c.cluster.StillLeaving, c.cluster.Misplaced, c.missingInGroups} {
-		if what := missing(); what != "" {
+func (c *Check) Missing() testbed.Unmet {
+	for _, missing := range []func() testbed.Unmet{c.Damage, c.absentNode, c.cluster.StillLeaving, c.cluster.Misplaced, c.missingInGroups} {
+		if what := missing(); what.Exists() {
 			return what
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
-// Damage describes a damaged or missing file that a node still has to repair, "" if there is none.
+// Damage describes a damaged or missing file that a node still has to repair, if there is one.
 // It ignores damage in journals, which nodes cannot repair.
-func (c *Check) Damage() string {
+func (c *Check) Damage() testbed.Unmet {
 	for _, n := range c.cluster.Nodes {
 		if name := n.Host.Disk.DamagedFile(); name != "" && !n.Expelled() && !strings.HasPrefix(name, cluster.JournalFolder) {
-			return fmt.Sprintf("%s has not repaired its damaged file %s", n.Host.Name, name)
+			return testbed.NotYet(oracle.About(oracle.Segments).On(n.Host.Name).File(name), "%s has not repaired its damaged file %s", n.Host.Name, name)
 		}
 		for _, name := range n.Host.Disk.Incomplete() {
 			if !n.Expelled() && c.run.Oracle.Needed(n.Host.Name, name) {
-				return fmt.Sprintf("%s has not restored %s, which a fault deleted or cut short", n.Host.Name, name)
+				return testbed.NotYet(oracle.About(oracle.Segments).On(n.Host.Name).File(name), "%s has not restored %s, which a fault deleted or cut short", n.Host.Name, name)
 			}
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // absentNode describes a member that runs but does not serve, or a removed node that still serves.
-// It returns "" if there is none.
-func (c *Check) absentNode() string {
+func (c *Check) absentNode() testbed.Unmet {
 	for _, n := range c.cluster.Nodes {
 		switch b := n.Broker(); {
 		case !n.Host.Up() || b == nil:
@@ -79,12 +77,12 @@ func (c *Check) absentNode() string {
 			// A removed node that does not serve is tolerated. A node with a damaged meta log knows
 			// no peers, and so cannot learn of its removal.
 		case n.Expelled():
-			return fmt.Sprintf("%s was removed from the cluster, but still serves", n.Host.Name)
+			return testbed.NotYet(oracle.About(oracle.Nodes).On(n.Host.Name), "%s was removed from the cluster, but still serves", n.Host.Name)
 		case !b.Serves():
-			return fmt.Sprintf("%s has not joined yet, or does not serve again", n.Host.Name)
+			return testbed.NotYet(oracle.About(oracle.Nodes).On(n.Host.Name), "%s has not joined yet, or does not serve again", n.Host.Name)
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // replica is a replica as its node reports it.

@@ -5,25 +5,38 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// Explain says why the cluster has not recovered. It returns the text of c.Missing, followed by the
-// state of the first raft group that has not recovered. It is slower than c.Missing, so it is meant
-// for a run that has failed.
-func (c *Check) Explain() string {
-	text, all := c.Missing()+c.cluster.ExplainLeaving(), c.replicas()
+// Explain says why the cluster has not recovered. It returns c.Missing, followed by the state of the
+// first raft group that has not recovered. It is slower than c.Missing, so it is meant for a run
+// that has failed.
+func (c *Check) Explain() testbed.Unmet {
+	missing, all := c.Missing(), c.replicas()
+	missing.Text += c.cluster.ExplainLeaving()
 	for _, id := range c.wantedGroups() {
 		what := c.missingInGroup(id, all[id])
-		if _, _, known := c.run.Oracle.Conf(id); what == "" || !known {
+		if _, _, known := c.run.Oracle.Conf(id); !what.Exists() || !known {
 			continue
 		}
-		if what != text {
-			text += "; " + what
+		if what.Text != missing.Text {
+			missing.Text += "; " + what.Text
+			missing.About = missing.About.With(what.About.Aspects...).In(id)
 		}
-		return fmt.Sprintf("%s. It has %s. %s. %s", text, c.run.Oracle.DescribeConf(id), c.wanted(id), progress(all[id]))
+		return testbed.NotYet(missing.About.On(c.hostsOf(id)...),
+			"%s. It has %s. %s. %s", missing.Text, c.run.Oracle.DescribeConf(id), c.wanted(id), progress(all[id]))
 	}
-	return text
+	return missing
+}
+
+// hostsOf returns the hosts on which replicas of a raft group run.
+func (c *Check) hostsOf(id api.GroupID) (hosts []env.Endpoint) {
+	for _, r := range c.replicas()[id] {
+		hosts = append(hosts, r.node.Host.Name)
+	}
+	return hosts
 }
 
 // wanted describes the target replica set that the meta group has recorded for a raft group.

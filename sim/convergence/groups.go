@@ -2,13 +2,13 @@ package convergence
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // wantedGroups returns the meta group and the raft groups of all existing topics.
@@ -24,51 +24,51 @@ func (c *Check) wantedGroups() []api.GroupID {
 	return groups
 }
 
-// missingInGroups names a condition that a raft group does not meet yet, "" if there is none.
-func (c *Check) missingInGroups() string {
+// missingInGroups names a condition that a raft group does not meet yet, if there is one.
+func (c *Check) missingInGroups() testbed.Unmet {
 	all := c.replicas()
 	for _, id := range c.wantedGroups() {
-		if what := c.missingInGroup(id, all[id]); what != "" {
+		if what := c.missingInGroup(id, all[id]); what.Exists() {
 			return what
 		}
 		if what := c.run.Oracle.PendingRetention(id); what != "" && id != api.MetaGroup {
-			return what
+			return testbed.Unmet{About: oracle.About(oracle.Retention).In(id), Text: what}
 		}
 		for _, r := range all[id] {
 			if what := c.run.Oracle.PendingRemoval(id, oracle.Place{Host: r.node.Host.Name, Folder: r.Folder}); what != "" {
-				return what
+				return testbed.Unmet{About: oracle.About(oracle.Retention).In(id).On(r.node.Host.Name), Text: what}
 			}
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
-func (c *Check) missingInGroup(id api.GroupID, replicas []replica) string {
+func (c *Check) missingInGroup(id api.GroupID, replicas []replica) testbed.Unmet {
 	conf, last, ok := c.run.Oracle.Conf(id)
 	if !ok {
-		return fmt.Sprintf("group %d has no log yet", id)
+		return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d has no log yet", id)
 	}
 	if what := c.wrongConf(id, conf); what != "" {
-		return fmt.Sprintf("group %d: %s", id, what)
+		return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d: %s", id, what)
 	}
 	if have, want := c.run.Oracle.Level(id), c.cluster.Level(); have != want {
-		return fmt.Sprintf("group %d has level %d, although all nodes support level %d", id, have, want)
+		return testbed.NotYet(oracle.About(oracle.Levels).In(id), "group %d has level %d, although all nodes support level %d", id, have, want)
 	}
 	hasLeader := false
 	for _, member := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
 		at := slices.IndexFunc(replicas, func(r replica) bool { return r.Replica == api.ReplicaID(member) })
 		if at < 0 {
-			return fmt.Sprintf("group %d: replica %d runs nowhere", id, member)
+			return testbed.NotYet(oracle.About(oracle.Replicas).In(id), "group %d: replica %d runs nowhere", id, member)
 		}
 		if r := replicas[at]; r.Applied != last {
-			return fmt.Sprintf("group %d: replica %d on %s has applied %d of %d entries", id, member, r.node.Host.Name, r.Applied, last)
+			return testbed.NotYet(oracle.About(oracle.Replicas).In(id).On(r.node.Host.Name), "group %d: replica %d on %s has applied %d of %d entries", id, member, r.node.Host.Name, r.Applied, last)
 		}
 		hasLeader = hasLeader || replicas[at].Leads
 	}
 	if !hasLeader {
-		return fmt.Sprintf("group %d has no leader", id)
+		return testbed.NotYet(oracle.About(oracle.Votes).In(id), "group %d has no leader", id)
 	}
-	return ""
+	return testbed.Unmet{}
 }
 
 // wrongConf compares a raft configuration with the configuration that meta wants. It describes a
@@ -109,9 +109,9 @@ func numbers(ids []api.ReplicaID) []uint64 {
 	return out
 }
 
-// Unbalanced returns "" if leadership is balanced. Otherwise it describes a partition without its
-// preferred leader, or a node that is the preferred leader of too many partitions.
-func (c *Check) Unbalanced() string {
+// Unbalanced describes a partition without its preferred leader, or a node that is the preferred
+// leader of too many partitions, if there is one.
+func (c *Check) Unbalanced() testbed.Unmet {
 	m := c.run.Oracle.Meta()
 	preferred := make(map[api.NodeID]int)
 	for _, t := range m.Topics() {
@@ -124,18 +124,19 @@ func (c *Check) Unbalanced() string {
 			first := p.Replicas[0].Node
 			host, _, ok := c.run.Oracle.Leader(p.Group)
 			if !ok || c.cluster.Named(host).MemberID() != first {
-				return fmt.Sprintf("%s is led by %s, but its preferred leader is %s%s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first), c.leaderKnows(p))
+				about := oracle.About(oracle.Leaders).In(p.Group).On(c.hostsOf(p.Group)...)
+				return testbed.NotYet(about, "%s is led by %s, but its preferred leader is %s%s", p, cmp.Or(host, "nobody"), c.cluster.NameOf(first), c.leaderKnows(p))
 			}
 			if p.Replicas[0].Elected {
 				continue
 			}
 			for _, other := range p.Replicas {
 				if preferred[first] > preferred[other.Node]+1 {
-					return fmt.Sprintf("%s is the preferred leader of %d partitions, %s among them, and %s of only %d; they may differ by 1",
+					return testbed.NotYet(oracle.About(oracle.Preferences), "%s is the preferred leader of %d partitions, %s among them, and %s of only %d; they may differ by 1",
 						c.cluster.NameOf(first), preferred[first], p, c.cluster.NameOf(other.Node), preferred[other.Node])
 				}
 			}
 		}
 	}
-	return ""
+	return testbed.Unmet{}
 }

@@ -58,12 +58,19 @@ const (
 	Consumers    Aspect = "consumers"     // the consumer group
 	Sessions     Aspect = "sessions"      // the sessions of the consumer group's members
 	Clients      Aspect = "clients"       // operations that wait for an answer
+	Waiting      Aspect = "waiting"       // something that did not happen in time
 	Founding     Aspect = "founding"      // the time before the cluster is ready
 	Endless      Aspect = "endless"       // the number of events in the run
 )
 
 // About returns a Subject with some aspects, or none. Its methods return copies with more fields.
 func About(aspects ...Aspect) Subject { return Subject{Aspects: aspects} }
+
+// With adds aspects.
+func (s Subject) With(aspects ...Aspect) Subject {
+	s.Aspects = slices.Concat(s.Aspects, aspects)
+	return s
+}
 
 // On adds hosts.
 func (s Subject) On(hosts ...env.Endpoint) Subject {
