@@ -208,7 +208,7 @@ func (p *progress) checkOwners() {
 			if b.member == a.member {
 				continue
 			}
-			p.add(TwoOwners, nil, a.from, fmt.Sprintf(
+			p.add(TwoOwners, shownBy().began(a).began(b), a.from, fmt.Sprintf(
 				"member %d of group %q read from event %d to %d, when it gave the partition up, and member %d had begun at event %d",
 				a.member, p.group, a.began, a.ended, b.member, b.began))
 		}
@@ -218,7 +218,7 @@ func (p *progress) checkOwners() {
 			continue
 		}
 		if s := p.successor(c.Call.Member, c.Invoked); s != nil {
-			p.add(ZombieCommit, c.Operation, c.offset, fmt.Sprintf(
+			p.add(ZombieCommit, shownBy(c.Operation).began(s), c.offset, fmt.Sprintf(
 				"%s of group %q was taken, though member %d had begun to read the partition at event %d, after member %d",
 				describe(c.Operation), p.group, s.member, s.began, c.Call.Member))
 		}
@@ -236,7 +236,7 @@ func (p *progress) checkNeverEnded() {
 		}
 		if next := p.successor(s.member, o.Invoked); next != nil {
 			reported[s] = true
-			p.add(TwoOwners, o, o.Call.Offset, fmt.Sprintf(
+			p.add(TwoOwners, shownBy(o).began(next), o.Call.Offset, fmt.Sprintf(
 				"member %d of group %q, which never gave the partition up nor lost it, was handed records by %s, and member %d had begun at event %d",
 				s.member, p.group, describe(o), next.member, next.began))
 		}
@@ -282,7 +282,7 @@ func (p *progress) checkCommits() {
 	for _, c := range p.commits {
 		most := max(trimmed, reached.lastBefore(c.Invoked).offset)
 		if c.Call.Member != 0 && c.offset > most && !p.setsFirstOffset(&c) {
-			p.add(CommitAhead, c.Operation, c.offset, fmt.Sprintf(
+			p.add(CommitAhead, shownBy(c.Operation), c.offset, fmt.Sprintf(
 				"%s commits offset %d for group %q, whose members have processed only the records before offset %d", describe(c.Operation), c.offset, p.group, most))
 		}
 	}
@@ -309,11 +309,11 @@ func (p *progress) checkReads() {
 		}
 		found := read.Answer.Offset
 		if known := p.known.lastBefore(read.Invoked); found < known.offset {
-			p.add(CommitRegress, read, max(found, 0), fmt.Sprintf("%s was told %d, though %s before",
-				describe(read), found, explainMark(known)), known.by)
+			p.add(CommitRegress, shownBy(read).after(known), max(found, 0), fmt.Sprintf("%s was told %d, though %s before",
+				describe(read), found, explainMark(known)))
 		}
 		if found != histories.NoOffset && !p.askedFor(found, read.Completed) {
-			p.add(CommitPhantom, read, found, fmt.Sprintf("%s was told %d, which nobody had committed for group %q", describe(read), found, p.group))
+			p.add(CommitPhantom, shownBy(read), found, fmt.Sprintf("%s was told %d, which nobody had committed for group %q", describe(read), found, p.group))
 		}
 	}
 }
@@ -344,17 +344,17 @@ func (p *progress) checkStarts() {
 		s := &p.spells[i]
 		before := stood
 		stood = max(stood, s.from, s.done)
-		known := p.known.lastBefore(s.began)
+		known, start := p.known.lastBefore(s.began), shownBy().began(s)
 		began := fmt.Sprintf("member %d of group %q began at event %d at offset %d", s.member, p.group, s.began, s.from)
 		switch {
 		case s.from < known.offset:
-			p.add(StartBehind, known.by, s.from, fmt.Sprintf("%s, though %s before", began, explainMark(known)))
+			p.add(StartBehind, start.after(known), s.from, fmt.Sprintf("%s, though %s before", began, explainMark(known)))
 		case s.committed && !p.askedFor(s.from, s.began):
-			p.add(CommitPhantom, nil, s.from, began+" as committed, which nobody had committed")
+			p.add(CommitPhantom, start, s.from, began+" as committed, which nobody had committed")
 		case !s.committed && known.offset >= 0 && s.from > known.offset && !p.of.startMayExceed(known.offset, s.began):
-			p.add(StartAhead, known.by, s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
+			p.add(StartAhead, start.after(known), s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
 		case !s.committed && before >= 0 && s.from > before && !p.of.startMayExceed(before, s.began):
-			p.add(StartAhead, nil, s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
+			p.add(StartAhead, start, s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
 		}
 	}
 }
@@ -377,9 +377,9 @@ func (p *progress) checkSteps() {
 		switch {
 		case next == histories.NoOffset:
 		case first < next:
-			p.add(NonmonotonicPoll, o, first, message)
+			p.add(NonmonotonicPoll, shownBy(o), first, message)
 		case first > next && !p.of.startMayExceed(first-1, o.Deadline()):
-			p.add(PollSkip, o, first, message+"; nothing between was deleted")
+			p.add(PollSkip, shownBy(o), first, message+"; nothing between was deleted")
 		}
 		if stands[s] = records[len(records)-1].Offset + 1; o.Outcome != histories.Ok {
 			stands[s] = histories.NoOffset // the member may or may not reread these records
@@ -400,7 +400,7 @@ func (p *progress) checkHanded() {
 			}
 		}
 		if s == nil {
-			p.add(NotOwner, o, o.Call.Offset, fmt.Sprintf("%s was handed to member %d of group %q, which does not read the partition then", describe(o), o.Call.Member, p.group))
+			p.add(NotOwner, shownBy(o), o.Call.Offset, fmt.Sprintf("%s was handed to member %d of group %q, which does not read the partition then", describe(o), o.Call.Member, p.group))
 		}
 	}
 	if len(p.spells) == 0 {
@@ -422,7 +422,7 @@ func (p *progress) checkProcessed(first api.Offset, done map[api.Offset]bool) {
 		switch {
 		case done[offset]:
 		case offset >= api.Offset(len(p.of.slots)) || offset >= mayBeTrimmed:
-			p.add(Unprocessed, known.by, offset, fmt.Sprintf("no member of group %q was handed offset %d and done with it, though %s", p.group, offset, explainMark(known)))
+			p.add(Unprocessed, shownBy().after(known), offset, fmt.Sprintf("no member of group %q was handed offset %d and done with it, though %s", p.group, offset, explainMark(known)))
 			return
 		default:
 			p.unjudged++
@@ -484,8 +484,4 @@ func (p *progress) summary() GroupReport {
 		g.Handed += len(fetchedRecords(o))
 	}
 	return g
-}
-
-func (p *progress) add(name Name, o *histories.Operation, offset api.Offset, message string, others ...*histories.Operation) {
-	p.of.add(Anomaly{Name: name, Offset: offset, Value: p.of.valueAt(offset), Message: message, Witness: witness(append(others, o)...)})
 }

@@ -142,7 +142,7 @@ type Anomaly struct {
 	Name      Name          `json:"name"`
 	Topic     string        `json:"topic,omitempty"`
 	Partition api.Partition `json:"partition"`
-	// Message says in plain words what the clients saw and why that is wrong.
+	// Message says in plain words what the clients saw and why that is wrong. Its wording may change.
 	Message string `json:"message"`
 	// Offset and Value are those of the record concerned, or -1 if there is none.
 	Offset api.Offset      `json:"offset"`
@@ -150,6 +150,12 @@ type Anomaly struct {
 	// Witness has the operations that prove the anomaly: the indexes of their invocations,
 	// ascending.
 	Witness []histories.Index `json:"witness"`
+	// Notes has the indexes of the notes that are part of the proof, such as the one at which a
+	// member began to read the partition.
+	Notes []histories.Index `json:"notes,omitempty"`
+	// Group is the consumer group that the anomaly is about, or "". Members are the members involved.
+	Group   string   `json:"group,omitempty"`
+	Members []uint64 `json:"members,omitempty"`
 	// More is the number of further anomalies of this name in the partition, which the report does
 	// not list.
 	More int `json:"more,omitempty"`

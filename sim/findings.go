@@ -1,9 +1,7 @@
 package sim
 
 import (
-	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/checker"
@@ -58,13 +56,8 @@ func (r *Result) anomalies() (all []Finding) {
 	return all
 }
 
-// namedEvent matches a reference such as "event 12" in an anomaly's message. Anomaly.Witness can
-// list only client operations, so other evidence, such as a partition's assignment to a consumer,
-// has to be parsed from the message.
-var namedEvent = regexp.MustCompile(`\bevent (\d+)`)
-
 // proof returns the events of the history that show an anomaly: the completion of each operation in
-// a.Witness, and the events that a.Message names.
+// a.Witness, and a.Notes.
 func proof(h *histories.History, a *checker.Anomaly) (events []histories.Index) {
 	for _, first := range a.Witness {
 		later := h.Events[first+1:]
@@ -72,10 +65,5 @@ func proof(h *histories.History, a *checker.Anomaly) (events []histories.Index) 
 			events = append(events, later[i].Index)
 		}
 	}
-	for _, found := range namedEvent.FindAllStringSubmatch(a.Message, -1) {
-		if i, err := strconv.Atoi(found[1]); err == nil && i < len(h.Events) {
-			events = append(events, histories.Index(i))
-		}
-	}
-	return events
+	return append(events, a.Notes...)
 }

@@ -25,8 +25,8 @@ func TestOrderOfFindings(t *testing.T) {
 	}{
 		"the same moment":    {[]checker.Anomaly{late}, []string{"inside", "late"}},
 		"the earlier of two": {[]checker.Anomaly{late, {Name: "seen", Message: "early", Witness: []histories.Index{0}}}, []string{"early", "inside"}},
-		"a note":             {[]checker.Anomaly{{Name: "seen", Message: "at event 1"}}, []string{"at event 1", "inside"}},
-		"no time":            {[]checker.Anomaly{{Name: "seen", Message: "at event 9"}}, []string{"inside", "at event 9"}},
+		"a note":             {[]checker.Anomaly{{Name: "seen", Message: "noted", Notes: []histories.Index{1}}}, []string{"noted", "inside"}},
+		"no time":            {[]checker.Anomaly{{Name: "seen", Message: "timeless"}}, []string{"inside", "timeless"}},
 	} {
 		r := Result{History: h, Violation: &oracle.Violation{Message: "inside", At: 3 * env.Second}, Report: checker.Report{Anomalies: c.seen}}
 		var got []string

@@ -63,8 +63,7 @@ func (r *run) awaitBalance() {
 	}
 	for restless := true; restless && !r.Over(); {
 		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && !r.convergence.Unbalanced().Exists() }) {
-			why := r.convergence.Unbalanced().Or(r.convergence.Explain())
-			r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s. %s", r.Plan.Liveness, why.Text, r.convergence.Leaders())
+			r.failUnbalanced()
 			return
 		}
 		r.LogEvent("", "leaders are balanced")
@@ -78,6 +77,16 @@ func (r *run) awaitBalance() {
 				"%s leads group %d after an election in term %d, although all faults had ended and the leaders were balanced. %s",
 				r.elected, r.election.Group, r.election.Term, r.convergence.Leaders())
 		}
+	}
+}
+
+// failUnbalanced fails the run because leadership is not balanced in time. If it is balanced, the
+// cluster has fallen back into a state from which it does not recover.
+func (r *run) failUnbalanced() {
+	if why := r.convergence.Unbalanced(); why.Exists() {
+		r.FailAbout(Unbalanced, why.About, "%d ms after all was well: %s. %s", r.Plan.Liveness, why.Text, r.convergence.Leaders())
+	} else {
+		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after all was well", r.Plan.Liveness)
 	}
 }
 
@@ -113,6 +122,7 @@ func (r *run) blackout() {
 	if !r.Plan.Blackout {
 		return
 	}
+	r.LogEvent("", recording.FinalCheck)
 	r.cluster.Blackout()
 	r.awaitRecovery("the blackout")
 }
@@ -151,6 +161,7 @@ func (r *run) lastRestart() {
 	if r.BlackBox || r.Plan.Unrestricted {
 		return
 	}
+	r.LogEvent("", recording.FinalCheck)
 	r.cluster.Restart()
 	r.awaitRecovery("the last restart")
 	r.Oracle.Ended()

@@ -11,9 +11,9 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -97,7 +97,9 @@ func Run(p *plan.Plan, o Options) *Result {
 func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	r.Run = testbed.New(p, w, oracle.New(view{r}))
 	r.BlackBox = o.BlackBox
-	w.Failed = func(h *world.Host, what string) { r.Fail(testbed.Panicked, "%s: %s", h.Name, what) }
+	w.Failed = func(h *world.Host, what string) {
+		r.FailAbout(testbed.Panicked, oracle.About().On(h.Name), "%s: %s", h.Name, what)
+	}
 	if r.BlackBox || p.Unrestricted {
 		r.Oracle.ContinueAfterViolation()
 	}
@@ -129,13 +131,13 @@ func (r *run) foundCluster() {
 	}
 	r.clients.StartAdmin()
 	if !r.Until(foundingLimit, r.cluster.Joined) {
-		r.Fail(testbed.Stuck, "a new cluster of %s is not ready after %d s: %s", nodeCount(r.Plan.Nodes), foundingLimit/env.Second, r.missing())
+		r.failFounding("a new cluster of " + nodeCount(r.Plan.Nodes))
 		return
 	}
 	created := false
 	r.clients.Admin.CreateTopic(func() { created = true })
 	if !r.Until(foundingLimit, func() bool { return created && r.convergence.Converged() }) {
-		r.Fail(testbed.Stuck, "topic %s is not ready after %d s: %s", r.Plan.Workload.Topic, foundingLimit/env.Second, r.missing())
+		r.failFounding("topic " + r.Plan.Workload.Topic)
 		return
 	}
 	r.clients.Add()
@@ -144,6 +146,13 @@ func (r *run) foundCluster() {
 	if r.asked.Until > 0 {
 		r.stopAt(r.ReadyAt() + r.asked.Until)
 	}
+}
+
+// failFounding fails the run because something is not ready within foundingLimit.
+func (r *run) failFounding(what string) {
+	why := r.missing()
+	why.About.Aspects = slices.Insert(why.About.Aspects, 0, oracle.Founding)
+	r.FailUnmet(testbed.Stuck, why, "%s is not ready after %d s", what, foundingLimit/env.Second)
 }
 
 // stopAt ends the run after the microsecond that begins at the given time.
@@ -187,10 +196,10 @@ func (r *run) inspectRegularly() {
 }
 
 // missing describes what the run still waits for.
-func (r *run) missing() string {
+func (r *run) missing() testbed.Unmet {
 	nodes, clients := r.convergence.Explain(), r.clients.Missing()
-	if nodes != "" && clients != "" {
-		return nodes + ". Also, " + clients
+	if nodes.Exists() && clients.Exists() {
+		nodes.Text += ". Also, " + clients.Text
 	}
-	return cmp.Or(nodes, clients, r.clients.Unanswered())
+	return nodes.Or(clients).Or(r.clients.Unanswered())
 }

@@ -45,7 +45,7 @@ func (w watcher) Durable(host env.Endpoint, op disk.Operation) {
 
 // SyncFailed implements world.Watcher.
 func (w watcher) SyncFailed(host env.Endpoint, name string, err error) {
-	w.Recording.Note(host, fmt.Sprintf("%s %s: %v", recording.SyncFailed, name, err))
+	w.Recording.NoteAs(recording.SyncFailed, host, fmt.Sprintf("%s %s: %v", recording.SyncFailed, name, err))
 }
 
 // Sent implements world.Watcher.
@@ -105,6 +105,8 @@ func (w watcher) recordStates(host env.Endpoint) {
 	if node == nil || node.Broker() == nil {
 		return
 	}
+	_, id := node.Broker().Identity()
+	w.Recording.Identified(host, id)
 	for _, v := range node.Broker().Replicas() {
 		w.Recording.Replica(host, w.stateOf(host, v))
 	}

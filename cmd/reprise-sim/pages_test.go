@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/sim/plan"
-	"github.com/reprise-mq/reprise/sim/story"
 )
 
 // tableRow matches a row of a Markdown table whose first cell is a name in backquotes. It captures
@@ -79,25 +78,9 @@ func TestWorkloadsPage(t *testing.T) {
 	sameRows(t, "simulator.md", "## Choose what happens", kinds)
 }
 
-// TestVerdictsPage: docs/simulator.md lists every verdict, and docs/verdicts.md every name that a
-// failure can have.
+// TestVerdictsPage: docs/simulator.md lists every verdict.
 func TestVerdictsPage(t *testing.T) {
 	sameRows(t, "simulator.md", "# The simulator", constants(t, "checker", "Verdict"))
-	sameRows(t, "verdicts.md", "## What clients saw", explained(t, constants(t, "checker", "Name"), story.Seen))
-	inside := constants(t, "sim", "Name")
-	maps.Copy(inside, constants(t, "cmd/reprise-sim", "Name"))
-	sameRows(t, "verdicts.md", "## What nodes did", explained(t, inside, story.Inside))
-}
-
-// explained maps each name to its explanation in package story.
-func explained(t *testing.T, names map[string]string, by map[string]story.Meaning) map[string]string {
-	t.Helper()
-	for name := range names {
-		if names[name] = by[name].What; names[name] == "" {
-			t.Errorf("package story does not explain %q", name)
-		}
-	}
-	return names
 }
 
 // constants finds the string constants of a type in a folder and the folders below it. Their values

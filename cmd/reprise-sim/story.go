@@ -78,7 +78,7 @@ func commandsFor(file string) []story.Command {
 	return []story.Command{
 		{For: again, Line: "reprise-sim replay " + file},
 		{For: "all that happened", Line: "reprise-sim inspect --all " + file},
-		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + file},
+		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + file, Page: true},
 	}
 }
 
@@ -93,7 +93,7 @@ func (c *chosen) commands(args []string) []story.Command {
 	return []story.Command{
 		{For: "again, bit for bit", Line: again},
 		{For: "only what is needed", Line: "reprise-sim shrink " + seed},
-		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + seed},
+		{For: "the page of the run", Line: "reprise-sim inspect --out report.html " + seed, Page: true},
 	}
 }
 

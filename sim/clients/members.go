@@ -25,7 +25,7 @@ func (c *Clients) addMembers() {
 			c.Group.Assigned(member, p)
 			c.Assigned(one)
 		}
-		config.Closes = func(reason string) { c.run.Recording.Note(one.Host.Name, recording.Closes+reason) }
+		config.Closes = func(reason string) { c.run.Recording.NoteAs(recording.Closes, one.Host.Name, recording.Closes+reason) }
 		if config.Options.Instance != "" {
 			static = config.Options.Instance
 		} else {

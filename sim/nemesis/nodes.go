@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -106,7 +107,8 @@ func (n *Nemesis) cutPower(node *cluster.Node, f *plan.Fault) {
 	}
 	n.run.Counts.LostBytes += loss.Bytes
 	n.run.Counts.TornWrites += loss.Torn
-	n.run.LogEvent(string(node.Host.Name), "loses power: %d bytes of %d writes lost, %d torn, %d names", loss.Bytes, loss.Writes, loss.Torn, loss.Names)
+	n.run.LogEventAs(recording.LosesPower, string(node.Host.Name),
+		"loses power, and with it %d unsynced bytes of %d writes (%d torn) and %d creations or removals of files", loss.Bytes, loss.Writes, loss.Torn, loss.Names)
 }
 
 // crashAll cuts the power of all nodes. They restart one after the other.

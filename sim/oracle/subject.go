@@ -39,6 +39,7 @@ type Aspect string
 // The aspects of violations.
 const (
 	Votes        Aspect = "votes"         // elections and terms
+	Restarts     Aspect = "restarts"      // what a node did before its last start
 	Syncs        Aspect = "syncs"         // what is durable when
 	Segments     Aspect = "segments"      // the contents of segment files
 	DirectWrites Aspect = "direct-writes" // entries that the journal refers to, and does not hold

@@ -179,7 +179,7 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 			"%s and %s both lead group %d in term %d", g.replicaName(r.replica), g.replicaName(replica), id, r.term)
 	}
 	if r.replica == replica && (r.host != h.name || r.life != h.life) {
-		p.fail(TwoLeaders, h.about(id, Votes),
+		p.fail(TwoLeaders, h.about(id, Restarts, Votes),
 			"%s: replica %d of group %d leads in term %d, in which it led before it was started again", h.name, replica, id, r.term)
 	}
 	r.commit = max(r.commit, api.Index(m.GetCommit()))

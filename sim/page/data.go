@@ -2,7 +2,6 @@ package page
 
 import (
 	"encoding/json"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/checker"
@@ -46,10 +45,20 @@ type events struct {
 	// other events, and if the earlier event is unknown.
 	Begun []int `json:"begun"`
 	Text  []int `json:"text"`
+	// Brief is a shorter text for a client's operation: the request at its start, the outcome at its end.
+	Brief []int `json:"brief"`
+	// Flags has the bits flagProduce and flagFailed.
+	Flags []int `json:"flags"`
 	// Parts is the number of per-partition details (recording.Part) of each event. The details
 	// themselves are in data.Parts, in the order of the events.
 	Parts []int `json:"parts"`
 }
+
+// The bits of events.Flags. The page's JavaScript knows them as Flag.
+const (
+	flagProduce = 1 << iota // the event belongs to a produce
+	flagFailed              // an operation ends with an error
+)
 
 // The type parts stores the per-partition details of events (recording.Part) as parallel slices.
 type parts struct {
@@ -58,6 +67,8 @@ type parts struct {
 	First     []int64 `json:"first"`
 	Last      []int64 `json:"last"`
 	Offset    []int64 `json:"offset"`
+	// Quiet is 1 for a raft heartbeat or its answer, and 0 for other parts.
+	Quiet []int `json:"quiet"`
 	// Runs and Records encode Part.Values as ranges of indexes into data.Records. Runs[i] is the
 	// number of ranges of the ith Part. Records holds all ranges, as pairs of start and length.
 	Runs    []int `json:"runs"`
@@ -83,6 +94,7 @@ type account struct {
 	Name        string    `json:"name"`
 	Headline    string    `json:"headline"`
 	Detail      string    `json:"detail"`
+	Legend      string    `json:"legend"`
 	LookAt      string    `json:"lookAt"`
 	Facts       []string  `json:"facts"`
 	Code        []string  `json:"code,omitempty"`
@@ -162,15 +174,15 @@ func encodePlan(p *plan.Plan) string {
 // recording to its index in data.Events.
 func newAccount(s *story.Story, moved []int) account {
 	a := account{
-		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
+		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record),
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
 	}
 	for _, c := range s.Commands {
-		if strings.Contains(c.Line, "--out") {
+		if c.Page {
 			continue // this command would only write the page that the user already has
 		}
-		a.Commands = append(a.Commands, command(c))
+		a.Commands = append(a.Commands, command{c.For, c.Line})
 	}
 	return a
 }

@@ -220,9 +220,10 @@ class Drawing {
       const y = this.y.get(run.host[asked]);
       const at = this.span(run.at[asked], told < 0 ? run.end : run.at[told]);
       if (!at) continue;
-      const text = run.texts[run.text[told < 0 ? asked : told]];
+      const last = told < 0 ? asked : told;
+      const text = run.texts[run.text[last]];
       const bar = svg("rect", {
-        class: `operation${/: (failed|outcome)/.test(text) || told < 0 ? " open" : ""}`,
+        class: `operation${run.flags[last] & Flag.failed || told < 0 ? " open" : ""}`,
         y: y - 4,
         height: 8,
         rx: 2,
@@ -230,9 +231,8 @@ class Drawing {
       });
       bar.append(svg("title", {}, run.texts[run.text[asked]] + (told < 0 ? ", without an answer" : `; ${text}`)));
       this.bands.append(bar);
-      const short = text.replace(/^asks to /, "");
-      const answer = short.replace(/^.*: /, "");
-      this.bandText({ x: at.x - 4, width: Math.max(at.width, 150) }, y - 8, [short, answer], "halo");
+      const brief = run.texts[run.brief[last]];
+      this.bandText({ x: at.x - 4, width: Math.max(at.width, 150) }, y - 8, told < 0 ? [brief] : [text, brief], "halo");
     }
   }
 
@@ -316,15 +316,14 @@ class Drawing {
     run.some(sent, (i) => {
       const mine = view.record && run.partHas(i, view.record);
       if (!mine && p.partition[i] !== view.partition) return false;
-      const kind = run.texts[run.text[sent]];
       const there = view.offset >= 0 && run.recordAt(i, view.offset);
       const record = run.records[mine ? view.record : there || 0];
-      if (kind === "produce answered" && p.offset[i] >= 0)
+      if (run.flags[sent] & Flag.produce && p.offset[i] >= 0)
         text = `${record ? record + " " : ""}at offset ${mine || there ? view.offset : p.offset[i]}`;
       else if (record && !p.first[i]) text = record;
       else if (p.first[i])
         text = p.last[i] > p.first[i] ? `entries ${p.first[i]} to ${p.last[i]}` : `entry ${p.first[i]}`;
-      else text = run.texts[p.text[i]].split(",")[0];
+      else text = run.texts[p.text[i]];
       return true;
     });
     text ||= run.texts[run.text[sent]];

@@ -206,7 +206,7 @@ function drawRecords(d, event, bottom, top, step, style) {
   const asked = run.other[event];
   const thick = Math.max(Math.min(4, step * 0.6), 1);
   d.marks.push({ x, y: bottom, event });
-  if (run.texts[run.text[event]].startsWith("produce") && asked >= 0) {
+  if (run.flags[event] & Flag.produce && asked >= 0) {
     const begun = Math.max(d.x(run.at[asked]), left);
     d.root.append(
       svg("rect", {

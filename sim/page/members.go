@@ -3,7 +3,6 @@ package page
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -38,12 +37,11 @@ func (t *told) findMembers(r *recording.Recording) {
 
 // memberNote turns a consumer group member's event (recording.Owned) into a plain text event
 // (recording.Noted), because the page's scripts cannot draw the former.
-func (t *told) memberNote(r *recording.Recording, e *recording.Event) *recording.Event {
+func (t *told) memberNote(e *recording.Event) *recording.Event {
 	note := &recording.Event{Kind: recording.Noted, Host: e.Host}
 	if int(e.Index) < len(t.events) {
-		text := story.Event(r, &histories.History{Events: t.events}, e)
-		note.Text = strings.TrimLeft(strings.TrimPrefix(text, e.Host), ", ")
 		n := t.events[e.Index].Note
+		note.Text = story.Ownership(n)
 		note.Parts = []recording.Part{{Partition: story.Place(n.Topic, n.Partition), Offset: histories.NoOffset}}
 	}
 	return note

@@ -22,7 +22,7 @@ function replicaTable(run, view, lanes) {
     for (const cells of rows) {
       if (!cells) continue;
       table.append(row("td", cells));
-      table.lastChild.className = cells[1].startsWith("leader") ? "leader" : "";
+      table.lastChild.className = cells.leads ? "leader" : "";
     }
   }
   return table;
@@ -35,7 +35,8 @@ function replicaCells(run, view, host) {
   if (state < 0) return null;
   const role = run.texts[run.states.role[state]];
   const log = ends.map((end) => (host.node || memberWords[end] ? run.states[end][state] || "" : ""));
-  return [host.name, host.node ? `${role}, term ${run.states.term[state]}` : role, ...log];
+  const cells = [host.name, host.node ? `${role}, term ${run.states.term[state]}` : role, ...log];
+  return Object.assign(cells, { leads: role === "leader" });
 }
 
 // explain says what the event is, with its parts; those about other partitions come last.

@@ -1,17 +1,12 @@
 package page
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
-
-// isNode matches the name of a node. A fault may also have another target, such as a partition, or
-// all links.
-var isNode = regexp.MustCompile(`^n\d+$`)
 
 // packer converts a run into the compact form that the page's JavaScript reads.
 type packer struct {
@@ -62,7 +57,7 @@ func (p *packer) record(v histories.Value) int {
 // recording.
 func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	for i := range r.Events {
-		if e := &r.Events[i]; e.Kind != recording.Noted || isNode.MatchString(e.Host) {
+		if e := &r.Events[i]; e.Kind != recording.Noted || recording.IsNode(e.Host) {
 			p.hosts[e.Host] = true
 		}
 	}
@@ -82,7 +77,7 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 			p.addEvent(&told, at, "")
 			p.noteOperation(history, e, moved[i])
 		case e.Kind == recording.Owned:
-			p.addEvent(history.memberNote(r, e), at, "")
+			p.addEvent(history.memberNote(e), at, "")
 		case e.State != nil:
 			p.addEvent(e, at, r.Partition(e.State.Group))
 		default:
@@ -92,17 +87,24 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 	return moved
 }
 
-// noteOperation links the end of a client's operation to its beginning, by setting Events.Begun. It
-// is called for both events. The argument n is the index of the event e in p.data.Events.
+// noteOperation sets the flags and the brief text of a client's operation, and links its end to its
+// beginning. It is called for both events. The argument n is the index of the event e in p.data.Events.
 func (p *packer) noteOperation(history *told, e *recording.Event, n int) {
 	if int(e.Index) >= len(history.events) {
 		return
 	}
-	process := history.events[e.Index].Process
+	h, to := &history.events[e.Index], &p.data.Events
+	if h.Op == histories.Produce {
+		to.Flags[n] |= flagProduce
+	}
+	if h.Kind == histories.Fail || h.Kind == histories.Info {
+		to.Flags[n] |= flagFailed
+	}
+	to.Brief[n] = p.text(history.brief(e.Index))
 	if e.Kind == recording.Asked {
-		p.asked[process] = n
-	} else if from, ok := p.asked[process]; ok {
-		p.data.Events.Begun[n] = n - from
+		p.asked[h.Process] = n
+	} else if from, ok := p.asked[h.Process]; ok {
+		to.Begun[n] = n - from
 	}
 }
 
@@ -117,13 +119,14 @@ var kinds = map[recording.Kind]int{
 func (p *packer) addEvent(e *recording.Event, at int64, partition string) {
 	to, n := &p.data.Events, len(p.data.Events.Kind)
 	host, text := p.laneAndText(e.Host, e.Text)
-	if e.Text == recording.Healed {
+	if e.Name == recording.Healed {
 		p.healed = at
 	}
 	to.After, p.last = append(to.After, at-p.last), at
 	to.Kind = append(to.Kind, kinds[e.Kind])
 	to.Host, to.Peer = append(to.Host, host), append(to.Peer, p.text(e.Peer))
 	to.Begun, to.Text = append(to.Begun, p.eventsSinceSent(e, n)), append(to.Text, p.text(text))
+	to.Brief, to.Flags = append(to.Brief, 0), append(to.Flags, flagIf(e.Asks(recording.Produce) || e.Responds(recording.Produce), flagProduce))
 	to.Parts = append(to.Parts, len(e.Parts))
 	for i := range e.Parts {
 		p.part(&e.Parts[i])
@@ -131,6 +134,13 @@ func (p *packer) addEvent(e *recording.Event, at int64, partition string) {
 	if e.State != nil {
 		p.state(e.State, partition)
 	}
+}
+
+func flagIf(condition bool, flag int) int {
+	if condition {
+		return flag
+	}
+	return 0
 }
 
 // eventsSinceSent returns, for the arrival of a message, how many events earlier the message was
@@ -159,7 +169,7 @@ func (p *packer) part(part *recording.Part) {
 	to := &p.data.Parts
 	to.Partition, to.Text = append(to.Partition, p.text(part.Partition)), append(to.Text, p.text(part.Text))
 	to.First, to.Last = append(to.First, int64(part.First)), append(to.Last, int64(part.Last))
-	to.Offset = append(to.Offset, int64(part.Offset))
+	to.Offset, to.Quiet = append(to.Offset, int64(part.Offset)), append(to.Quiet, flagIf(part.Has(recording.TagHeartbeat), 1))
 	runs, next := 0, -1
 	for _, v := range part.Values {
 		record := p.record(v)

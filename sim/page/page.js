@@ -56,7 +56,7 @@ class Page {
     const story = run.story;
     document.title = `Reprise: ${story.name || story.verdict || "a history"}`;
     $("headline").replaceChildren(...(story.name ? [make("b", {}, story.name), " · "] : []), story.headline);
-    $("detail").textContent = story.detail;
+    $("detail").textContent = [story.detail, story.legend].filter(Boolean).join(". ");
     $("facts").textContent = [
       ...(story.facts ?? []),
       ...(story.lookAt ? [`look at: ${story.lookAt}`] : []),
@@ -65,7 +65,7 @@ class Page {
     this.tellLines("faults", story.faultsTitle, story.faults);
     this.tellLines("lines", story.lines ? "What led there:" : "", story.lines);
     $("also").textContent = story.also;
-    if (story.code) $("next").append("at work then, the innermost first", make("pre", {}, story.code.join("\n")));
+    if (story.code) $("next").append("call stack, the innermost first", make("pre", {}, story.code.join("\n")));
     this.tellFindings();
     for (const command of story.commands ?? []) $("next").append(command.for, copyable(command.line));
     const link = (text, type) => URL.createObjectURL(new Blob([text], { type }));

@@ -14,6 +14,7 @@ const Kind = {
   asked: 8,
   told: 9,
 };
+const Flag = { produce: 1, failed: 2 };
 const ends = ["written", "synced", "committed", "applied"];
 
 async function readRun() {
@@ -36,7 +37,8 @@ class Run {
     Object.assign(this, { texts: data.texts, records: data.records, faults: data.faults ?? [] });
     const e = data.events;
     this.size = e.kind?.length ?? 0;
-    for (const column of ["kind", "host", "peer", "text"]) this[column] = Int32Array.from(e[column] ?? []);
+    for (const column of ["kind", "host", "peer", "text", "brief", "flags"])
+      this[column] = Int32Array.from(e[column] ?? []);
     this.parts = data.parts;
     this.states = data.states;
     this.numbers = new Map(this.texts.map((text, i) => [text, i]));

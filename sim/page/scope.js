@@ -97,10 +97,6 @@ function changeMatters(run, event, partition, entry) {
 // partitionTest passes what concerns a partition, without heartbeats, and the faults.
 function partitionTest(run, view) {
   const p = run.parts;
-  const quiet = new Set();
-  run.texts.forEach((text, i) => {
-    if (text.startsWith("heartbeat")) quiet.add(i);
-  });
   return (event) => {
     switch (run.kind[event]) {
       case Kind.changed:
@@ -111,7 +107,7 @@ function partitionTest(run, view) {
       case Kind.noted:
         if (run.firstPart[event] === run.firstPart[event + 1]) return true;
     }
-    return run.some(event, (i) => p.partition[i] === view.partition && !quiet.has(p.text[i]));
+    return run.some(event, (i) => p.partition[i] === view.partition && !p.quiet[i]);
   };
 }
 

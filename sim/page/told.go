@@ -74,6 +74,17 @@ func (t *told) operation(e *recording.Event) recording.Event {
 	return full
 }
 
+// brief returns the request if event i begins an operation, and the outcome if it ends one.
+func (t *told) brief(i histories.Index) string {
+	switch {
+	case t.calls[i] == nil:
+		return ""
+	case t.events[i].Kind == histories.Invoke:
+		return story.Request(t.calls[i])
+	}
+	return story.Outcome(&t.events[i])
+}
+
 func offsets(records []histories.Record) (api.Offset, []histories.Value) {
 	if len(records) == 0 {
 		return histories.NoOffset, nil

@@ -18,13 +18,13 @@ const (
 // membership describes a coordinator's answer, with one Part for each partition that the member
 // keeps or has to give up. m may be nil.
 func (r *reader) membership(m *api.MembershipResponse) []Part {
-	return append(r.memberParts(m.GetKeeps(), Keeps), r.memberParts(m.GetGives(), Gives)...)
+	return append(r.memberParts(m.GetKeeps(), TagKeeps, Keeps), r.memberParts(m.GetGives(), TagGives, Gives)...)
 }
 
-func (r *reader) memberParts(list []*api.GroupPartition, text string) (parts []Part) {
+func (r *reader) memberParts(list []*api.GroupPartition, tag Tag, text string) (parts []Part) {
 	for _, p := range list {
 		topic := &api.TopicRef{Name: p.GetTopic(), Id: p.GetTopicId()}
-		parts = append(parts, Part{Partition: r.place(topic, p.GetPartition()), Offset: histories.NoOffset, Text: text})
+		parts = append(parts, Part{Partition: r.place(topic, p.GetPartition()), Offset: histories.NoOffset, Text: text, Tags: []Tag{tag}})
 	}
 	return parts
 }

@@ -55,30 +55,30 @@ func (r *reader) message(from, to env.Endpoint, m *api.Message, number uint64) E
 	switch body := m.GetBody().(type) {
 	case *api.Message_Peer:
 		for group, m := range peerbatch.Messages(body.Peer) {
-			e.Parts = append(e.Parts, r.raft(group, m))
+			e.Parts = append(e.Parts, tagRaft(r.raft(group, m), m.GetType()))
 		}
 	case *api.Message_Request:
 		r.asked[call{from, to, body.Request.GetId()}] = request{body.Request, number}
 		e.Text, e.Parts = r.request(body.Request)
+		e.Call, e.Detail = requestCall(body.Request), sequenceOf(body.Request.GetProduce().GetBatch())
 	case *api.Message_Response:
 		key := call{to, from, body.Response.GetId()}
 		q := r.asked[key]
 		delete(r.asked, key)
 		e.Text, e.Parts = r.response(q.Request, body.Response)
-		e.Answers = q.number
+		e.Answers, e.Call, e.Detail = q.number, responseCall(q.Request, body.Response), outcome(body.Response)
 	default:
 		e.Text = "an empty message"
 	}
 	return e
 }
 
-// kind returns the kind of a request in words, such as "list offsets".
-func kind(q *api.Request) string {
-	m := q.ProtoReflect()
-	if field := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); field != nil {
-		return strings.ReplaceAll(string(field.Name()), "_", " ")
+// outcome says in words how a request ended.
+func outcome(a *api.Response) string {
+	if e := a.GetError(); e != nil {
+		return fmt.Sprintf("%v %s", e.GetCode(), e.GetMessage())
 	}
-	return "ping"
+	return "done" + details(a.ProtoReflect())
 }
 
 // maxDetails is the length in bytes at which the description of a message's fields is truncated.
@@ -88,7 +88,7 @@ const maxDetails = 160
 // details returns the fields in the body of a request or response, such as " (node id 3, revision
 // 2)".
 func details(m protoreflect.Message) string {
-	body := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
+	body := bodyOf(m)
 	if body == nil {
 		return ""
 	}
@@ -134,7 +134,9 @@ func (r *reader) request(q *api.Request) (string, []Part) {
 	case *api.Request_Produce:
 		p := r.records(body.Produce.GetBatch())
 		p.Partition, p.Offset = r.place(body.Produce.GetTopic(), body.Produce.GetPartition()), histories.NoOffset
-		p.Text += sequenceOf(body.Produce.GetBatch())
+		if sequence := sequenceOf(body.Produce.GetBatch()); sequence != "" {
+			p.Text += ", " + sequence
+		}
 		return "produce", []Part{p}
 	case *api.Request_Fetch:
 		return "fetch", []Part{{
@@ -142,9 +144,13 @@ func (r *reader) request(q *api.Request) (string, []Part) {
 			Offset:    api.Offset(body.Fetch.GetOffset()), Text: fmt.Sprintf("(topic id %d) from offset %d", body.Fetch.GetTopic().GetId(), body.Fetch.GetOffset()),
 		}}
 	case *api.Request_CopySegment:
-		return "copy segment", []Part{groupPart(api.GroupID(body.CopySegment.GetGroup()), "segment %d from byte %d", body.CopySegment.GetSegment(), body.CopySegment.GetPosition())}
+		p := groupPart(api.GroupID(body.CopySegment.GetGroup()), "segment %d from byte %d", body.CopySegment.GetSegment(), body.CopySegment.GetPosition())
+		if body.CopySegment.GetPosition() == 0 {
+			p = p.tagged(TagFirstPiece)
+		}
+		return "copy segment", []Part{p}
 	}
-	return kind(q) + details(q.ProtoReflect()), append(r.target(q), r.memberParts(q.GetBeat().GetGiven(), Given)...)
+	return kind(q).String() + details(q.ProtoReflect()), append(r.target(q), r.memberParts(q.GetBeat().GetGiven(), TagGiven, Given)...)
 }
 
 // target returns the partition whose offsets a request lists, or whose records it deletes.
@@ -164,11 +170,11 @@ func sequenceOf(data []byte) string {
 	case err != nil:
 		return ""
 	case b.Producer == 0:
-		return ", without a producer id"
+		return "without a producer id"
 	case b.Epoch > 0:
-		return fmt.Sprintf(", sequence %d of producer %d in epoch %d", b.Sequence, b.Producer, b.Epoch)
+		return fmt.Sprintf("sequence %d of producer %d in epoch %d", b.Sequence, b.Producer, b.Epoch)
 	default:
-		return fmt.Sprintf(", sequence %d of producer %d", b.Sequence, b.Producer)
+		return fmt.Sprintf("sequence %d of producer %d", b.Sequence, b.Producer)
 	}
 }
 
@@ -185,20 +191,30 @@ func (r *reader) response(q *api.Request, a *api.Response) (string, []Part) {
 		part.Partition = r.place(body.Fetch.GetTopic(), body.Fetch.GetPartition())
 		part.Text += fmt.Sprintf(" from offset %d, and the end is %d", body.Fetch.GetOffset(), a.GetFetch().GetHighWatermark())
 	default:
-		if e := a.GetError(); e != nil {
-			return fmt.Sprintf("%s: %v %s", kind(q), e.GetCode(), e.GetMessage()), r.target(q)
-		}
-		return kind(q) + ": done" + details(a.ProtoReflect()), append(r.target(q), r.membership(a.GetMembership())...)
+		return fmt.Sprintf("%v: %s", kind(q), outcome(a)), append(r.target(q), r.membership(a.GetMembership())...)
 	}
-	if e := a.GetError(); e != nil {
-		part.Offset, part.Text = histories.NoOffset, fmt.Sprintf("%v %s", e.GetCode(), e.GetMessage())
+	if a.GetError() != nil {
+		part.Offset, part.Text = histories.NoOffset, outcome(a)
 	}
-	return kind(q) + " answered", []Part{part}
+	return kind(q).String() + " answered", []Part{part}
 }
 
 // place returns the name of a partition.
 func (r *reader) place(t *api.TopicRef, partition int32) string {
 	return fmt.Sprintf("%s/%d", cmp.Or(r.topics(api.TopicID(t.GetId())), t.GetName()), partition)
+}
+
+// tagRaft tags the part for a raft message.
+func tagRaft(p Part, t raftpb.MessageType) Part {
+	switch t {
+	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
+		return p.tagged(TagHeartbeat)
+	case raftpb.MsgVote, raftpb.MsgVoteResp:
+		return p.tagged(TagVote)
+	case raftpb.MsgTimeoutNow:
+		return p.tagged(TagHandOver)
+	}
+	return p
 }
 
 // raft says what a raft message contains.
@@ -262,13 +278,17 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 		p.Text += " with " + Records(p.Values)
 	}
 	for _, e := range list {
-		p.Text += confChange(e)
+		if change := confChange(e); change != "" {
+			p.Text += change
+			p = p.tagged(TagReconfigures)
+		}
 		if group == api.MetaGroup {
 			p.Text += confReport(e)
 		}
 		in := codec.NewReader(e.GetData())
 		if head, ok := command.Read(in); ok && head.Kind == command.KindLevel && e.GetType() == raftpb.EntryNormal {
 			p.Text += fmt.Sprintf(" (%s %d)", RaisesLevel, in.Uvarint())
+			p = p.tagged(TagLevel)
 		}
 	}
 	return p
@@ -326,7 +346,7 @@ func RecordName(v histories.Value) string {
 	return fmt.Sprintf("c%d.%d", client+1, operation)
 }
 
-// Records returns the names of several records, such as "records c5.30 to c5.30+2, c1.7".
+// Records returns the names of several records, such as "records c5.30 and the next 2, c1.7".
 func Records(values []histories.Value) string {
 	const most = 4 // how many ranges of records are named
 	if len(values) == 0 {
@@ -338,10 +358,13 @@ func Records(values []histories.Value) string {
 		for end < len(values) && values[end] == values[end-1]+1 {
 			end++
 		}
-		if run := RecordName(values[i]); end-i > 1 {
-			runs = append(runs, fmt.Sprintf("%s to %s", run, RecordName(values[end-1])))
-		} else {
+		switch run := RecordName(values[i]); end - i {
+		case 1:
 			runs = append(runs, run)
+		case 2:
+			runs = append(runs, run+" and the next")
+		default:
+			runs = append(runs, fmt.Sprintf("%s and the next %d", run, end-i-1))
 		}
 		i = end
 	}

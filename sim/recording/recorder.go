@@ -1,12 +1,8 @@
 package recording
 
 import (
-	"cmp"
 	"fmt"
 	"hash/crc32"
-	"path"
-	"strconv"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -16,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // Recorder makes the recording of a run. The simulator tells it everything that happens, by calling
@@ -45,7 +42,7 @@ type TopicNames func(api.TopicID) string
 // the codecs of the run's clients.
 func New(now func() env.Time, codecs batch.Codecs, topics TopicNames) *Recorder {
 	return &Recorder{
-		now: now, reader: newReader(codecs, topics), stacks: make(map[callers]int),
+		now: now, recording: Recording{Nodes: make(map[api.NodeID]string)}, reader: newReader(codecs, topics), stacks: make(map[callers]int),
 		senders: make(map[uint64]string), states: make(map[string]map[api.GroupID]State),
 		direct: make(map[uint32][]byte),
 	}
@@ -109,15 +106,18 @@ func (r *Recorder) Called(host env.Endpoint, op disk.Operation) {
 			r.direct[crc32.Checksum(op.Data, crc32.MakeTable(crc32.Castagnoli))] = op.Data
 		}
 	}
-	r.add(Event{Kind: Wrote, Host: Name(host), Text: text, Parts: r.journalParts(op)})
+	r.add(Event{Kind: Wrote, Host: Name(host), Text: text, File: fileOf(op), Parts: r.journalParts(op)})
 }
 
 // Durable adds an event: from now on, a write survives power failures.
 func (r *Recorder) Durable(host env.Endpoint, op disk.Operation) {
 	if r != nil {
-		r.add(Event{Kind: Synced, Host: Name(host), Text: fmt.Sprintf("%s, %d bytes at %d", op.Name, len(op.Data), op.Position), Parts: r.journalParts(op)})
+		text := fmt.Sprintf("%s, %d bytes at %d", op.Name, len(op.Data), op.Position)
+		r.add(Event{Kind: Synced, Host: Name(host), Text: text, File: fileOf(op), Parts: r.journalParts(op)})
 	}
 }
+
+func fileOf(op disk.Operation) *File { return &File{Name: op.Name, Op: op.Kind, Bytes: len(op.Data)} }
 
 // Mark begins the Part.Text of a checkpoint in the journal.
 const Mark = "checkpoint mark"
@@ -125,14 +125,11 @@ const Mark = "checkpoint mark"
 // journalParts returns the entries, votes and marks that a write to the journal contains. If op
 // creates or removes a segment file, the result names that segment and its raft group.
 func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
-	if name, ofLog := strings.CutPrefix(op.Name, "groups/"); ofLog && (op.Kind == disk.Remove || op.Kind == disk.Create) {
-		number, _, _ := strings.Cut(name, "/")
-		if group, err := strconv.ParseUint(number, 10, 64); err == nil {
-			index := strings.TrimLeft(strings.TrimSuffix(path.Base(name), ".seg"), "0")
-			return []Part{groupPart(api.GroupID(group), "segment %s", cmp.Or(index, "0"))}
-		}
+	file := fileOf(op)
+	if group, index, ok := file.Segment(); ok && (op.Kind == disk.Remove || op.Kind == disk.Create) {
+		return []Part{groupPart(group, "segment %d", index)}
 	}
-	if op.Kind != disk.Write || !strings.HasPrefix(op.Name, "journal/") {
+	if op.Kind != disk.Write || !file.IsJournal() {
 		return nil
 	}
 	for data := op.Data; len(data) > 0; {
@@ -149,10 +146,10 @@ func (r *Recorder) journalParts(op disk.Operation) (parts []Part) {
 				parts = append(parts, r.reader.entries(u.Group, u.Entries))
 			}
 			if u.Hard != nil && u.Hard.Vote != 0 {
-				parts = append(parts, groupPart(u.Group, "vote for replica %d in term %d", u.Hard.Vote, u.Hard.Term))
+				parts = append(parts, groupPart(u.Group, "vote for replica %d in term %d", u.Hard.Vote, u.Hard.Term).tagged(TagVote))
 			}
 			if c := u.Checkpoint; c != nil {
-				parts = append(parts, groupPart(u.Group, "%s: all is durable up to byte %d of segment %d", Mark, c.Length, c.Segment))
+				parts = append(parts, groupPart(u.Group, "%s: all is durable up to byte %d of segment %d", Mark, c.Length, c.Segment).tagged(TagCheckpoint))
 			}
 		}
 		data = rest
@@ -177,15 +174,31 @@ func (r *Recorder) Failed(stack func() string) {
 	}
 }
 
-// Note adds an event about a host, or about the whole cluster if host is "".
-func (r *Recorder) Note(host env.Endpoint, text string) {
+// Note adds an event about a host, or about the whole cluster if host is "". The text is also the
+// event's name.
+func (r *Recorder) Note(host env.Endpoint, text string) { r.NoteAs(text, host, text) }
+
+// NoteAs is Note for a text that differs among the notes of one name.
+func (r *Recorder) NoteAs(name string, host env.Endpoint, text string) {
 	if r != nil {
-		r.add(Event{Kind: Noted, Host: Name(host), Text: text})
+		r.add(Event{Kind: Noted, Host: Name(host), Name: name, Text: text})
 	}
 }
 
-// Closes begins the note that a member closes its consumer. The reason follows.
-const Closes = "closes its consumer, because "
+// Struck adds an event: a fault strikes a target, which need not be a host. The detail describes the
+// fault.
+func (r *Recorder) Struck(target string, f *plan.Fault, detail string) {
+	if r != nil {
+		r.add(Event{Kind: Noted, Host: Name(env.Endpoint(target)), Text: "fault: " + detail, Detail: detail, Fault: &Fault{f.Kind, f.Strength}})
+	}
+}
+
+// Identified notes the id of the node on a host, unless it is 0.
+func (r *Recorder) Identified(host env.Endpoint, id api.NodeID) {
+	if r != nil && id != 0 {
+		r.recording.Nodes[id] = Name(host)
+	}
+}
 
 // Traced adds an event that a node reported in its trace.
 func (r *Recorder) Traced(host env.Endpoint, e trace.Event) {
@@ -196,9 +209,9 @@ func (r *Recorder) Traced(host env.Endpoint, e trace.Event) {
 	if e.Detail != "" {
 		text += ": " + e.Detail
 	}
-	noted := Event{Kind: Noted, Host: Name(host), Text: text}
+	noted := Event{Kind: Noted, Host: Name(host), Name: e.Name, Text: text, Detail: e.Detail, Traced: true, Level: e.Level}
 	if e.Replica != 0 || e.Group != api.MetaGroup {
-		noted.Parts = []Part{{Group: e.Group, Offset: histories.NoOffset, First: e.Index, Last: e.Index}}
+		noted.Parts = []Part{{Group: e.Group, Offset: histories.NoOffset, Term: e.Term, First: e.Index, Last: e.Index}}
 		if e.Term != 0 {
 			noted.Parts[0].Text = fmt.Sprintf("in term %d", e.Term)
 		}

@@ -2,6 +2,8 @@
 // faults, and what nodes report. The run's story and page show these events, and 'reprise-sim
 // trace' prints them.
 //
+// Tools decide by the fields of an event. Its texts are for people, and their wording may change.
+//
 // A recording does not change the run: everything happens as it would without one.
 package recording
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -44,11 +47,19 @@ const (
 	Owned Kind = "owned"
 )
 
-// Healed is the text of the event at which all faults end.
-const Healed = "everything heals"
-
-// SyncFailed is the prefix of Event.Text when a process is told that a sync has failed.
-const SyncFailed = "gets an error for the sync of"
+// Names of the simulator's own notes that tools tell apart; see Event.Name.
+const (
+	// Healed: all faults end.
+	Healed = "everything heals"
+	// SyncFailed: a process is told that a sync has failed.
+	SyncFailed = "gets an error for the sync of"
+	// Closes: a member closes its consumer.
+	Closes = "closes its consumer, because "
+	// LosesPower: a node loses what it has not synced.
+	LosesPower = "loses power"
+	// FinalCheck: all nodes are stopped and started at the end of the run.
+	FinalCheck = "no fault: the run ends with a restart of all nodes, to check their disks"
+)
 
 // Event is one thing that happened.
 type Event struct {
@@ -67,6 +78,21 @@ type Event struct {
 	// Text says what happened, in plain words. Parts adds the details for each partition involved.
 	Text  string `json:"text,omitempty"`
 	Parts []Part `json:"parts,omitempty"`
+	// Detail is the part of Text or Parts that the other fields do not say, such as the message of an
+	// error.
+	Detail string `json:"detail,omitempty"`
+	// Name is shared by all notes of a kind, such as "became leader" or Healed. Only events of the
+	// kind Noted have one.
+	Name string `json:"name,omitempty"`
+	// Traced is true for a note from a node's trace, which has a Level.
+	Traced bool        `json:"traced,omitempty"`
+	Level  trace.Level `json:"level,omitempty"`
+	// Fault is set in the note about a fault.
+	Fault *Fault `json:"fault,omitempty"`
+	// Call is set if the event sends a request or a response.
+	Call *Call `json:"call,omitempty"`
+	// File is set in events of the kinds Wrote and Synced.
+	File *File `json:"file,omitempty"`
 	// State is the new state in an event of the kind Changed. Other events have none.
 	State *State `json:"state,omitempty"`
 	// Index is the position of the event in the clients' history, which has the details. Only
@@ -81,6 +107,9 @@ type Part struct {
 	// Group is the raft group, if the event is about its log.
 	Group api.GroupID `json:"group,omitempty"`
 	Text  string      `json:"text,omitempty"`
+	Tags  []Tag       `json:"tags,omitempty"`
+	// Term is the term that a node's note is about, or 0.
+	Term api.Term `json:"term,omitempty"`
 	// First and Last are the first and the last log entry that the event is about, or 0 if there is
 	// none.
 	First api.Index `json:"first,omitempty"`
@@ -128,6 +157,9 @@ type Recording struct {
 	Ready env.Time `json:"ready"`
 	// Names are the names of the raft groups: the partition, such as orders/2, or meta.
 	Names map[api.GroupID]string `json:"names"`
+	// Nodes has the host of each node id. Nodes get their ids in the order in which they join, so
+	// node 3 need not be n3.
+	Nodes map[api.NodeID]string `json:"nodes,omitempty"`
 }
 
 // Partition returns the name of the partition that a raft group replicates, such as orders/2, or

@@ -33,6 +33,13 @@ func Functions(stack string) (list []string) {
 	return list
 }
 
+// SplitStack returns the first line of a failure's message, and the functions in the stack trace that
+// follows it after a panic.
+func SplitStack(message string) (string, []string) {
+	line, stack, _ := strings.Cut(message, "\n")
+	return line, Functions(stack)
+}
+
 // CodeOf returns the functions that sent a response, the innermost first, or nil if they are
 // unknown.
 func (r *Recording) CodeOf(e *Event) []string {

@@ -38,12 +38,14 @@ type run struct {
 	Result    *sim.Result          `json:"result"`
 	Log       []testbed.Event      `json:"log"`
 	Recording *recording.Recording `json:"recording"`
+	// Fields is false in the runs of earlier releases, whose findings and events have only texts.
+	Fields bool `json:"fields"`
 }
 
 // Write saves a plan and its result, which must come from a run with sim.Options.Record set.
 func Write(to io.Writer, p *plan.Plan, r *sim.Result) error {
 	packed := gzip.NewWriter(to)
-	head := run{Format: Format, Plan: plan.Encode(p), Result: r, Log: r.Events, Recording: r.Recording}
+	head := run{Format: Format, Plan: plan.Encode(p), Result: r, Log: r.Events, Recording: r.Recording, Fields: true}
 	if err := json.NewEncoder(packed).Encode(head); err != nil {
 		return err
 	}
@@ -83,6 +85,9 @@ func read(text io.Reader) (*plan.Plan, *sim.Result, error) {
 	if r.History, err = histories.Read(io.MultiReader(decoder.Buffered(), text)); err != nil {
 		return nil, nil, err
 	}
+	if !head.Fields {
+		addFields(r)
+	}
 	return p, r, check(r)
 }
 
@@ -103,7 +108,7 @@ func check(r *sim.Result) error {
 		}
 	}
 	for _, a := range r.Report.Anomalies {
-		if slices.ContainsFunc(a.Witness, func(w histories.Index) bool { return w < 0 || w >= events }) {
+		if slices.ContainsFunc(slices.Concat(a.Witness, a.Notes), func(w histories.Index) bool { return w < 0 || w >= events }) {
 			return fmt.Errorf("the proof of %s is not in the history", a.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,17 +13,14 @@ import (
 
 // responses maps an operation of the history to the name of its API request, where the two names
 // differ.
-var responses = map[histories.Op]string{histories.Commit: "commit offsets", histories.FetchOffset: "fetch offsets"}
+var responses = map[histories.Op]recording.Request{histories.Commit: recording.CommitOffsets, histories.FetchOffset: recording.FetchOffsets}
 
 // findResponse takes the index of the event at which a client's operation completed. It returns the
 // index of the event in which a node sent the response, or -1 if there is none.
 func findResponse(f *facts, i int) int {
 	e := &f.recording.Events[i]
 	call, end := findCall(f.history, e.Index), &f.history.Events[e.Index]
-	kind, differs := responses[call.Op]
-	if !differs {
-		kind = strings.ReplaceAll(call.Op.String(), "_", " ")
-	}
+	kind := cmp.Or(responses[call.Op], recording.Request(call.Op.String()))
 	arrived := make(map[uint64]bool)
 	for ; i >= 0; i-- {
 		switch m := &f.recording.Events[i]; {
@@ -30,14 +28,14 @@ func findResponse(f *facts, i int) int {
 			arrived[m.Message] = true
 		case m.Kind == recording.Asked && f.history.Events[m.Index].Process == end.Process:
 			return -1
-		case m.Kind != recording.Sent || !arrived[m.Message]:
+		case m.Call == nil || !arrived[m.Message]:
 		case len(m.Parts) > 0 && m.Parts[0].Partition != Place(call.Topic, call.Partition):
 		case end.Kind != histories.Ok:
 			// The error may come from an auxiliary request, such as one for metadata.
-			if strings.Contains(detail(m), end.Code.String()) {
+			if m.Call.Response && m.Call.Code == end.Code {
 				return i
 			}
-		case m.Text == kind+" answered" || strings.HasPrefix(m.Text, kind+": "):
+		case m.Responds(kind):
 			return i
 		}
 	}
@@ -81,7 +79,7 @@ func responseDelay(f *facts, i int) string {
 	r := f.recording
 	e := &r.Events[i]
 	fromNode := func(m recording.Event) bool {
-		return m.Kind == recording.Arrived && m.Host == e.Host && nodeName.MatchString(m.Peer)
+		return m.Kind == recording.Arrived && m.Host == e.Host && recording.IsNode(m.Peer)
 	}
 	heard := make(map[string]bool)
 	for ; i >= 0; i-- {

@@ -8,63 +8,38 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/sim"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/saved"
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// causes maps the name of a saved run in ../page/testdata to the phrases that its story must
-// contain, in this order.
+// causes maps the name of a run in testdata to the phrases that its story must contain, in this order.
+// Each run is an excerpt of a failure that the planted bug of that name has caused.
 var causes = map[string][]string{
-	"duplicate": {
-		"Faults that are needed:", "n1: crash", "What led there:", "moves from offset 0 to 1",
-		"again to n2, sequence 0 of producer 1", "moves from offset 1 to 2",
+	"cut-before-the-journal": {
+		"A node removed or overwrote a part of a segment", "group 3 is log/2", "n3 has synced record c1.97 (entry 48 of log/2)",
+		"n1 writes entry 48", ">", "direct write replaced", "Call stack", "who truncates or deletes the segment",
 	},
-	"two-owners": {
-		"member 4 (m4)", "No fault is needed.", "grants log/3 to m2; m4 has not given it up",
-		"as a consequence: at 5003 ms panic",
+	"granted-before-given-up": {"member 4 is m4", "No fault is needed.", "last renews its session", "grants log/3 to m2; m4 has not given it up", ">"},
+	"move-forgotten-half-way": {
+		"A node did not join, serve or leave", "the 6 of 90", "log/0: move", "node 10 is n10 -> done", "replica 9 becomes a learner",
+		"n10's state leaves it learner",
 	},
-	"stale-read": {
-		"shrinking may remove some", "but not from clients", "having heard from no other node",
-		"leader in term 2", "but n3 leads in term 3", "fetch.(*Partition).Fetch",
+	"older-address-wins": {"node 2 is n2", "revision 3)", "n2 is at 10.0.2.1:9092", ">", "another address: 10.0.2.2:9092"},
+	"read-without-quorum": {
+		"is record c4.71", "shrinking may remove some", "but not from clients", "n1 acknowledges record c4.71", "having heard from no other node",
+		"leader in term 6", "but n1 leads in term 7", "(n3 answered)", "(broker/",
 	},
-	"lost-topic":        {"WRONG_CLUSTER", "c1 sends second1: metadata", "(second1 answered)"},
-	"mark-not-durable":  {"n1 writes 131 bytes to segment 1 of meta", "n1 has synced 131 bytes"},
-	"live-replay":       {"cluster of 1 node is", "n1 starts again"},
-	"damage-left":       {"the end of 1 segment)", "is cut short", "has restored a damaged segment of log/2"},
-	"stale-address":     {"n1 now takes 10.0.1.3:9092 for the address of n3"},
-	"brought-back":      {"the 6 of 20", "log/0: move", "What led there:"},
-	"commit-phantom":    {">", "begins to read log/0 at offset 1"},
-	"wrong-time-offset": {"looked for time stamp 17"},
+	"retry-appended-again": {"moves from offset 60 to 64", "again to n1, sequence 60 of producer 1, and gets no answer", "the message is lost"},
 }
 
-func TestCauses(t *testing.T) { checkCauses(t, filepath.Join("..", "page", "testdata"), causes) }
-
-// A story shows the event that decided the failure, or says that it never came.
-func TestDecidingEvents(t *testing.T) {
-	checkCauses(t, "testdata", map[string][]string{
-		"second-cluster":  {"second1 receives from n3, a node of the first cluster"},
-		"recreated-topic": {"own-4-1.2 the second", "for own-4-1.2/0", "asked its client for own-4-1.1/0", "carried its offset"},
-		"forgotten-term":  {"a run ends by cutting the power", "opens its replica 2 of roaming.1/3 in term 1"},
-		"no-hand-over":    {"never tells another replica to take over", "n2's state leaves it follower"},
-		"deleted-voter":   {"already recorded replica 1 as", "without waiting for a report", "its replica 1 still counts as a voter"},
-		"late-commit":     {"the committed log has", "n2 steps down", ">", "afterwards record c2.3 is committed"},
-	})
-}
-
-func checkCauses(t *testing.T, folder string, causes map[string][]string) {
-	t.Helper()
+// A story shows the events that decided the failure.
+func TestCauses(t *testing.T) {
 	for name, parts := range causes {
-		data, err := os.ReadFile(filepath.Join(folder, name+saved.Suffix))
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, r, err := saved.Read(bytes.NewReader(data))
-		if err != nil {
-			t.Fatal(err)
-		}
 		var text strings.Builder
-		if err := story.Tell(p, r).Write(&text); err != nil {
+		if err := story.Tell(readRun(t, name)).Write(&text); err != nil {
 			t.Fatal(err)
 		}
 		rest, found := text.String(), false
@@ -77,13 +52,26 @@ func checkCauses(t *testing.T, folder string, causes map[string][]string) {
 	}
 }
 
+func readRun(t *testing.T, name string) (*plan.Plan, *sim.Result) {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join("testdata", name+saved.Suffix))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, r, err := saved.Read(bytes.NewReader(data))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p, r
+}
+
 // A recorded response refers to its request, and to the call stack that sent the response.
 func TestOriginOfResponse(t *testing.T) {
 	_, result := recordRun(t)
 	r := result.Recording
-	response := &r.Events[slices.IndexFunc(r.Events, func(e recording.Event) bool { return e.Text == "produce answered" })]
+	response := &r.Events[firstAck(result)]
 	request := &r.Events[slices.IndexFunc(r.Events, func(e recording.Event) bool { return e.Message == response.Answers })]
-	if request.Text != "produce" || request.Host != response.Peer {
+	if !request.Asks(recording.Produce) || request.Host != response.Peer {
 		t.Errorf("%+v answers %+v", response, request)
 	}
 	if code := r.CodeOf(response); len(code) == 0 || !strings.Contains(code[0], "(broker/") {

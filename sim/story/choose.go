@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -14,7 +13,7 @@ import (
 // sets Line.Wrong on the event at which the failure showed: the event in which an oracle found the
 // failure, or the last of the operations that prove it.
 func choose(f *facts, d *dispatcher) []Line {
-	r, n := f.recording, namer{f.recording, f.history}
+	r := f.recording
 	found := fold(f, candidates(f, d))
 	found = append(found, d.hindsight()...)
 	later := laterCommit(f)
@@ -25,12 +24,12 @@ func choose(f *facts, d *dispatcher) []Line {
 	}
 	if last >= 0 {
 		found = found[:last+1]
-	} else if n := len(found); n > 0 && !f.about.stuck && r.Events[found[n-1].event].At == f.until {
+	} else if n := len(found); n > 0 && !f.about.stuck() && r.Events[found[n-1].event].At == f.until {
 		last = n - 1 // a check between two events found the failure
 	}
 	var lines []Line
 	for i, c := range append(found, later...) {
-		text := n.line(c.text)
+		text := c.text
 		if c.folded > 0 {
 			text += fmt.Sprintf(" (and %d more like it)", c.folded)
 		}
@@ -44,12 +43,15 @@ func candidates(f *facts, d *dispatcher) (found []candidate) {
 	r, until := f.recording, f.until
 	// A run is declared stuck long after all faults have ended, but the cause usually lies before
 	// their end. So measure the age of events from the end of the faults.
-	if healed := slices.IndexFunc(f.events(), func(e recording.Event) bool { return e.Text == recording.Healed }); healed >= 0 && f.about.stuck {
+	if healed := slices.IndexFunc(f.events(), func(e recording.Event) bool { return e.Name == recording.Healed }); healed >= 0 && f.about.stuck() {
 		until = r.Events[healed].At
 	}
 	for i := range f.end {
 		e := &r.Events[i]
 		text, worth := d.describe(i)
+		if f.showsViolation(e) {
+			text, worth = cmp.Or(text, Event(r, f.history, e)), max(worth, most)
+		}
 		if until-e.At > recent && worth >= least && worth < most {
 			worth = least + worth/least - 2 // demote old events; the lowest scores drop out
 		}
@@ -80,7 +82,7 @@ func best(found []candidate, n int) []candidate {
 func repeats(f *facts, found []candidate, e *recording.Event, text string) bool {
 	const moment = 10 * env.Millisecond
 	for _, c := range slices.Backward(found) {
-		if strings.HasPrefix(e.Text, "produce") || e.At-f.recording.Events[c.event].At > moment {
+		if e.Asks(recording.Produce) || e.Responds(recording.Produce) || e.At-f.recording.Events[c.event].At > moment {
 			break
 		}
 		if c.text == text {

@@ -2,8 +2,9 @@ package story
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -33,12 +34,12 @@ func (d *dispatcher) describe(i int) (string, int) {
 	e := &d.recording.Events[i]
 	switch e.Kind {
 	case recording.Started:
-		return d.hosts.start(i)
+		return d.hosts.start(e)
 	case recording.Stopped:
 		d.replicas.stop(e.Host)
 		return d.members.stop(e.Host)
 	case recording.Noted:
-		if isFault(e) {
+		if e.Fault != nil {
 			d.faults.add(i)
 			return "", 0
 		}
@@ -87,13 +88,13 @@ func (d *dispatcher) describeIO(i int) (string, int) {
 // describePart describes p, the part of an event that is about the failure's partition.
 func (d *dispatcher) describePart(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
-	case p.Text == recording.Keeps, p.Text == recording.Gives, p.Text == recording.Given:
+	case p.Has(recording.TagKeeps), p.Has(recording.TagGives), p.Has(recording.TagGiven):
 		return d.members.assignment(e, p)
-	case d.about.members:
+	case d.about.Has(oracle.Consumers):
 		return d.members.fetch(e, p)
-	case strings.HasPrefix(e.Text, "remove "):
+	case e.File != nil && e.File.Op == disk.Remove:
 		return d.replicas.deletion(e, p)
-	case e.Kind == recording.Wrote && strings.HasPrefix(e.Text, "create "):
+	case e.File != nil && e.File.Op == disk.Create:
 		return d.partition.segment(e, p)
 	case e.Kind == recording.Wrote:
 		d.replicas.noteWrite(e.Host, p)
@@ -111,13 +112,13 @@ func (d *dispatcher) describePart(e *recording.Event, p *recording.Part) (string
 // Call it after describe has seen all events up to the failure.
 func (d *dispatcher) hindsight() (found []candidate) {
 	f := d.facts
-	if f.about.members {
+	if f.about.Has(oracle.Consumers) {
 		found = lastHeartbeats(f)
-	} else if f.about.balance || f.about.stuck && f.about.path == "" {
+	} else if f.about.Has(oracle.Leaders) || f.about.stuck() && f.about.Path == "" {
 		found = d.replicas.lastStates()
 	}
-	if f.about.stuck {
+	if f.about.stuck() {
 		found = append(found, silences(f)...)
 	}
-	return slices.Concat(found, firstContact(f), fetchBehindRead(f), lastSizeRefusal(f), lastReport(f))
+	return append(found, fetchBehindRead(f)...)
 }

@@ -60,32 +60,19 @@ var effects = map[plan.Kind]string{
 // variant is a kind of fault together with one value of its parameter, plan.Fault.Strength.
 type variant struct {
 	kind     plan.Kind
-	strength string
+	strength int64
 }
 
 // variants describes the faults for which a certain value of plan.Fault.Strength has a special
 // meaning.
 var variants = map[variant]string{
-	{plan.Elect, "0"}:        "an operator chooses its leader",
-	{plan.FullDisk, "0"}:     "its writes fail, though it sees free space",
-	{plan.LostJournal, "2"}:  "only the newest file is gone",
-	{plan.RetainTime, "0"}:   "the topic's limit of age is removed",
-	{plan.RetainBytes, "0"}:  "the topic's limit of size is removed",
-	{plan.SegmentBytes, "0"}: "back to the default",
-	{plan.MessageBytes, "0"}: "back to the default",
-	{plan.Permit, "1"}:       "an operator creates this user and its ACL, then deletes the user",
-	{plan.Permit, "2"}:       "an operator creates this user and its ACL, then changes the password and deletes the ACL",
-}
-
-// moments describes the events that a fault can wait for before it is injected. The recording does
-// not say whether the awaited event happened.
-var moments = map[plan.Moment]string{
-	plan.Syncing:   "a sync",
-	plan.Proposing: "the sending of new entries",
-	plan.Asking:    "a read",
-	plan.Voting:    "a vote",
-	plan.Elected:   "a new leader",
-	plan.Copying:   "a snapshot copy",
-	plan.Mending:   "a repair",
-	plan.Beginning: "a member that begins to read",
+	{plan.Elect, 0}:        "an operator chooses its leader",
+	{plan.FullDisk, 0}:     "its writes fail, though it sees free space",
+	{plan.LostJournal, 2}:  "only the newest file is gone",
+	{plan.RetainTime, 0}:   "the topic's limit of age is removed",
+	{plan.RetainBytes, 0}:  "the topic's limit of size is removed",
+	{plan.SegmentBytes, 0}: "back to the default",
+	{plan.MessageBytes, 0}: "back to the default",
+	{plan.Permit, 1}:       "an operator creates this user and its ACL, then deletes the user",
+	{plan.Permit, 2}:       "an operator creates this user and its ACL, then changes the password and deletes the ACL",
 }

@@ -2,7 +2,6 @@ package story
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/reprise-mq/reprise/histories"
@@ -30,7 +29,7 @@ func Event(r *recording.Recording, h *histories.History, e *recording.Event) str
 	case recording.Asked, recording.Told:
 		return operation(h, e.Host, e.Index, histories.Unreadable)
 	case recording.Owned:
-		return member(e.Host, h.Events[e.Index].Note)
+		return e.Host + " " + Ownership(h.Events[e.Index].Note)
 	}
 	return strings.TrimSpace(e.Host + " " + detail(e))
 }
@@ -56,34 +55,6 @@ func parts(e *recording.Event) (text string) {
 func Replica(r *recording.Recording, s *recording.State) string {
 	return fmt.Sprintf("%s is %s in term %d; its log is written to %d, synced to %d, committed to %d, applied to %d",
 		r.Partition(s.Group), s.Role, s.Term, s.Written, s.Synced, s.Committed, s.Applied)
-}
-
-// kindOf returns the kind of a request or response, such as "move replica".
-func kindOf(e *recording.Event) string {
-	if end := strings.IndexAny(e.Text, ":("); end >= 0 {
-		return strings.TrimSpace(e.Text[:end])
-	}
-	return e.Text
-}
-
-func succeeded(response *recording.Event) bool { return strings.Contains(response.Text, ": done") }
-
-// field returns a field of a recorded message, such as "log" for the name in "delete topic (name
-// log, id 1)". It returns "" if the field is not set.
-func field(e *recording.Event, name string) string {
-	_, list, _ := strings.Cut(strings.TrimSuffix(e.Text, ")"), " (")
-	for f := range strings.SplitSeq(list, ", ") {
-		if value, found := strings.CutPrefix(f, name+" "); found {
-			return value
-		}
-	}
-	return ""
-}
-
-// number returns a numeric field of a recorded message.
-func number(e *recording.Event, name string) int64 {
-	n, _ := strconv.ParseInt(field(e, name), 10, 64) // a field that is not set is 0
-	return n
 }
 
 // link is the one-way connection from one host to another.

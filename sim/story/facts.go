@@ -1,6 +1,8 @@
 package story
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
@@ -50,6 +52,12 @@ func newFacts(result *sim.Result, about subject, witness []histories.Index, unti
 // events returns the events that lead up to the failure.
 func (f *facts) events() []recording.Event { return f.recording.Events[:f.end] }
 
+// showsViolation reports whether a judge has named an event of the history as evidence.
+func (f *facts) showsViolation(e *recording.Event) bool {
+	ofHistory := e.Kind == recording.Asked || e.Kind == recording.Told || e.Kind == recording.Owned
+	return ofHistory && slices.Contains(f.about.Events, e.Index)
+}
+
 // endTime returns the time of the last event that leads up to the failure. There must be one.
 func (f *facts) endTime() env.Time { return f.recording.Events[f.end-1].At }
 
@@ -70,7 +78,7 @@ func answeredRequests(r *recording.Recording) map[uint64]*recording.Event {
 	for i := len(r.Events) - 1; i >= 0; i-- {
 		if e := &r.Events[i]; e.Answers != 0 {
 			answered[e.Answers] = true
-		} else if e.Kind == recording.Sent && answered[e.Message] {
+		} else if e.Call != nil && answered[e.Message] {
 			requests[e.Message] = e
 		}
 	}

@@ -3,10 +3,12 @@ package story
 import (
 	"cmp"
 	"fmt"
-	"regexp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -26,8 +28,6 @@ func (f *faults) add(i int) {
 	e := &f.recording.Events[i]
 	f.injected = append(f.injected, candidate{event: i, text: fault(e), worth: f.worth(e)})
 }
-
-const faultPrefix = "fault: "
 
 // maxFaults is the maximum number of faults in a story, unless shrinking has shown that the failure
 // needs every fault. A plan that was not shrunk has dozens.
@@ -60,43 +60,45 @@ func (f *faults) lines(p *plan.Plan) (title string, lines []Line) {
 	return title + ":", lines
 }
 
-func isFault(e *recording.Event) bool { return strings.HasPrefix(e.Text, faultPrefix) }
-
 // worth returns the relevance score of a fault. The score is high if the fault hit a node,
 // partition or user involved in the failure, and drops with each second from fault to failure.
 func (f *faults) worth(e *recording.Event) int {
 	const perSecond = 3
-	kind, worth := plan.Kind(faultText.FindStringSubmatch(e.Text)[1]), 0
+	kind, worth := e.Fault.Kind, 0
 	switch target := e.Host; {
 	case kind == plan.Malformed && !f.about.names(rogue):
-	case target == "", strings.Contains(target, " "): // such as "all links" and "3 nodes"
+	case target == "":
 		worth = some
-	case f.about.names(target), target == f.about.partition, target == f.about.user, kind == plan.RogueMember && f.about.members:
+	case f.about.names(target), target == f.about.partition, target == f.about.User, kind == plan.RogueMember && f.about.Has(oracle.Consumers):
 		worth = most
 	case f.replicas.heldBy(target):
 		worth = aLot
-	case target == incarnation.ReplaceAllString(f.about.partition, ""):
+	case recording.OfTopic(f.about.partition, target):
 		worth = (some + aLot) / 2
-	case nodeName.MatchString(target) && (f.about.partition == "" || f.about.members):
+	case recording.IsNode(target) && (f.about.partition == "" || f.about.Has(oracle.Consumers)):
+		worth = some
+	case kind != plan.Permit && kind != plan.RogueMember && !f.isSingle(target):
 		worth = some
 	}
 	return worth - perSecond*int((f.endTime()-e.At)/env.Second)
 }
 
-// faultText parses the description of a recorded fault. Its submatches are the kind, the duration,
-// the triggering event, Fault.Strength, and the remaining text.
-var faultText = regexp.MustCompile(`^` + faultPrefix + `([\w-]*)( for \d+ ms)?(?: \d+ us after (\w+))?(?:, strength (\d+))?(.*)`)
+// isSingle reports whether the target of a fault is one host, partition or topic, and not many, such
+// as all links.
+func (f *faults) isSingle(target string) bool {
+	for _, partition := range slices.Sorted(maps.Values(f.recording.Names)) {
+		if partition == target || recording.OfTopic(partition, target) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Started && e.Host == target })
+}
 
 // fault says in words where a fault strikes, and what it does.
 func fault(e *recording.Event) string {
-	found := faultText.FindStringSubmatch(e.Text)
-	kind, length, moment, strength, rest := plan.Kind(found[1]), found[2], found[3], cmp.Or(found[4], "0"), found[5]
-	text := fmt.Sprintf("%s: %s%s%s", cmp.Or(e.Host, "the cluster"), kind, length, rest)
-	if moment != "" {
-		text += ", aimed at " + cmp.Or(moments[plan.Moment(moment)], moment)
+	text, f := cmp.Or(e.Host, "the cluster")+": "+e.Detail, e.Fault
+	if effect := cmp.Or(variants[variant{f.Kind, f.Strength}], effects[f.Kind]); effect != "" {
+		text += " (" + strings.ReplaceAll(effect, "#", fmt.Sprint(f.Strength)) + ")"
 	}
-	if effect := cmp.Or(variants[variant{kind, strength}], effects[kind]); effect != "" {
-		text += " (" + strings.ReplaceAll(effect, "#", strength) + ")"
-	}
-	return plain(text)
+	return text
 }

@@ -2,36 +2,24 @@ package story
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
+	"path"
 
-	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-var (
-	// written matches the text of a write or its sync: the file, and the number of bytes.
-	written = regexp.MustCompile(`^(?:write )?(\S+), (\d+) bytes at \d+$`)
-	// segmentFile matches the file of a segment: its raft group, and its first index.
-	segmentFile = regexp.MustCompile(`^groups/(\d+)/\S+/0*(\d+)\.seg$`)
-)
-
 // fileWrite describes event i, a write or sync, and returns its relevance score. Only nodes that
-// the failure message names count. On such a node, an event is relevant if the message also names
+// the failure involves count. On such a node, an event is relevant if the failure is about
 // the file, or if a write to a small file, such as the node's identity, stays unsynced. Unsynced
 // writes to the journal and the segments are normal.
 func fileWrite(f *facts, i int) (string, int) {
 	e := &f.recording.Events[i]
-	if !f.about.names(e.Host) {
-		return "", 0
-	}
-	switch found := written.FindStringSubmatch(e.Text); {
-	case found == nil:
-	case f.about.path != "" && strings.HasPrefix(found[1], f.about.path) && e.At >= f.recording.Ready:
+	switch {
+	case !f.about.names(e.Host) || e.File == nil || e.File.Op != disk.Write:
+	case e.File.In(f.about.Path) && e.At >= f.recording.Ready:
 		return diskWords(f.recording, e), some
-	case e.Kind == recording.Wrote && !strings.Contains(found[1], "/"):
-		if fate := unsynced(f.recording.Events[i:f.end], found[1]); fate != "" {
+	case e.Kind == recording.Wrote && path.Dir(e.File.Name) == ".":
+		if fate := unsynced(f.recording.Events[i:f.end], e.File.Name); fate != "" {
 			return diskWords(f.recording, e) + fate, most
 		}
 	}
@@ -44,9 +32,9 @@ func unsynced(events []recording.Event, file string) string {
 	for i := range events {
 		switch e := &events[i]; {
 		case e.Host != events[0].Host:
-		case e.Kind == recording.Synced && strings.HasPrefix(e.Text, file+","):
+		case e.Kind == recording.Synced && e.File != nil && e.File.Name == file:
 			return ""
-		case strings.HasPrefix(e.Text, losesPower):
+		case e.Name == recording.LosesPower:
 			return "; they are not synced when it next loses power"
 		}
 	}
@@ -55,19 +43,17 @@ func unsynced(events []recording.Event, file string) string {
 
 // diskWords describes a write or its sync. It returns "" for other events.
 func diskWords(r *recording.Recording, e *recording.Event) string {
-	found := written.FindStringSubmatch(e.Text)
-	if found == nil {
+	if e.File == nil || e.File.Op != disk.Write {
 		return ""
 	}
-	file := fmt.Sprintf("its file %q", found[1])
-	if segment := segmentFile.FindStringSubmatch(found[1]); segment != nil {
-		group, _ := strconv.ParseUint(segment[1], 10, 64) // cannot fail: this is a raft group id
-		file = fmt.Sprintf("segment %s of %s", segment[2], r.Partition(api.GroupID(group)))
-	} else if strings.HasPrefix(found[1], "journal/") {
+	file := fmt.Sprintf("its file %q", e.File.Name)
+	if group, index, ok := e.File.Segment(); ok {
+		file = fmt.Sprintf("segment %d of %s", index, r.Partition(group))
+	} else if e.File.IsJournal() {
 		file = "its journal"
 	}
 	if e.Kind == recording.Synced {
-		return fmt.Sprintf("%s has synced %s bytes in %s%s", e.Host, found[2], file, parts(e))
+		return fmt.Sprintf("%s has synced %d bytes in %s%s", e.Host, e.File.Bytes, file, parts(e))
 	}
-	return fmt.Sprintf("%s writes %s bytes to %s%s", e.Host, found[2], file, parts(e))
+	return fmt.Sprintf("%s writes %d bytes to %s%s", e.Host, e.File.Bytes, file, parts(e))
 }

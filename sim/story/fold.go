@@ -1,19 +1,49 @@
 package story
 
 import (
-	"regexp"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// particulars matches the words in which lines of the same kind differ: numbers and names.
-var particulars = regexp.MustCompile(`\S*\d\S*`)
+// alike is a map key that groups near-duplicate lines of a story: those about the same kind of event
+// on the same host.
+type alike struct {
+	host, name, file string
+	kind             recording.Kind
+	operation        histories.Op
+	request          recording.Request
+	response         bool
+	code             api.Code
+	write            disk.Kind
+	// tag and entries describe what the event says about the failure's partition.
+	tag     recording.Tag
+	entries bool
+}
 
-// alike is a map key that groups near-duplicate lines of a story: those about the same host, with
-// the same text apart from numbers and names.
-type alike struct{ host, words string }
+func alikeOf(f *facts, e *recording.Event) alike {
+	a := alike{host: e.Host, name: e.Name, kind: e.Kind}
+	switch {
+	case e.Kind == recording.Asked || e.Kind == recording.Told || e.Kind == recording.Owned:
+		a.operation = f.history.Events[e.Index].Op
+	case e.Call != nil:
+		a.request, a.response, a.code = e.Call.Request, e.Call.Response, e.Call.Code
+	case e.File != nil && len(e.Parts) == 0:
+		a.write, a.file = e.File.Op, e.File.Name
+	case e.File != nil:
+		a.write = e.File.Op
+	}
+	if i := slices.IndexFunc(e.Parts, func(p recording.Part) bool { return p.Partition == f.about.partition }); i >= 0 {
+		if a.entries = e.Parts[i].First > 0; len(e.Parts[i].Tags) > 0 {
+			a.tag = e.Parts[i].Tags[0]
+		}
+	}
+	return a
+}
 
 // Limits on near-duplicate lines.
 const (
@@ -36,13 +66,10 @@ func fold(f *facts, found []candidate) (kept []candidate) {
 			kept = append(kept, c)
 			continue
 		}
-		kind := alike{e.Host, particulars.ReplaceAllString(c.text, "")}
-		if file := written.FindStringSubmatch(e.Text); file != nil && len(e.Parts) == 0 {
-			kind.words += file[1] // keep different files apart
-		}
+		kind := alikeOf(f, e)
 		note := e.Kind == recording.Noted
-		disk := (e.Kind == recording.Wrote || e.Kind == recording.Synced) && len(e.Parts) == 0
-		if at, ok := next[kind]; ok && (note || disk) && c.worth < aLot && events[kept[at].event].At-e.At <= burst {
+		io := (e.Kind == recording.Wrote || e.Kind == recording.Synced) && len(e.Parts) == 0
+		if at, ok := next[kind]; ok && (note || io) && c.worth < aLot && events[kept[at].event].At-e.At <= burst {
 			kept[at].folded++
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -14,18 +15,18 @@ import (
 type members struct {
 	*facts
 	// reading maps each host that now reads the partition to the id of its member.
-	reading map[string]int64
+	reading map[string]uint64
 	// assigned has what a member and its coordinator last told each other about the partition, for
 	// each direction. Heartbeats repeat this, and only a change gets a line in the story.
-	assigned map[link]string
+	assigned map[link]recording.Tag
 	// lastSessions has the session of each member at the end of the run.
-	lastSessions map[int64]session
+	lastSessions map[uint64]session
 	told         tally
 }
 
 func newMembers(f *facts) *members {
 	return &members{
-		facts: f, reading: make(map[string]int64), assigned: make(map[link]string),
+		facts: f, reading: make(map[string]uint64), assigned: make(map[link]recording.Tag),
 		lastSessions: sessions(f, f.recording.Events), told: tally{},
 	}
 }
@@ -39,7 +40,7 @@ func (m *members) reads(host string) bool {
 // worth returns the relevance score of a consumer group event. It is high only if the failure is
 // about a consumer group. Other failures, such as a lost record, need not involve the group.
 func (m *members) worth() int {
-	if m.about.members {
+	if m.about.Has(oracle.Consumers) {
 		return aLot
 	}
 	return least
@@ -62,11 +63,11 @@ func (m *members) ownership(e *recording.Event) (string, int) {
 		return "", 0
 	}
 	n := m.history.Events[e.Index].Note
-	text, worth := member(e.Host, n), m.worth()
+	text, worth := e.Host+" "+Ownership(n), m.worth()
 	switch n.Op {
 	case histories.Assigned:
 		text += m.otherReaders(e.Host, e.At)
-		m.reading[e.Host] = int64(n.Member)
+		m.reading[e.Host] = n.Member
 	case histories.Processed:
 		worth = min(worth, some)
 	default:
@@ -82,15 +83,15 @@ func (m *members) ownership(e *recording.Event) (string, int) {
 // coordinator grants, revokes or releases the failure's partition. Every heartbeat repeats this
 // information, so only a change yields a line.
 func (m *members) assignment(e *recording.Event, p *recording.Part) (string, int) {
-	if m.assigned[link{e.Host, e.Peer}] == p.Text || !m.arrived[e.Message] {
+	if m.assigned[link{e.Host, e.Peer}] == p.Tags[0] || !m.arrived[e.Message] {
 		return "", 0
 	}
-	m.assigned[link{e.Host, e.Peer}] = p.Text
-	switch p.Text {
-	case recording.Keeps:
+	m.assigned[link{e.Host, e.Peer}] = p.Tags[0]
+	switch p.Tags[0] {
+	case recording.TagKeeps:
 		delete(m.assigned, link{e.Peer, e.Host}) // so the member's next release counts as a change
 		return fmt.Sprintf("the coordinator %s grants %s to %s%s", e.Host, p.Partition, e.Peer, m.otherReaders(e.Peer, e.At)), m.worth()
-	case recording.Gives:
+	case recording.TagGives:
 		return fmt.Sprintf("the coordinator %s tells %s to give %s up", e.Host, e.Peer, p.Partition), m.worth()
 	}
 	return fmt.Sprintf("%s tells the coordinator %s that it has given %s up", e.Host, e.Peer, p.Partition), m.worth()
@@ -117,7 +118,7 @@ func (m *members) otherReaders(host string, now env.Time) (text string) {
 func (m *members) operation(e *recording.Event) (string, int) {
 	h := &m.history.Events[e.Index]
 	switch {
-	case !m.about.members || h.Kind != histories.Ok || !Concerns(m.history, e.Index, m.about.partition):
+	case !m.about.Has(oracle.Consumers) || h.Kind != histories.Ok || !Concerns(m.history, e.Index, m.about.partition):
 	case h.Op == histories.Commit:
 		return m.told.lowerIfRepeated(some, operation(m.history, e.Host, e.Index, m.about.record))
 	case h.Op == histories.Fetch && len(h.Answer.Records) > 0 && findCall(m.history, e.Index).Member != 0:
@@ -129,7 +130,7 @@ func (m *members) operation(e *recording.Event) (string, int) {
 // fetch returns a line of text and its relevance score for a fetch response that brings
 // records of the failure's partition to a group member.
 func (m *members) fetch(e *recording.Event, p *recording.Part) (string, int) {
-	if e.Text != "fetch answered" || !m.reads(e.Peer) || len(p.Values) == 0 || !m.arrived[e.Message] {
+	if !e.Responds(recording.Fetch) || !m.reads(e.Peer) || len(p.Values) == 0 || !m.arrived[e.Message] {
 		return "", 0
 	}
 	return fmt.Sprintf("%s fetches %s up to offset %d from %s", e.Peer, p.Partition, int(p.Offset)+len(p.Values), e.Host), some

@@ -149,18 +149,18 @@ func partitionInBrackets(c *histories.Call) string {
 	return fmt.Sprintf(" [%s]", Place(c.Topic, c.Partition))
 }
 
-// member says what happens to a member of a consumer group.
-func member(host string, n *histories.Note) string {
+// Ownership says what a member of a consumer group does with a partition. The text lacks its subject.
+func Ownership(n *histories.Note) string {
 	place := Place(n.Topic, n.Partition)
 	switch n.Op {
 	case histories.Assigned:
-		return fmt.Sprintf("%s, a member of group %s, begins to read %s at offset %d", host, n.Group, place, n.Offset)
+		return fmt.Sprintf("begins to read %s at offset %d, as a member of group %s", place, n.Offset, n.Group)
 	case histories.Processed:
-		return fmt.Sprintf("%s has processed %s up to offset %d", host, place, n.Offset)
+		return fmt.Sprintf("has processed %s up to offset %d", place, n.Offset)
 	case histories.Revoked:
-		return fmt.Sprintf("%s gives %s up", host, place)
+		return fmt.Sprintf("gives %s up", place)
 	}
-	return fmt.Sprintf("%s has lost %s", host, place)
+	return "has lost " + place
 }
 
 // Concerns reports whether an event of the history is about a partition.

@@ -2,8 +2,8 @@ package story
 
 import (
 	"fmt"
-	"strings"
 
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -24,28 +24,28 @@ func newPartitionLog(f *facts, r *replicas) *partitionLog {
 // copy, a deletion, a new level, a change of leader or voters, a checkpoint or a vote.
 func (l *partitionLog) background(e *recording.Event, p *recording.Part) (string, int) {
 	switch {
-	case e.Text == "produce answered" && p.Offset >= 0 && !l.about.replicas && !l.about.balance:
+	case e.Responds(recording.Produce) && p.Offset >= 0 && !l.about.Has(oracle.Replicas) && !l.about.Has(oracle.Leaders):
 		return fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, recording.Records(p.Values), p.Offset), little
-	case e.Text == "copy segment" && strings.HasSuffix(p.Text, " from byte 0"):
+	case p.Has(recording.TagFirstPiece):
 		return l.told.lowerIfRepeated(some, fmt.Sprintf("%s asks %s for %s", e.Host, e.Peer, p.Text))
-	case strings.HasPrefix(e.Text, "delete records: done"):
+	case e.Responds(recording.DeleteRecords) && e.Succeeds():
 		return fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, e.Text), some
-	case l.about.levels && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.RaisesLevel):
+	case l.about.Has(oracle.Levels) && e.Kind == recording.Wrote && p.Has(recording.TagLevel):
 		who := e.Host
 		if s := l.replicas.state(e.Host); s != nil {
 			who += ", as " + s.Role + ","
 		}
 		return l.told.once(most, fmt.Sprintf("%s writes %s to %s", who, p.Text, p.Partition))
-	case l.about.balance && p.Text == handOver:
+	case l.about.Has(oracle.Leaders) && p.Has(recording.TagHandOver):
 		return fmt.Sprintf("%s tells %s to take over as leader of %s", e.Host, e.Peer, p.Partition), aLot
-	case l.about.replicas && e.Kind == recording.Wrote && strings.Contains(p.Text, recording.Reconfigures):
+	case l.about.Has(oracle.Replicas) && e.Kind == recording.Wrote && p.Has(recording.TagReconfigures):
 		return l.told.once(aLot, fmt.Sprintf("%s writes %s to %s", e.Host, p.Text, p.Partition))
-	case l.about.path != "" && l.about.names(e.Host) && strings.HasPrefix(p.Text, recording.Mark):
+	case l.about.Path != "" && l.about.names(e.Host) && p.Has(recording.TagCheckpoint):
 		if e.Kind == recording.Synced {
 			return fmt.Sprintf("%s has synced the %s of %s", e.Host, p.Text, p.Partition), aLot
 		}
 		return fmt.Sprintf("%s writes to its journal the %s of %s", e.Host, p.Text, p.Partition), aLot
-	case l.about.votes && strings.Contains(p.Text, "vote"):
+	case l.about.Has(oracle.Votes) && p.Has(recording.TagVote):
 		return l.vote(e, p)
 	}
 	return "", 0

@@ -3,9 +3,9 @@ package story
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -24,7 +24,7 @@ func newRecordPath(f *facts) *recordPath {
 	r := &recordPath{facts: f, refused: make(map[uint64]bool), told: tally{}}
 	r.rival = r.findRival()
 	for i := range f.recording.Events {
-		if e := &f.recording.Events[i]; e.Text == "produce answered" && len(e.Parts) > 0 && e.Parts[0].Offset < 0 {
+		if e := &f.recording.Events[i]; e.Responds(recording.Produce) && len(e.Parts) > 0 && e.Parts[0].Offset < 0 {
 			r.refused[e.Answers] = true
 		}
 	}
@@ -40,12 +40,12 @@ func (r *recordPath) nameIn(e *recording.Event, p *recording.Part) (name string)
 		if p.First > 0 && p.First == p.Last {
 			name = fmt.Sprintf("%s (entry %d)", name, p.First)
 		}
-	case r.about.entry > 0 && p.First <= r.about.entry && r.about.entry <= p.Last:
-		name = fmt.Sprintf("entry %d of %s", r.about.entry, p.Partition)
+	case r.about.Index > 0 && p.First <= r.about.Index && r.about.Index <= p.Last:
+		name = fmt.Sprintf("entry %d of %s", r.about.Index, p.Partition)
 		if len(p.Values) > 0 && p.First == p.Last {
 			name = fmt.Sprintf("record %s (entry %d of %s)", recording.RecordName(p.Values[0]), p.Last, p.Partition)
 		}
-	case r.about.syncs && r.about.names(e.Host) && e.Kind != recording.Sent && p.First > 0 && p.Last+1 == r.about.entry:
+	case r.about.Has(oracle.Syncs) && r.about.names(e.Host) && e.Kind != recording.Sent && p.First > 0 && p.Last+1 == r.about.Index:
 		name = fmt.Sprintf("%s up to entry %d", p.Partition, p.Last)
 	}
 	return name
@@ -64,15 +64,15 @@ func (r *recordPath) step(e *recording.Event, p *recording.Part, name string) (s
 	if !r.arrived[e.Message] {
 		lost = ", and the message is lost"
 	}
-	switch e.Text {
-	case "produce":
-		return r.produce(e, p, name, lost)
-	case "produce answered":
+	switch {
+	case e.Asks(recording.Produce):
+		return r.produce(e, name, lost)
+	case e.Responds(recording.Produce):
 		if p.Offset == histories.NoOffset {
 			return r.told.lowerIfRepeated(some, fmt.Sprintf("%s answers %s: %s", e.Host, e.Peer, p.Text))
 		}
 		return r.told.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d%s", e.Host, name, p.Offset, lost))
-	case "fetch answered":
+	case e.Responds(recording.Fetch):
 		return r.told.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s from %s%s", e.Peer, name, e.Host, lost))
 	}
 	if p.First == 0 { // an answer to an append
@@ -100,7 +100,7 @@ func (r *recordPath) diskWorth() int {
 // replicationWorth returns the relevance score of an append or its answer. It is low unless the
 // failure is about a record, or about what one of the two nodes has synced.
 func (r *recordPath) replicationWorth(e *recording.Event) int {
-	if r.about.record >= 0 || r.about.syncs && (r.about.names(e.Host) || r.about.names(e.Peer)) {
+	if r.about.record >= 0 || r.about.Has(oracle.Syncs) && (r.about.names(e.Host) || r.about.names(e.Peer)) {
 		return aLot
 	}
 	return little
@@ -108,10 +108,10 @@ func (r *recordPath) replicationWorth(e *recording.Event) int {
 
 // produce describes a produce request that carries the record involved in the failure, and returns
 // its relevance score.
-func (r *recordPath) produce(e *recording.Event, p *recording.Part, name, lost string) (string, int) {
+func (r *recordPath) produce(e *recording.Event, name, lost string) (string, int) {
 	sequence := ""
-	if i := strings.LastIndex(p.Text, ", "); i >= 0 {
-		sequence = p.Text[i:]
+	if e.Detail != "" {
+		sequence = ", " + e.Detail
 	}
 	if r.told[name]++; r.told[name] > 1 {
 		name += " again"
@@ -136,10 +136,10 @@ func (r *recordPath) otherRecord(e *recording.Event, p *recording.Part) (string,
 		return "", 0
 	}
 	name := "record " + recording.RecordName(p.Values[offset-p.Offset])
-	switch e.Text {
-	case "produce answered":
+	switch {
+	case e.Responds(recording.Produce):
 		return r.told.lowerIfRepeated(most, fmt.Sprintf("%s acknowledges %s at offset %d", e.Host, name, offset))
-	case "fetch answered":
+	case e.Responds(recording.Fetch):
 		return r.told.lowerIfRepeated(aLot, fmt.Sprintf("%s reads %s at offset %d from %s", e.Peer, name, offset, e.Host))
 	}
 	return "", 0
@@ -150,7 +150,7 @@ func (r *recordPath) otherRecord(e *recording.Event, p *recording.Part) (string,
 func (r *recordPath) findRival() histories.Value {
 	for i := range r.recording.Events {
 		e := &r.recording.Events[i]
-		if e.Text != "produce answered" || len(e.Parts) == 0 || r.about.record < 0 {
+		if !e.Responds(recording.Produce) || len(e.Parts) == 0 || r.about.record < 0 {
 			continue
 		}
 		p := &e.Parts[0]
@@ -165,7 +165,7 @@ func (r *recordPath) findRival() histories.Value {
 // otherProduce describes a produce request that carries r.rival, or that takes the failure's record
 // to another partition. It also returns the relevance score, which is 0 for other events.
 func (r *recordPath) otherProduce(e *recording.Event) (string, int) {
-	if e.Text != "produce" || len(e.Parts) == 0 || r.about.record < 0 || r.refused[e.Message] {
+	if !e.Asks(recording.Produce) || len(e.Parts) == 0 || r.about.record < 0 || r.refused[e.Message] {
 		return "", 0
 	}
 	p := &e.Parts[0]

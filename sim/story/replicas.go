@@ -3,11 +3,10 @@ package story
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -51,7 +50,7 @@ func (r *replicas) hostWorth(host string) int {
 	switch {
 	case r.about.names(host):
 		return some
-	case host == "", r.about.partition == "", r.holders[host], r.about.members:
+	case host == "", r.about.partition == "", r.holders[host], r.about.Has(oracle.Consumers):
 		return little
 	}
 	return 0
@@ -74,7 +73,7 @@ func (r *replicas) stop(host string) { delete(r.states, host) }
 func (r *replicas) deletion(e *recording.Event, p *recording.Part) (string, int) {
 	r.holders[e.Host] = r.states[e.Host] != nil
 	text := fmt.Sprintf("%s deletes files of its log of %s", e.Host, p.Partition)
-	return r.told.lowerIfRepeated(aLot, text+r.stillVoter(e))
+	return r.told.lowerIfRepeated(aLot, text)
 }
 
 // leader is the role of a replica that leads.
@@ -103,9 +102,6 @@ func (r *replicas) lastStates() (found []candidate) {
 		if e := &r.recording.Events[i]; e.State != nil && e.State == r.states[e.Host] {
 			s := e.State
 			text := fmt.Sprintf("the last change of %s's state leaves it %s of %s in term %d: replica %d, with %d of %d entries applied", e.Host, s.Role, r.about.partition, s.Term, s.Replica, s.Applied, s.Written)
-			if r.about.balance && s.Role == leader {
-				text += r.handOvers(e.Host, s)
-			}
 			found = append(found, candidate{event: i, text: text, worth: aLot})
 		}
 	}
@@ -143,59 +139,15 @@ func (r *replicas) change(e *recording.Event) (string, int) {
 	return fmt.Sprintf("%s applies %s with record %s, and %s", e.Host, entries, recording.RecordName(r.about.record), effect), most
 }
 
-// handOver is the recorded text of the raft message that transfers leadership.
-const handOver = "is to lead now"
-
 // roleChange describes two kinds of events: a replica starts, if the failure is about votes; or a
 // leader steps down before the failure's record is committed. It returns "" for other events.
 func (r *replicas) roleChange(e *recording.Event, before *recording.State) string {
 	now, writes := e.State, r.written[e.Host]
 	switch {
-	case before == nil && r.about.votes && r.about.names(e.Host):
+	case before == nil && r.about.Has(oracle.Votes) && r.about.names(e.Host):
 		return fmt.Sprintf("%s opens its replica %d of %s in term %d", e.Host, now.Replica, r.about.partition, now.Term)
 	case before != nil && before.Role == leader && now.Role != leader && len(writes) > 0 && writes[0].Last > now.Committed:
 		return fmt.Sprintf("%s steps down as leader of %s; entry %d stays in its log, and may still be committed", e.Host, r.about.partition, writes[0].Last)
 	}
 	return ""
-}
-
-// handOvers says how often a leader has told another replica to take over in its current term.
-func (r *replicas) handOvers(host string, last *recording.State) string {
-	count := 0
-	for i := range r.end {
-		e := &r.recording.Events[i]
-		if e.Host != host {
-			continue
-		}
-		if s := e.State; s != nil && s.Group == last.Group && s.Term != last.Term {
-			count = 0
-		}
-		for j := range e.Parts {
-			if p := &e.Parts[j]; p.Partition == r.about.partition && p.Text == handOver {
-				count++
-			}
-		}
-	}
-	if count == 0 {
-		return "; in this term it never tells another replica to take over"
-	}
-	return fmt.Sprintf("; in this term it tells another replica to take over %d times", count)
-}
-
-// voterList matches the voters in a failure message, such as "has voters [n1 (replica 1)]".
-var voterList = regexp.MustCompile(`has voters \[[^]]*`)
-
-// stillVoter returns a remark if the failure message lists the replica on the host of e as a voter,
-// and that replica is never seen after e. Otherwise it returns "".
-func (r *replicas) stillVoter(e *recording.Event) string {
-	s := r.states[e.Host]
-	if s == nil || !strings.Contains(voterList.FindString(r.about.detail), fmt.Sprintf("%s (replica %d)", e.Host, s.Replica)) {
-		return ""
-	}
-	if slices.ContainsFunc(r.events(), func(m recording.Event) bool {
-		return m.At > e.At && m.Host == e.Host && m.State != nil && m.State.Group == s.Group
-	}) {
-		return ""
-	}
-	return fmt.Sprintf("; its replica %d still counts as a voter", s.Replica)
 }

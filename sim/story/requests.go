@@ -2,12 +2,13 @@ package story
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/adversary"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -22,19 +23,16 @@ type requests struct {
 
 func newRequests(f *facts) *requests { return &requests{facts: f, told: tally{}} }
 
-// movedBetween matches the node ids in a request to move a replica.
-var movedBetween = regexp.MustCompile(`from (\d+), to (\d+)`)
-
 // exchange returns a description and a relevance score for response e and its request. The score is
 // 0 unless the request changed a user, topic or replica involved in the failure, or came from a
-// misbehaving client that the failure message names.
+// misbehaving client that the failure is about.
 func (r *requests) exchange(e *recording.Event) (string, int) {
 	q := r.answered[e.Answers]
 	if q == nil {
 		return "", 0
 	}
 	worth := 0
-	if q.Host == rogue && r.about.names(rogue) && !r.about.stuck {
+	if q.Host == rogue && r.about.names(rogue) && !r.about.stuck() {
 		if r.aboutOtherMember(e) {
 			return "", 0
 		}
@@ -42,23 +40,21 @@ func (r *requests) exchange(e *recording.Event) (string, int) {
 		if r.unrelatedRefusal(e) {
 			return "", 0
 		}
-	} else if succeeded(e) {
+	} else if e.Succeeds() {
 		worth = r.changeWorth(q)
 	}
 	if worth == 0 {
 		return "", 0
 	}
-	answer := strings.TrimPrefix(e.Text, kindOf(q)+": ")
-	if strings.HasSuffix(e.Text, " answered") && len(e.Parts) > 0 {
-		answer = strings.TrimPrefix(e.Parts[0].Text, recording.Records(e.Parts[0].Values)+" ")
+	request, answer := q.Text+parts(q), e.Detail
+	if names := nodeNames(r.recording, q.Call.Nodes); len(names) > 0 {
+		request += ", where " + strings.Join(names, " and ")
 	}
-	answer, _, _ = strings.Cut(answer, "; ") // the rest of an error is advice
-	request := movedBetween.ReplaceAllString(q.Text, "from node $1 to node $2") + parts(q)
-	if kindOf(q) == "replica changed" {
-		return r.told.lowerIfRepeated(worth, fmt.Sprintf("%s reports to %s that entry %d has changed the replicas of %s", q.Host, e.Host, number(q, "index"), r.about.partition))
+	if q.Asks(recording.ReplicaChanged) {
+		return r.told.lowerIfRepeated(worth, fmt.Sprintf("%s reports to %s that the replicas of %s have changed", q.Host, e.Host, r.about.partition))
 	}
-	if name := field(q, "name"); kindOf(q) == "create topic" && succeeded(e) && strings.HasPrefix(r.about.partition, name+".") {
-		if legend, first := r.told.once(worth, fmt.Sprintf("; %[1]s.1 is the first topic of this name, %[1]s.2 the second", name)); first > 0 {
+	if name := q.Call.Name; q.Asks(recording.CreateTopic) && e.Succeeds() && r.about.partition != Place(name, recording.NumberOf(r.about.partition)) {
+		if legend, first := r.told.once(worth, fmt.Sprintf("; %[1]s.1 is the first topic of this name, %[1]s.2 the second", name)); first > 0 && q.Host != rogue {
 			answer += legend
 		}
 	}
@@ -69,51 +65,53 @@ func (r *requests) exchange(e *recording.Event) (string, int) {
 // invalid or misdirected. The rogue client sends many such requests on purpose. If the failure is
 // that a node accepted a bad request, earlier refusals are unrelated whatever their error code.
 func (r *requests) unrelatedRefusal(e *recording.Event) bool {
-	if r.about.name == "bad-input-taken" && e.At < r.endTime()-env.Millisecond {
-		return errorCode.MatchString(detail(e))
+	if e.Call == nil {
+		return false
 	}
-	return e.At < r.endTime()-burst && routineRefusal.MatchString(detail(e))
+	if r.about.name == adversary.BadInputTaken && e.At < r.endTime()-env.Millisecond {
+		return e.Call.Code != api.Code_OK
+	}
+	return e.At < r.endTime()-burst && slices.Contains(routineRefusals, e.Call.Code)
 }
 
-var errorCode = regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`)
-
-var routineRefusal = regexp.MustCompile(`\b(UNKNOWN_TOPIC_OR_PARTITION|INVALID_REQUEST|NOT_LEADER)\b`)
+// routineRefusals are the errors of a request that is invalid, or sent to the wrong node.
+var routineRefusals = []api.Code{api.Code_UNKNOWN_TOPIC_OR_PARTITION, api.Code_INVALID_REQUEST, api.Code_NOT_LEADER}
 
 // aboutOtherMember reports whether the failure is about the session of certain members, and neither a
 // message nor its request mentions one of them.
 func (r *requests) aboutOtherMember(e *recording.Event) bool {
 	named := func(m *recording.Event) bool {
-		return m != nil && slices.Contains(r.about.memberIDs, "member "+field(m, "member"))
+		return m != nil && m.Call != nil && slices.Contains(r.about.Members, m.Call.Member)
 	}
-	return len(r.about.memberIDs) > 0 && strings.Contains(r.about.detail, "session") && !named(e) && !named(r.answered[e.Answers])
+	return len(r.about.Members) > 0 && r.about.Has(oracle.Sessions) && !named(e) && !named(r.answered[e.Answers])
 }
 
 // changeWorth returns the relevance score of a successful request that changes users, topics,
 // replicas or a log start. It is 0 for other requests.
 func (r *requests) changeWorth(q *recording.Event) int {
 	partition := r.about.partition
-	ofTopic := partition != "" && field(q, "name") == incarnation.ReplaceAllString(partition, "")
-	switch kindOf(q) {
-	case "put user", "delete user":
-		r.lastUser = field(q, "name")
+	ofTopic := recording.OfTopic(partition, q.Call.Name)
+	switch q.Call.Request {
+	case recording.PutUser, recording.DeleteUser:
+		r.lastUser = q.Call.Name
 		fallthrough
-	case "create acls", "delete acls": // no user is recorded, but a preceding request named it
-		if r.about.user != "" && r.about.user == r.lastUser {
+	case recording.CreateACLs, recording.DeleteACLs: // no user is recorded, but a preceding request named it
+		if r.about.User != "" && r.about.User == r.lastUser {
 			return most
 		}
-	case "move replica", "elect leader":
-		if ofTopic && strings.HasSuffix(partition, fmt.Sprintf("/%d", number(q, "partition"))) {
+	case recording.MoveReplica, recording.ElectLeader:
+		if ofTopic && recording.NumberOf(partition) == q.Call.Partition {
 			return aLot
 		}
-	case "delete records":
-		if len(q.Parts) > 0 && q.Parts[0].Partition == partition && r.about.record < 0 && !r.about.replicas {
+	case recording.DeleteRecords:
+		if len(q.Parts) > 0 && q.Parts[0].Partition == partition && r.about.record < 0 && !r.about.Has(oracle.Replicas) {
 			return some
 		}
-	case "replica changed":
-		if r.about.replicas && r.recording.Partition(api.GroupID(number(q, "group"))) == partition {
+	case recording.ReplicaChanged:
+		if r.about.Has(oracle.Replicas) && r.recording.Partition(q.Call.Group) == partition {
 			return aLot
 		}
-	case "create topic", "delete topic":
+	case recording.CreateTopic, recording.DeleteTopic:
 		if ofTopic && q.At > r.recording.Ready {
 			return aLot
 		}
@@ -126,19 +124,19 @@ func (r *requests) changeWorth(q *recording.Event) int {
 // announcement of an address.
 func (r *requests) message(e *recording.Event) (string, int) {
 	switch {
-	case !r.about.names(e.Host) || e.Text == "":
+	case !r.about.names(e.Host) || e.Call == nil:
 		return "", 0
-	case r.about.addresses && strings.HasPrefix(e.Text, "update node ("):
-		return r.told.once(most, fmt.Sprintf("%s announces %s as revision %d of the address of node %d", e.Host, field(e, "address"), number(e, "revision"), number(e, "node id")))
+	case r.about.Has(oracle.Addresses) && e.Asks(recording.UpdateNode):
+		return r.told.once(most, fmt.Sprintf("%s announces an address: %s", e.Host, e.Text))
 	case e.At < r.recording.Ready && r.recording.Ready < r.endTime():
 		return "", 0 // omitted: the cluster's start-up, which went well
-	case e.Host == rogue && r.about.name == "bad-input-taken":
+	case e.Host == rogue && r.about.name == adversary.BadInputTaken:
 		return "", 0 // exchange shows the accepted requests, with their answers
 	case (e.Host == rogue || e.Peer == rogue) && (r.aboutOtherMember(e) || r.unrelatedRefusal(e)):
 		return "", 0
 	case !r.about.names(e.Peer), len(e.Parts) > 0 && r.about.partition != "" && e.Parts[0].Partition != r.about.partition:
 		return "", 0
-	case kindOf(e) == "ping" && (e.Text == "ping" || succeeded(e)), kindOf(e) == "metadata" && succeeded(e), kindOf(e) == "update node":
+	case e.Asks(recording.Ping), e.Succeeds() && (e.Responds(recording.Ping) || e.Responds(recording.Metadata)), e.Call.Request == recording.UpdateNode:
 		return "", 0
 	}
 	return r.told.lowerIfRepeated(some, fmt.Sprintf("%s sends %s: %s", e.Host, e.Peer, shorten(e.Text+parts(e))))

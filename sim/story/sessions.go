@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -22,30 +23,32 @@ type session struct {
 	ended bool
 }
 
+// ofSessions are the requests that begin, renew or end a session.
+var ofSessions = []recording.Request{recording.JoinGroup, recording.Beat, recording.LeaveGroup}
+
 // sessions returns the sessions in the events, by the ids of their members.
-func sessions(f *facts, events []recording.Event) map[int64]session {
-	all := make(map[int64]session)
+func sessions(f *facts, events []recording.Event) map[uint64]session {
+	all := make(map[uint64]session)
 	for i := range events {
 		e := &events[i]
-		kind, q := kindOf(e), f.answered[e.Answers]
-		if kind != "beat" && kind != "join group" && kind != "leave group" {
+		if e.Call == nil || !slices.Contains(ofSessions, e.Call.Request) {
 			continue
 		}
-		id := number(e, "member")
+		id, q := e.Call.Member, f.answered[e.Answers]
 		if id == 0 && q != nil {
-			id = number(q, "member")
+			id = q.Call.Member
 		}
 		s := all[id]
 		switch {
-		case strings.HasPrefix(e.Text, "beat ("):
+		case e.Asks(recording.Beat):
 			s.tries++
 		case q == nil:
-		case !succeeded(e):
-			s.ended = s.ended || strings.Contains(e.Text, "UNKNOWN_MEMBER") || strings.Contains(e.Text, "FENCED_INSTANCE")
-		case kind == "leave group":
+		case !e.Succeeds():
+			s.ended = s.ended || e.Call.Code == api.Code_UNKNOWN_MEMBER || e.Call.Code == api.Code_FENCED_INSTANCE
+		case e.Responds(recording.LeaveGroup):
 			s.ended = true
-		case kind == "join group":
-			s = session{renewed: i, timeout: env.Time(number(q, "session ms")) * env.Millisecond}
+		case e.Responds(recording.JoinGroup):
+			s = session{renewed: i, timeout: q.Call.Session}
 		case f.arrived[e.Message]:
 			s.renewed, s.tries = i, 0
 		}
@@ -54,19 +57,19 @@ func sessions(f *facts, events []recording.Event) map[int64]session {
 	return all
 }
 
-// lastHeartbeats describes the last session renewal of each member that the failure message names.
+// lastHeartbeats describes the last session renewal of each member that the failure is about.
 // If the consumer group is stuck, it also covers all other members that have not left.
 func lastHeartbeats(f *facts) (found []candidate) {
 	events := f.events()
 	all := sessions(f, events)
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
-		named := slices.Contains(f.about.memberIDs, fmt.Sprintf("member %d", id))
-		if s.renewed == 0 || !named && (s.ended || !f.about.stuck) {
+		named := slices.Contains(f.about.Members, id)
+		if s.renewed == 0 || !named && (s.ended || !f.about.stuck()) {
 			continue
 		}
 		e := &events[s.renewed]
-		if !named && len(f.about.memberIDs) > 0 && e.At+s.timeout+recent < events[len(events)-1].At {
+		if !named && len(f.about.Members) > 0 && e.At+s.timeout+recent < events[len(events)-1].At {
 			continue // this member is long gone, and the failure is about others
 		}
 		text := fmt.Sprintf("%s (member %d) last renews its session, at %s, and holds %s", e.Peer, id, e.Host, held(e))

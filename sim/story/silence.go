@@ -24,7 +24,7 @@ const (
 
 // silences describes the links that lose every message from some point until the end of the run.
 // The link with the most lost messages comes first. Such links often explain why a cluster does not
-// recover. Messages to a stopped host count only if the failure message names that host or the
+// recover. Messages to a stopped host count only if the failure is about that host or the
 // sending client, because a removed node never receives anything.
 func silences(f *facts) (found []candidate) {
 	r := f.recording
@@ -53,7 +53,7 @@ func silences(f *facts) (found []candidate) {
 		return cmp.Or(-cmp.Compare(lasting[a].count, lasting[b].count), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
 	})
 	for _, at := range links {
-		if ended[at.from] || ended[at.to] && !f.about.names(at.to) && (nodeName.MatchString(at.from) || !f.about.names(at.from)) {
+		if ended[at.from] || ended[at.to] && !f.about.names(at.to) && (recording.IsNode(at.from) || !f.about.names(at.from)) {
 			continue
 		}
 		if s := lasting[at]; s.count >= fewest && len(found) < mostSilences {

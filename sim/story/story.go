@@ -2,16 +2,19 @@
 // events that led to it, and commands with which the reader can find out more. People read it on a
 // terminal and at the top of a run's page.
 //
+// A story is chosen by the fields of findings and events alone. Their texts are quoted, and never
+// searched, so a reworded message changes no story.
+//
 // # How a story is made
 //
-//  1. [Tell] takes the run's first finding, and works out its subject: the partition, record and
-//     hosts that it is about. The subject and the recording form the facts, which are read-only.
+//  1. [Tell] takes the run's first finding and its subject: the partition, record and hosts that it
+//     is about. The subject and the recording form the facts, which are read-only.
 //  2. The dispatcher passes each event up to the failure to a narrator. The narrator returns a text
 //     and a relevance score, called worth. A score of 0 leaves the event out.
 //  3. fold merges near-duplicates. dispatcher.hindsight adds the lines that need a view of the whole
 //     run, such as a member's last heartbeat.
-//  4. choose keeps at most [MaxLines] lines, those with the highest scores. namer replaces their
-//     numbers by names, and [Story.Write] prints them.
+//  4. choose keeps at most [MaxLines] lines, those with the highest scores, and
+//     [Story.Write] prints them.
 //
 // A narrator is a type that lives in one file and owns its state:
 //
@@ -32,9 +35,8 @@
 //     that narrator yet, route it in dispatch.go. Keep new state in the narrator, not in the facts.
 //   - A line that needs a search of the run: add a function to evidence.go, and call it in
 //     dispatcher.hindsight.
-//   - A line for certain failures only: add a flag to subject, and test it in the narrator.
-//   - Other words: words.go has those for log messages, effects.go those for faults, and
-//     meanings.go those for failures.
+//   - A line for certain failures only: test an oracle.Aspect of the subject in the narrator.
+//   - Other words: effects.go has those for faults, meanings.go and cases.go those for failures.
 package story
 
 import (
@@ -51,6 +53,8 @@ type Story struct {
 	// Headline says in one sentence what went wrong, or that nothing did. Detail names the record,
 	// the nodes and the operations that show it. LookAt says where the cause often is.
 	Headline, Detail, LookAt string
+	// Legend translates the numbers in Detail into the names that the lines use. It may be "".
+	Legend string
 	// Facts are the seed, the workload and the like.
 	Facts []string
 	// Also names the run's other findings in a sentence. It is "" if there are none.
@@ -87,4 +91,8 @@ type Line struct {
 }
 
 // Command is a command line to copy, and what it is for.
-type Command struct{ For, Line string }
+type Command struct {
+	For, Line string
+	// Page is true if the command writes the page of the run.
+	Page bool
+}

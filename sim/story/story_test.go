@@ -16,46 +16,50 @@ import (
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
-// recordRun runs the first seconds of a plan. The result includes a recording.
+// recordRun runs the first seconds of three nodes without faults. The result includes a recording.
 func recordRun(t *testing.T) (*plan.Plan, *sim.Result) {
 	t.Helper()
-	p := plan.Generate(7)
-	p.Safety, p.Operations, p.Small = 5_000, p.Operations[:300], true
-	r := sim.Run(p, sim.Options{Record: true})
-	if plain := sim.Run(p, sim.Options{}); r.Trace != plain.Trace {
-		t.Errorf("the trace is %s with a recording, and %s without", r.Trace, plain.Trace)
+	p, err := plan.GenerateWorkload("log", 1)
+	if err != nil {
+		t.Fatal(err)
 	}
+	p.Nodes, p.Replicas, p.Faults, p.Blackout = 3, 3, nil, false
+	p.Safety, p.Operations, p.Small = 5_000, p.Operations[:min(len(p.Operations), 300)], true
+	r := sim.Run(p, sim.Options{Record: true})
 	if r.Verdict != checker.Pass {
 		t.Fatalf("%s: %+v", r.Verdict, r.Violation)
 	}
 	return p, r
 }
 
+// firstAck returns the index of the first event that acknowledges a produce.
+func firstAck(r *sim.Result) int {
+	return slices.IndexFunc(r.Recording.Events, func(e recording.Event) bool { return e.Responds(recording.Produce) && e.Succeeds() })
+}
+
 // If a failure is about a record, the story tells how the record went from the client to the disks
 // and back.
-func TestWayOfARecord(t *testing.T) {
+func TestPathOfARecord(t *testing.T) {
 	p, r := recordRun(t)
 	if s := story.Tell(p, r); s.Name != "" || !strings.HasPrefix(s.Headline, "Nothing went wrong") {
 		t.Errorf("%+v", s)
 	}
-	// Pretend that the first acknowledged record was lost.
-	i := slices.IndexFunc(r.History.Events, func(e histories.Event) bool { return e.Kind == histories.Ok && e.Op == histories.Produce })
-	answer, process := r.History.Events[i], r.History.Events[i].Process
-	for i--; r.History.Events[i].Process != process; i-- {
-	}
-	call := r.History.Events[i].Call
-	r.Verdict = checker.Fail
-	r.Violation = &oracle.Violation{Name: oracle.AckNotDurable, Message: "n2:9092 acknowledges it", At: r.Recording.Ready + env.Second}
+	// Pretend that the first record was acknowledged too early.
+	i := firstAck(r)
+	ack := &r.Recording.Events[i]
+	r.Verdict, r.Recording.Found = checker.Fail, i+1
+	r.Violation = oracle.About(oracle.Syncs).On(env.Endpoint(ack.Host)).Violation(oracle.AckNotDurable, ack.At, "too early")
+	part := &ack.Parts[0]
 	r.Concerned = &sim.Concerned{
-		Key:    checker.Key{Topic: call.Topic, Partition: call.Partition},
-		Record: histories.Record{Offset: answer.Answer.Offset, Value: call.Values[0]},
+		Key:    checker.Key{Topic: p.Workload.Topic, Partition: recording.NumberOf(part.Partition)},
+		Record: histories.Record{Offset: part.Offset, Value: part.Values[0]},
 	}
 	s := story.Tell(p, r)
 	var text strings.Builder
 	if err := s.Write(&text); err != nil {
 		t.Fatal(err)
 	}
-	record := "record " + recording.RecordName(call.Values[0])
+	record := "record " + recording.RecordName(part.Values[0])
 	for _, want := range []string{"sends " + record, "writes " + record, "has synced " + record, "acknowledges " + record, "fail: ack-not-durable\n"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the story does not say %q:\n%s", want, text.String())
@@ -67,9 +71,12 @@ func TestWayOfARecord(t *testing.T) {
 }
 
 // In a recording, each message is sent before it arrives, and no replica has synced more than it
-// has written.
+// has written. The recording does not change the run.
 func TestRecording(t *testing.T) {
-	_, r := recordRun(t)
+	p, r := recordRun(t)
+	if plain := sim.Run(p, sim.Options{}); r.Trace != plain.Trace {
+		t.Errorf("the trace is %s with a recording, and %s without", r.Trace, plain.Trace)
+	}
 	sent, states := make(map[uint64]bool), 0
 	for i := range r.Recording.Events {
 		e := &r.Recording.Events[i]
@@ -118,8 +125,12 @@ func TestRecordNames(t *testing.T) {
 // end with that event, and show the recorded call stack.
 func TestFailingEvent(t *testing.T) {
 	p, r := recordRun(t)
-	i := slices.IndexFunc(r.Recording.Events, func(e recording.Event) bool { return e.Text == "produce answered" && e.Parts[0].Offset >= 0 })
-	r.Verdict, r.Violation = checker.Fail, &oracle.Violation{Name: oracle.AckNotDurable, Message: "group 1: too early", At: r.Recording.Events[i].At}
+	i := firstAck(r)
+	ack := &r.Recording.Events[i]
+	about := oracle.About().In(r.Recording.Events[slices.IndexFunc(r.Recording.Events, func(e recording.Event) bool {
+		return e.State != nil && r.Recording.Partition(e.State.Group) == ack.Parts[0].Partition
+	})].State.Group)
+	r.Verdict, r.Violation = checker.Fail, about.Violation(oracle.AckNotDurable, ack.At, "too early")
 	r.Recording.Found, r.Recording.Code = i+1, []string{"broker.(*Node).Flush (broker/node.go:9)"}
 	s := story.Tell(p, r)
 	last := s.Lines[len(s.Lines)-1]

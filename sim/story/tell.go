@@ -26,24 +26,19 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 		s.Headline = passedHeadline(r)
 		return s
 	}
-	n, first := namer{r.Recording, r.History}, findings[0]
-	message, _, _ := strings.Cut(first.Message, "\n") // drop the stack trace of a panic
-	about := n.subject(first.Name, message)
-	s.Name, s.Detail, s.Also = first.Name, n.text(message), others(findings[1:], n)
-	meaning, until := Seen[s.Name], r.Recording.Ready+first.At
-	if a := first.Anomaly; a != nil {
-		s.Partition, s.Offset, s.Record = Place(a.Topic, a.Partition), a.Offset, a.Value
-		if len(first.Proof) == 0 { // only the logs at the end of the run show the anomaly
-			until = env.Time(r.VirtualMillis) * env.Millisecond
+	first := findings[0]
+	about, until := subjectOf(r, first), failureTime(r, first)
+	s.Name, s.Legend, s.Also = first.Name, legend(r, first, about), others(findings[1:])
+	s.Partition, s.Offset, s.Record = about.partition, about.offset, about.record
+	meaning := Seen[s.Name]
+	if s.Detail, s.Code = recording.SplitStack(first.Message); first.Anomaly == nil {
+		meaning = meaningOf(about.name, about.Aspects)
+		if s.Code == nil {
+			s.Code = r.Recording.Code
 		}
-	} else {
-		meaning, until, s.Partition = Inside[s.Name], r.Violation.At, about.partition
-		s.addViolation(r)
 	}
-	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name)), meaning.LookAt
+	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name, "something went wrong")), meaning.LookAt
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
-	about.name, about.detail = s.Name, s.Detail
-	about.partition, about.offset, about.record = s.Partition, s.Offset, s.Record
 	f := newFacts(r, about, first.Proof, until)
 	d := newDispatcher(f)
 	s.Lines = choose(f, d)
@@ -54,24 +49,24 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	return s
 }
 
-// addViolation adds the record and the call stack that an oracle's finding is about.
-func (s *Story) addViolation(r *sim.Result) {
-	s.Code = r.Recording.Code
-	if _, stack, panicked := strings.Cut(r.Violation.Message, "\n"); panicked {
-		s.Code = recording.Functions(stack)
+// failureTime returns the time at which a finding showed, counted from the start of the run.
+func failureTime(r *sim.Result, f sim.Finding) env.Time {
+	switch {
+	case f.Anomaly == nil:
+		return r.Violation.At
+	case len(f.Proof) == 0: // only the logs at the end of the run show the anomaly
+		return env.Time(r.VirtualMillis) * env.Millisecond
 	}
-	if c := r.Concerned; c != nil {
-		s.Partition, s.Offset, s.Record = c.Key.String(), c.Offset, c.Value
-	}
+	return r.Recording.Ready + f.At
 }
 
 // others returns a sentence that names a run's further findings. For an oracle's finding it also
 // gives the message, because the oracle sees more than the clients.
-func others(findings []sim.Finding, n namer) string {
+func others(findings []sim.Finding) string {
 	var all []string
 	for _, f := range findings {
-		if message, _, _ := strings.Cut(f.Message, "\n"); f.Anomaly == nil {
-			all = append(all, fmt.Sprintf("at %d ms %s (%s)", f.At/env.Millisecond, f.Name, shorten(n.text(message))))
+		if message, _ := recording.SplitStack(f.Message); f.Anomaly == nil {
+			all = append(all, fmt.Sprintf("at %d ms %s (%s)", f.At/env.Millisecond, f.Name, shorten(message)))
 		} else {
 			all = append(all, f.Name)
 		}

@@ -18,6 +18,9 @@ func (s *Story) Write(w io.Writer) error {
 	if s.Detail != "" {
 		fmt.Fprintf(&b, "%s\n", wrap(s.Detail))
 	}
+	if s.Legend != "" {
+		fmt.Fprintf(&b, "%s\n", wrap(s.Legend))
+	}
 	fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
 	if s.FaultsTitle != "" {
 		writeLines(&b, s.FaultsTitle, s.Faults)
@@ -26,7 +29,7 @@ func (s *Story) Write(w io.Writer) error {
 		writeLines(&b, "What led there:", s.Lines)
 	}
 	if len(s.Code) > 0 {
-		b.WriteString("\nAt work then, the innermost function first:\n")
+		b.WriteString("\nCall stack, the innermost function first:\n")
 	}
 	for _, function := range s.Code {
 		fmt.Fprintf(&b, "    %s\n", function)

@@ -65,9 +65,13 @@ type Event struct {
 const maxEntries = 20_000
 
 // LogEvent adds an entry to the log of the run. who is a host's name, or "" for the whole cluster.
-func (r *Run) LogEvent(who, format string, args ...any) {
+// The format also names the kind of the entry in the recording.
+func (r *Run) LogEvent(who, format string, args ...any) { r.LogEventAs(format, who, format, args...) }
+
+// LogEventAs is LogEvent for an entry that tools know by a name of package recording.
+func (r *Run) LogEventAs(name, who, format string, args ...any) {
 	what := fmt.Sprintf(format, args...)
-	r.Recording.Note(env.Endpoint(who), what)
+	r.Recording.NoteAs(name, env.Endpoint(who), what)
 	r.log(who, what)
 }
 
@@ -110,7 +114,8 @@ func (r *Run) Events() []Event {
 func (r *Run) LogFault(f *plan.Fault, target string, phase histories.Phase) {
 	r.Recorder.Note(r.Now(), histories.Note{Op: histories.Fault, Name: string(f.Kind), Target: target, Phase: phase})
 	if phase != histories.End {
-		r.LogEvent(target, "fault: %s", describe(f))
+		r.Recording.Struck(target, f, describe(f))
+		r.log(target, "fault: "+describe(f))
 	}
 }
 

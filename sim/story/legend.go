@@ -1,0 +1,89 @@
+package story
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// legend returns a sentence that translates the numbers of a finding into the names that the story
+// uses, such as "group 7 is orders/2". It returns "" if there is nothing to translate.
+func legend(r *sim.Result, f sim.Finding, about subject) string {
+	var all []string
+	for _, group := range about.Groups {
+		if name := r.Recording.Names[group]; name != "" {
+			all = append(all, fmt.Sprintf("group %d is %s", group, name))
+		}
+	}
+	for _, id := range about.Members {
+		if host := hostOfMember(r, id); host != "" {
+			all = append(all, fmt.Sprintf("member %d is %s", id, host))
+		}
+	}
+	if about.Has(oracle.Addresses) {
+		all = append(all, nodeNames(r.Recording, slices.Sorted(maps.Keys(r.Recording.Nodes)))...)
+	}
+	if f.Anomaly != nil {
+		all = append(all, anomalyLegend(r, f)...)
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return "Here " + strings.Join(all, ", ") + "."
+}
+
+// anomalyLegend names the records, the clients and the times of the proof of an anomaly.
+func anomalyLegend(r *sim.Result, f sim.Finding) (all []string) {
+	for _, v := range valuesOf(r.History, f.Anomaly, f.Proof) {
+		if name := recording.RecordName(v); name != fmt.Sprint(v) {
+			all = append(all, fmt.Sprintf("value %d is record %s", v, name))
+		}
+	}
+	for i := range r.Recording.Events {
+		if e := &r.Recording.Events[i]; e.Kind == recording.Asked && slices.Contains(f.Anomaly.Witness, e.Index) {
+			all = append(all, fmt.Sprintf("operation %d is %s's", e.Index, e.Host))
+		}
+	}
+	for _, i := range f.Anomaly.Notes {
+		all = append(all, fmt.Sprintf("event %d is at %s", i, millis(int64(env.Time(r.History.Events[i].Time)/env.Microsecond))))
+	}
+	return all
+}
+
+// valuesOf returns the record of an anomaly, the first record of each produce in its proof, and the
+// records that the proof's reads found at its offset.
+func valuesOf(h *histories.History, a *checker.Anomaly, proof []histories.Index) []histories.Value {
+	values := []histories.Value{a.Value}
+	for _, i := range proof {
+		if answer := h.Events[i].Answer; answer != nil {
+			sent := findCall(h, i).Values
+			values = append(values, sent[:min(len(sent), 1)]...)
+			for _, read := range answer.Records {
+				if read.Offset == a.Offset {
+					values = append(values, read.Value)
+				}
+			}
+		}
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// nodeNames says on which host each of some nodes runs.
+func nodeNames(r *recording.Recording, ids []api.NodeID) (all []string) {
+	for _, id := range ids {
+		if host := r.Nodes[id]; host != "" {
+			all = append(all, fmt.Sprintf("node %d is %s", id, host))
+		}
+	}
+	return all
+}
