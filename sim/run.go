@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/convergence"
+	"github.com/reprise-mq/reprise/sim/internal/availability"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -60,6 +61,8 @@ type run struct {
 	adversary   *adversary.Adversary
 	nemesis     *nemesis.Nemesis
 	convergence *convergence.Check
+	// availability judges how long groups and clients wait.
+	availability *availability.Judge
 	// election is the latest trace event in which a node became a leader.
 	election trace.Event
 	// elected is the node that reported that event.
@@ -97,6 +100,7 @@ func Run(p *plan.Plan, o Options) *Result {
 func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	r.Run = testbed.New(p, w, oracle.New(view{r}))
 	r.BlackBox = o.BlackBox
+	r.Oracle.FoundedWith(p.Config.SegmentBytes)
 	w.Failed = func(h *world.Host, what string) {
 		r.FailAbout(testbed.Panicked, oracle.About().On(h.Name), "%s: %s", h.Name, what)
 	}
@@ -115,6 +119,7 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	r.adversary = adversary.New(r.Run, r.clients.Group)
 	r.nemesis = nemesis.New(r.Run, r.cluster, r.clients, r.adversary)
 	r.convergence = convergence.New(r.Run, r.cluster)
+	r.availability = availability.New(r.Run, r.cluster, r.clients)
 	r.clients.Assigned = r.nemesis.Assigned
 	if r.clients.Group != nil {
 		r.Observe = r.clients.Group.Observe
@@ -185,6 +190,7 @@ func (r *run) injectFaults() {
 	r.nemesis.Schedule()
 	r.clients.Start()
 	r.inspectRegularly()
+	r.availability.Watch()
 	r.Until(env.Time(r.Plan.Safety)*env.Millisecond, func() bool { return false })
 }
 

@@ -55,6 +55,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	w.cluster.Sent(from, m)
 	w.clients.Sent(from, to, m)
 	w.adversary.Sent(from, to, m)
+	w.availability.Sent(from, to, m, number)
 	w.nemesis.Sent(from, to, m)
 	w.noteFailure()
 }
@@ -65,6 +66,7 @@ func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 	if sender := w.cluster.At(from); sender != nil {
 		w.Oracle.Delivered(sender.Host.Name, to)
 	}
+	w.availability.Delivered(number)
 	w.nemesis.Delivered(from, to, frame)
 	w.History.Delivered(from, to, frame)
 	w.noteFailure()
@@ -83,6 +85,7 @@ func (w watcher) DroppedByCut(_, _ env.Endpoint) { w.nemesis.CutOff() }
 // Returned implements world.Watcher.
 func (w watcher) Returned(host env.Endpoint) {
 	w.Oracle.Returned()
+	w.availability.Returned(host)
 	w.noteFailure()
 	if w.Recording != nil {
 		w.Recording.Returned(host)

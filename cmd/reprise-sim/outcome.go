@@ -37,6 +37,8 @@ type outcome struct {
 	Marks     map[string]int `json:"marks"`
 	VirtualMs int64          `json:"virtual_ms"`
 	WallMs    int64          `json:"wall_ms"`
+	// GapMs is the longest time that a client waited while it reached a healthy majority.
+	GapMs int64 `json:"gap_ms"`
 	// FailedMs is when the problem became visible, in simulated milliseconds since the cluster was
 	// ready. A run without a problem has 0. So has a problem whose time is unknown.
 	FailedMs int64           `json:"failed_ms,omitempty"`
@@ -49,7 +51,7 @@ func newOutcome(r *sim.Result, wall time.Duration) *outcome {
 		Seed: r.Seed, Verdict: r.Verdict, Violation: r.Violation, Reasons: r.Reasons, Trace: r.Trace, Received: r.Received,
 		Ops: r.Report.Counts.Operations, Acked: r.Report.Counts.Acknowledged, Unknown: r.Report.Counts.Unknown,
 		Events: r.Counts.Events, Faults: r.Counts.Faults, Marks: r.Counts.Marks,
-		VirtualMs: r.VirtualMillis, WallMs: wall.Milliseconds(), Counts: &r.Counts, Anomalies: []string{},
+		VirtualMs: r.VirtualMillis, WallMs: wall.Milliseconds(), GapMs: r.Counts.GapMillis, Counts: &r.Counts, Anomalies: []string{},
 	}
 	for i, f := range r.Findings() {
 		if i == 0 {
@@ -129,6 +131,9 @@ type tally struct {
 	virtual           time.Duration
 	fired, firedSeeds map[string]int
 	marks             map[string]int
+	// gap is the longest testbed.Counts.GapMillis, and gapSeed the lowest seed that has it.
+	gap     int64
+	gapSeed uint64
 }
 
 func newTally() *tally {
@@ -145,6 +150,9 @@ func (t *tally) add(o *outcome) {
 	t.acked += o.Acked
 	t.events += o.Events
 	t.virtual += time.Duration(o.VirtualMs) * time.Millisecond
+	if o.GapMs > t.gap || o.GapMs == t.gap && o.Seed < t.gapSeed {
+		t.gap, t.gapSeed = o.GapMs, o.Seed
+	}
 	for kind, n := range o.Faults {
 		t.fired[kind] += n
 		t.firedSeeds[kind]++
@@ -184,6 +192,9 @@ func (t *tally) summary() string {
 		float64(t.seeds)/max(wall.Minutes(), 1e-9), t.virtual.Seconds()/max(wall.Seconds(), 1e-9))
 	fmt.Fprintf(&b, "events       %d\n", t.events)
 	fmt.Fprintf(&b, "operations   %d, of which %d acknowledged\n", t.ops, t.acked)
+	if t.gap > 0 {
+		fmt.Fprintf(&b, "longest gap  %d ms without an answer from a healthy majority, in seed %d\n", t.gap, t.gapSeed)
+	}
 	b.WriteString("faults fired (in so many seeds)\n")
 	for _, kind := range slices.Sorted(maps.Keys(t.fired)) {
 		fmt.Fprintf(&b, "    %-16s %6d  (%d)\n", kind, t.fired[kind], t.firedSeeds[kind])

@@ -1,9 +1,13 @@
 package nemesis
 
 import (
+	"cmp"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -12,18 +16,13 @@ import (
 
 // damageJournal flips a bit in a node's journal. The node must notice this, and must not serve.
 //
-// damageJournal chooses a batch that the node still needs. A later batch must say that the chosen
-// batch was synced. Otherwise the node could take the damage for a write that a crash cut short.
+// damageJournal chooses a batch that the node still needs, and that is not the last one on stable
+// storage. The last one could be a write that a crash cut short. The choice does not rest on what the
+// batches' headers say of syncs and of recovery, because the node relies on that, too.
 func (d damage) damageJournal(n *cluster.Node, f *plan.Fault) bool {
-	var synced, oldest uint64
 	batches := journalBatches(n.Host.Disk, (*disk.Disk).Platter)
-	for _, b := range batches {
-		synced = max(synced, b.Synced)
-	}
-	for _, b := range journalBatches(n.Host.Disk, (*disk.Disk).Contents) {
-		oldest = max(oldest, b.Oldest)
-	}
-	needed := slices.DeleteFunc(batches, func(b batchPlace) bool { return b.Number > synced || b.Number < oldest })
+	oldest := oldestNeeded(journalBatches(n.Host.Disk, (*disk.Disk).Contents))
+	needed := slices.DeleteFunc(batches[:max(len(batches)-1, 0)], func(b batchPlace) bool { return b.Number < oldest })
 	if len(needed) == 0 {
 		return false
 	}
@@ -60,19 +59,37 @@ func (d damage) loseJournal(n *cluster.Node, f *plan.Fault) {
 	d.run.LogEvent(string(n.Host.Name), "its journal is gone")
 }
 
-// newestJournal returns the name of the newest journal file. It returns "" if no batch in this file
-// is known to be synced, because then the node could not notice that the file is gone.
-func newestJournal(d *disk.Disk) string {
-	first, last := map[string]uint64{}, batchPlace{}
-	for _, b := range journalBatches(d, (*disk.Disk).Contents) {
-		if b.from == 0 {
-			first[b.name] = b.Number
+// oldestNeeded returns the number of the oldest batch in which the present log of a replica begins.
+// The batches before a gap are leftovers in reused files.
+func oldestNeeded(batches []batchPlace) uint64 {
+	begins := map[api.GroupID]uint64{}
+	for i, b := range batches {
+		if i > 0 && batches[i-1].Number+1 != b.Number {
+			clear(begins)
 		}
-		if b.Number > last.Number {
-			last = b
+		for _, u := range b.Updates {
+			if u.Install != nil {
+				begins[u.Group] = b.Number
+			}
+			if u.Forget || u.Destroyed != 0 {
+				delete(begins, u.Group)
+			}
 		}
 	}
-	if last.Synced < first[last.name] {
+	return slices.Min(append(slices.Sorted(maps.Values(begins)), math.MaxUint64))
+}
+
+// newestJournal returns the name of the newest journal file. It returns "" unless the node has written
+// to this file again after a batch of it was synced, because it could not notice the loss then.
+func newestJournal(d *disk.Disk) string {
+	written := journalBatches(d, (*disk.Disk).Contents)
+	if len(written) == 0 {
+		return ""
+	}
+	last := written[len(written)-1]
+	if !slices.ContainsFunc(journalBatches(d, (*disk.Disk).Platter), func(b batchPlace) bool {
+		return b.name == last.name && b.Salt == last.Salt && b.Number < last.Number
+	}) {
 		return ""
 	}
 	return last.name
@@ -84,13 +101,13 @@ const flipTries = 32
 
 // batchPlace says where in a journal a batch is.
 type batchPlace struct {
-	journal.Header
+	journal.Batch
 	name       string
 	from, size int64
 }
 
-// journalBatches returns the valid batches of a node's journal. It omits a batch from before a
-// restart if the restarted node resumed numbering at or below that batch's number.
+// journalBatches returns the valid batches of a node's journal, by number. It omits a batch from
+// before a restart if the restarted node resumed numbering at or below that batch's number.
 func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []batchPlace {
 	var batches []batchPlace
 	// Each start of a node writes batches with a new, higher Salt in their headers. starts maps
@@ -106,11 +123,12 @@ func journalBatches(d *disk.Disk, contents func(*disk.Disk, string) []byte) []ba
 			if err != nil {
 				break
 			}
-			batches = append(batches, batchPlace{b.Header, name, int64(len(all) - len(data)), int64(len(data) - len(rest))})
+			batches = append(batches, batchPlace{b, name, int64(len(all) - len(data)), int64(len(data) - len(rest))})
 			starts[b.Salt] = b.Start
 			data = rest
 		}
 	}
+	slices.SortStableFunc(batches, func(a, b batchPlace) int { return cmp.Compare(a.Number, b.Number) })
 	return slices.DeleteFunc(batches, func(b batchPlace) bool {
 		//detvet:allow maporder one is enough, whichever comes first
 		for salt, start := range starts {

@@ -25,7 +25,12 @@ type logs struct {
 	// renewals are those that an operator has asked for, and the meta group has not carried out.
 	renewals []renewal
 	// heard is when another node last received a message from each node.
-	heard map[env.Endpoint]env.Time
+	heard  map[env.Endpoint]env.Time
+	orders orders
+	// produced is when a client first sent each batch, by its checksum.
+	produced map[uint32]env.Time
+	// disturbed is the last time at which a node's clock or progress may have been held up.
+	disturbed env.Time
 }
 
 // group is the state of one raft group.
@@ -261,6 +266,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
 			"%s: entry %d of group %d is of term %d, after one of term %d", h.name, f.Index, g.id, f.Term, g.term(g.last()))
 	}
+	l.settle()
 	kept := *f
 	kept.Data = bytes.Clone(f.Data)
 	_, base := g.machine.bounds()

@@ -15,8 +15,9 @@
 //   - moves: a partition never has fewer voters than were asked for, and no command leaves a group
 //     that served without a majority;
 //   - bounds: no batch is larger than its topic allows;
-//   - retention: deleted records had expired, and a partition's retention clock does not run ahead
-//     of the true time;
+//   - retention: records go neither too early nor too late by the configs that clients have set, and
+//     a partition's retention clock does not run ahead of the true time;
+//   - topics: their configs, partitions and replicas are as clients have asked;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -79,6 +80,8 @@ const (
 	AgeLeapt Name = "age-leapt"
 	// GivenUp: retention deleted records that had not expired.
 	GivenUp Name = "given-up"
+	// Overdue: retention kept records that had long expired.
+	Overdue Name = "overdue"
 	// AboveLevel: a log has a command that needs a higher cluster level than the current one, or a
 	// node got a log that its release cannot read.
 	AboveLevel Name = "above-level"
@@ -192,6 +195,7 @@ func New(w World) *Oracle {
 	l := &logs{
 		findings: &findings{world: w}, groups: make(map[api.GroupID]*group),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
+		orders: newOrders(), produced: make(map[uint32]env.Time),
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
@@ -315,9 +319,12 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		o.acks.noteRequest(from, to, body.Request)
 		if o.hosts.byName[from] == nil {
 			o.noteCommand(body.Request.GetMoveReplica())
+			o.noteOrder(from, body.Request)
+			o.noteProduce(body.Request.GetProduce().GetBatch())
 		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)
+		o.noteOutcome(to, body.Response)
 	}
 }
 
@@ -325,7 +332,10 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 func (o *Oracle) Returned() { o.acks.returned() }
 
 // Ended is called once every replica has the whole log.
-func (o *Oracle) Ended() { o.acks.ended() }
+func (o *Oracle) Ended() {
+	o.acks.ended()
+	o.checkTopics()
+}
 
 const (
 	journalFolder = "journal/"

@@ -1,8 +1,10 @@
 package oracle
 
 import (
+	"encoding/binary"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -21,131 +23,178 @@ type retained struct {
 	bytes   int64
 	start   api.Offset
 	age     api.Milliseconds // of the log, after the last entry that was checked
+	// The log has had the same term and the same version of its settings since the time steady.
+	term    api.Term
+	version uint64
+	steady  env.Time
+	// late is when an entry first left expired records in the log, 0 if the last entry left none.
+	late env.Time
 }
 
 type retainedBatch struct {
 	end   api.Offset
 	bytes int64
-	at    env.Time // when a replica first applied it
-	// taken is when the leader accepted the batch. The batch's age counts from then, not from the
-	// commit. The commit may come much later, for example if most disks are full.
-	taken env.Time
-	// segmentBytes was the topic's segment size when the batch was appended.
-	segmentBytes uint64
+	// The batch's age counts from the moment when its leader accepted it. That lies between sent, when
+	// a client first sent the batch, and applied, when a replica first applied it.
+	sent, applied env.Time
+	// segmentBytes is the largest size that the topic's segments may have had then.
+	segmentBytes int64
 }
 
+// rule has limits of retention, in milliseconds and in bytes. Either may be unlimited.
+type rule struct{ millis, bytes int64 }
+
 const (
-	// fastest is the highest rate of a node's monotonic clock, in thousandths of the true rate.
-	fastest = 1100
-	// longestWait is how much older a batch may be than the oracle thinks. The oracle sees a batch
-	// only when the leader sends it, or even later, when a replica applies it.
-	longestWait = 8 * env.Second
+	// fastest and slowest are the extreme rates of a node's monotonic clock, in thousandths of the true
+	// rate.
+	fastest, slowest = 1100, 900
+	// leap is how much a record's age may gain when a frozen clock resumes and jumps forward.
+	leap = 1500 * env.Millisecond
 	// ageSlack is how far partition.State.Age may exceed the true time since the partition was
 	// created. Ages are rounded, and each time a frozen clock resumes and jumps forward, the age
 	// may gain up to a second.
 	ageSlack api.Milliseconds = 3000
-	// spanSlack is how far a span, the piece of a log that retention deletes at once, may exceed
-	// the segment size, in bytes.
-	spanSlack = 64 << 10
+	// catchUp is how long a leader may take to delete records that have expired. Entries that have waited
+	// for their commit are applied first, and know nothing of that.
+	catchUp = 2 * env.Second
 )
 
-// checkRetention checks that an entry deletes only expired records, unless a client asked for the
-// deletion. It also checks that the partition's retention clock (partition.State.Age) does not
-// exceed the true time since the partition was created.
+// checksum returns the checksum in the header of a batch, which tells it from others.
+func checksum(batch []byte) (uint32, bool) {
+	const at = 17
+	if len(batch) < at+4 {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(batch[at:]), true
+}
+
+// noteProduce notes when a batch is first sent.
+func (l *logs) noteProduce(batch []byte) {
+	if sum, ok := checksum(batch); ok && l.produced[sum] == 0 {
+		l.produced[sum] = l.world.Now()
+	}
+}
+
+// Disturbed says that a node's clock or its progress may be held up at present. Records may then stay
+// longer, because their age is counted by leaders.
+func (l *logs) Disturbed() { l.disturbed = l.world.Now() }
+
+// rules returns the extremes of the limits that a partition may have: the strictest, which deletes
+// first, and the mildest. The partition's own settings only say which orders have reached it.
+func (l *logs) rules(t *Topic, p *partition.State) (strictest, mildest rule, segments int64) {
+	known := func(o *order) bool { return o.settled && o.version <= p.Settings().Version }
+	times, sizes := l.possible(t, retentionTime, known), l.possible(t, retentionBytes, known)
+	return rule{times[0], sizes[0]}, rule{slices.Max(times), slices.Max(sizes)}, slices.Max(l.possible(t, segmentBytes, known))
+}
+
+// checkRetention checks that an entry deletes the records that have expired, and no others unless a
+// client asked for that. It also checks that the partition's retention clock (partition.State.Age)
+// does not exceed the true time since the partition was created.
 func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	p := g.machine.partition
-	if p == nil {
+	t, number := l.topicOf(g.id)
+	if p == nil || t == nil {
 		return
 	}
-	k := &g.kept
-	now := l.world.Now()
+	k, now, about := &g.kept, l.world.Now(), About(Retention).In(g.id).At(f.Index)
+	strictest, mildest, segments := l.rules(t, p)
 	if data, ok := partition.Batch(f.Data); ok && f.Count > 0 {
-		k.batches = append(k.batches, retainedBatch{
-			end: f.Base + api.Offset(f.Count), bytes: int64(len(data)), at: now, taken: g.firstSentTime(f, now),
-			segmentBytes: p.Settings().SegmentBytes,
-		})
+		sum, _ := checksum(data)
+		k.batches = append(k.batches, retainedBatch{f.Base + api.Offset(f.Count), int64(len(data)), l.produced[sum], now, segments})
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {
-		l.fail(AgeLeapt, About(Retention).In(g.id).At(f.Index),
-			"entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
+		l.fail(AgeLeapt, about, "entry %d of group %d makes its log %d ms old, but the partition was created only %d ms ago. %s",
 			f.Index, g.id, p.Age(), (now-k.began)/env.Millisecond, g.clockReadings())
 	}
-	trimmed := isTrim(f.Data)
 	for len(k.batches) > 0 && k.batches[0].end <= p.LogStart() {
 		b := k.batches[0]
 		k.batches, k.bytes = k.batches[1:], k.bytes-b.bytes
-		if what := k.tooEarly(b, p.Settings(), now); what != "" && !trimmed {
-			l.fail(GivenUp, About(Retention).In(g.id).At(f.Index),
-				"entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
+		asked := func(before int64) bool { return before >= int64(b.end) }
+		if what := k.tooEarly(b, strictest, now); what != "" && !slices.ContainsFunc(l.possible(t, trimmed(number), noneKnown), asked) {
+			l.fail(GivenUp, about, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
 		}
+	}
+	if f.Term != k.term || p.Settings().Version != k.version {
+		k.term, k.version, k.steady = f.Term, p.Settings().Version, now
+	}
+	if what := k.tooLate(mildest, max(k.steady, l.disturbed), now); what != "" {
+		l.fail(Overdue, about, "after entry %d, group %d %s", f.Index, g.id, what)
 	}
 	k.start, k.age = p.LogStart(), p.Age()
 }
 
-// firstSentTime returns the time at which the leader first sent an entry. If the oracle did not see
-// that, it returns the given time instead.
-func (g *group) firstSentTime(f *segment.Frame, otherwise env.Time) env.Time {
-	if r := g.leadershipIn(f.Term); r != nil {
-		if at, seen := r.taken[f.Index]; seen {
-			return at
-		}
-	}
-	return otherwise
-}
-
 // tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted.
-func (k *retained) tooEarly(b retainedBatch, want partition.Settings, now env.Time) string {
-	least := env.Time(want.RetentionTime) * env.Millisecond * 1000 / fastest
-	if want.RetentionTime != partition.NoLimit && now-b.taken+longestWait >= least {
-		return ""
-	}
-	if want.RetentionBytes != partition.NoLimit && k.bytes >= want.RetentionBytes && len(k.batches) > 0 {
+func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time) string {
+	if millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
 		return ""
 	}
 	byTime, bySize := "retention.ms sets no limit", "retention.bytes sets no limit"
-	if want.RetentionTime != partition.NoLimit {
-		byTime = fmt.Sprintf("retention.ms keeps records for %d ms, but the newest of these is only %d ms old", want.RetentionTime, millis(now-b.taken))
+	if want.millis != unlimited {
+		byTime = fmt.Sprintf("retention.ms keeps records for %d ms, but the newest of these is only %d ms old", want.millis, millis(now-b.sent))
 	}
 	switch {
-	case want.RetentionBytes == partition.NoLimit:
+	case want.bytes == unlimited:
 		return byTime + "; " + bySize
-	case k.bytes < want.RetentionBytes:
-		bySize = fmt.Sprintf("retention.bytes keeps at least %d bytes, but only %d are left after them", want.RetentionBytes, k.bytes)
+	case k.bytes < want.bytes:
+		bySize = fmt.Sprintf("retention.bytes keeps at least %d bytes, but only %d are left after them", want.bytes, k.bytes)
 	default:
 		bySize = "retention.bytes always keeps the newest batch, but none is left"
 	}
 	return bySize + "; " + byTime
 }
 
-// isTrim reports whether an entry deletes records because a client asked for it.
-func isTrim(data []byte) bool {
-	const kind, trim = 1, 2
-	return len(data) > kind && data[kind] == trim
+// tooLate describes records that must be gone, or returns "". One leader has counted the log's age
+// without a disturbance since the time calm.
+func (k *retained) tooLate(want rule, calm, now env.Time) string {
+	if len(k.batches) == 0 || !expired(millis(now-max(k.batches[0].applied, calm))*slowest/1000, want) {
+		k.late = 0
+	} else if k.late == 0 {
+		k.late = now
+	} else if now-k.late > catchUp {
+		return fmt.Sprintf("still has records that are %d ms old, although retention.ms is %d", millis(now-k.batches[0].applied), want.millis)
+	}
+	if k.bytes > want.bytes {
+		if rest := k.bytes - k.oldestSpan(); rest > 0 && rest >= want.bytes {
+			return fmt.Sprintf("still has %d bytes, and %d without its oldest segment, although retention.bytes is %d", k.bytes, rest, want.bytes)
+		}
+	}
+	return ""
+}
+
+// expired reports whether a record of some age must go. It may share a span with records that are
+// younger by an eighth of the retention time.
+func expired(age int64, want rule) bool { return age-want.millis/8 > want.millis }
+
+// oldestSpan returns the most bytes that the oldest span can have. A span is the piece of a log that
+// retention deletes at once, and ends when it has the size of a segment.
+func (k *retained) oldestSpan() (bytes int64) {
+	for _, b := range k.batches {
+		if bytes >= b.segmentBytes {
+			break
+		}
+		bytes += b.bytes
+	}
+	return bytes
 }
 
 // PendingRetention describes what retention still has to do in a partition. The log may have old
-// settings, too many bytes, or expired records. It returns "" if retention has nothing to do.
+// settings, or expired records. It returns "" if retention has nothing to do.
 func (l *logs) PendingRetention(id api.GroupID) string {
 	g := l.groups[id]
 	p := l.Meta().PartitionOf(id)
 	if g == nil || g.machine.partition == nil || p == nil {
 		return ""
 	}
-	want, k, now := g.machine.partition.Settings(), &g.kept, l.world.Now()
-	if want.Version != p.Topic.ConfigVersion {
-		return fmt.Sprintf("group %d has version %d of its topic's configs, but meta has version %d", id, want.Version, p.Topic.ConfigVersion)
+	if have := g.machine.partition.Settings().Version; have != p.Topic.ConfigVersion {
+		return fmt.Sprintf("group %d has version %d of its topic's configs, but meta has version %d", id, have, p.Topic.ConfigVersion)
 	}
-	if len(k.batches) == 0 {
+	if len(g.kept.batches) == 0 {
 		return ""
 	}
-	spare := k.oldestSpanLimit() + spanSlack
-	if want.RetentionBytes != partition.NoLimit && k.bytes-spare > want.RetentionBytes {
-		return fmt.Sprintf("group %d still has %d bytes, although retention.bytes is %d", id, k.bytes, want.RetentionBytes)
-	}
-	age := api.Milliseconds((now - k.batches[0].at) / env.Millisecond)
-	if most := want.RetentionTime + want.RetentionTime/8 + ageSlack; want.RetentionTime != partition.NoLimit && age > most {
-		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.RetentionTime)
+	want := rule{millis: slices.Max(l.possible(l.topic(p.Topic.ID), retentionTime, acknowledged))}
+	if age := millis(l.world.Now() - g.kept.batches[0].applied); expired(age-int64(ageSlack), want) {
+		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.millis)
 	}
 	return ""
 }
@@ -177,17 +226,4 @@ func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
 		return fmt.Sprintf("group %d: the active segment on %s still has the deleted records from offset %d to %d", id, at.Host, base, p.LogStart()-1)
 	}
 	return ""
-}
-
-// oldestSpanLimit returns the segment size under which the oldest records were written. Retention
-// deletes these records together, even if the topic's segment size has changed since.
-func (k *retained) oldestSpanLimit() (limit int64) {
-	var bytes int64
-	for _, b := range k.batches {
-		if bytes >= int64(b.segmentBytes) {
-			break
-		}
-		bytes, limit = bytes+b.bytes, int64(b.segmentBytes)
-	}
-	return limit
 }

@@ -1,6 +1,8 @@
 package oracle
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
@@ -12,20 +14,16 @@ type Topic struct {
 	// Nth is 1 for the first topic that was created under this name, 2 for the second, and so on.
 	Nth    int
 	Groups []api.GroupID // by partition
-	// bounds are the size limits that the topic's batches have had so far, in order.
-	bounds []bound
 }
 
 // Topics are all topics that were ever created, in the order of their creation.
 func (l *logs) Topics() []Topic { return l.topics }
 
-// noteTopics is called after each entry of the meta group. It notes new topics, new partitions and
-// changed size limits.
+// noteTopics is called after each entry of the meta group. It notes new topics and partitions.
 func (l *logs) noteTopics() {
 	for _, t := range l.Meta().Topics() {
 		if known := l.topic(t.ID); known != nil {
 			known.Groups = groupsOf(t)
-			l.noteBound(known)
 			continue
 		}
 		made := Topic{ID: t.ID, Name: t.Name, Nth: 1}
@@ -35,7 +33,6 @@ func (l *logs) noteTopics() {
 			}
 		}
 		made.Groups = groupsOf(t)
-		l.noteBound(&made)
 		l.topics = append(l.topics, made)
 	}
 }
@@ -56,4 +53,14 @@ func (l *logs) topic(id api.TopicID) *Topic {
 		}
 	}
 	return nil
+}
+
+// topicOf returns the topic and the partition of a group. The topic is nil if the group has none.
+func (l *logs) topicOf(id api.GroupID) (*Topic, int) {
+	for i := range l.topics {
+		if p := slices.Index(l.topics[i].Groups, id); p >= 0 {
+			return &l.topics[i], p
+		}
+	}
+	return nil, 0
 }

@@ -21,9 +21,6 @@ type leadership struct {
 	last, commit api.Index
 	// terms of the entries that the leader sent.
 	terms map[api.Index]api.Term
-	// taken has the time at which the leader first sent each entry of its own term. This is also
-	// when the leader accepted the entry; the commit may come much later.
-	taken map[api.Index]env.Time
 }
 
 // ballot identifies one replica's vote in a term.
@@ -172,7 +169,7 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 	replica := api.ReplicaID(m.GetFrom())
 	if r == nil {
 		r = g.addLeadership(p.findings, leadership{term: api.Term(m.GetTerm()), replica: replica, host: h.name, life: h.life,
-			terms: make(map[api.Index]api.Term), taken: make(map[api.Index]env.Time)})
+			terms: make(map[api.Index]api.Term)})
 	}
 	if r.replica != replica {
 		p.fail(TwoLeaders, h.about(id, Votes).On(r.host),
@@ -192,7 +189,6 @@ func (p *promises) checkLeader(h *host, id api.GroupID, m *raftpb.Message) {
 	for _, e := range m.GetEntries() {
 		index, term := api.Index(e.GetIndex()), api.Term(e.GetTerm())
 		if term == r.term && index > max(r.last, g.last()) {
-			r.taken[index] = p.world.Now()
 			p.checkBound(h, g, index, e.GetData())
 		}
 		r.last = max(r.last, index)

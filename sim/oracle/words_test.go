@@ -24,9 +24,9 @@ func TestOnlyTheDifferingFieldIsNamed(t *testing.T) {
 }
 
 func TestBrokenRetentionRuleComesFirst(t *testing.T) {
-	for want, settings := range map[string]partition.Settings{
-		"retention.bytes keeps at least 200 bytes, but only 100": {RetentionTime: partition.NoLimit, RetentionBytes: 200},
-		"retention.ms keeps records for 60000 ms, but":           {RetentionTime: 60_000, RetentionBytes: partition.NoLimit},
+	for want, settings := range map[string]rule{
+		"retention.bytes keeps at least 200 bytes, but only 100": {unlimited, 200},
+		"retention.ms keeps records for 60000 ms, but":           {60_000, unlimited},
 	} {
 		k := retained{bytes: 100}
 		if got := k.tooEarly(retainedBatch{}, settings, env.Second); !strings.HasPrefix(got, want) || strings.Contains(got, "-1") {

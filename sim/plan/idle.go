@@ -1,6 +1,19 @@
 package plan
 
-import "github.com/reprise-mq/reprise/broker/prng"
+import (
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// addColdPartitions gives the shared topic as many partitions again, in a fifth of the plans. Clients
+// seldom use these, so their groups quiesce, and a client comes long after a fault has struck. Call it
+// after drawConfig and before faults get their targets.
+func (g *generator) addColdPartitions() {
+	if w := &g.plan.Workload; w.Partitions == workloads.Standard.Partitions && g.seed.Split("cold").Chance(1, 5) {
+		w.Cold, g.plan.Config.Quiesce = w.Partitions, true
+		w.Partitions += w.Cold
+	}
+}
 
 // idlePartitions is the number of partitions over which an idle workload spreads its operations.
 // Each partition then has pauses in which its raft group quiesces.

@@ -43,6 +43,9 @@ type Counts struct {
 	// HealMillis is the longest time that the cluster took to recover. A run may wait for a
 	// recovery more than once, for example again after the blackout.
 	HealMillis int64 `json:"heal_ms"`
+	// GapMillis is the longest time that a client waited for an answer while it reached a healthy
+	// majority.
+	GapMillis int64 `json:"gap_ms"`
 	// FinalRead: every partition was read to its end.
 	FinalRead bool         `json:"final_read"`
 	Checked   oracle.Stats `json:"checked"`

@@ -328,8 +328,9 @@ func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 	o.noteDoubt(r.Error)
 	o.noteError(from, r.Error)
 	switch {
-	case code == api.Code_UNKNOWN_TOPIC_OR_PARTITION && o.topicRef != nil && o.doubt == nil:
-		// The topic was deleted (and perhaps created again), or the node does not know it yet.
+	case code == api.Code_UNKNOWN_TOPIC_OR_PARTITION && o.topicRef != nil && o.doubt == nil && o.consumerGroup == "":
+		// The topic was deleted (and perhaps created again), or the node does not know it yet. A
+		// coordinator means a topic in the request's offsets, because api.GroupsTopic is never deleted.
 		o.client.cluster.topics[o.topicRef.Name].forget(api.TopicID(o.topicRef.Id))
 	case o.isFinal(r.Error), o.doubt != nil && o.effect == notRepeatable:
 		o.end(r)

@@ -1,0 +1,16 @@
+package disk
+
+import "github.com/reprise-mq/reprise/broker/env"
+
+// briskDelay is the longest usual delay of an operation on a disk that is not impaired.
+const briskDelay = 5 * env.Millisecond
+
+// Stalled reports whether syncs, loads and listings wait for a stall to end.
+func (d *Disk) Stalled() bool { return d.agenda.Now() < d.stalledTill }
+
+// Impaired reports whether the disk is slow, has failed a call of the running process, or may
+// return other data than was written.
+func (d *Disk) Impaired() bool {
+	slow := max(d.speed.SyncMax, d.speed.LoadMax)*env.Time(d.slow) > briskDelay
+	return slow || d.failed || d.stale > 0 || len(d.damaged) > 0 && d.DamagedFile() != "" || len(d.lengths) > 0 && len(d.Incomplete()) > 0
+}

@@ -1,0 +1,238 @@
+// Package availability judges time while faults last. While a majority of a raft group's voters is
+// healthy and connected, the group must get a leader within a bound. If that holds for the meta group,
+// too, a client that reaches these nodes must get its answer within a bound. docs/guarantees.md gives
+// the bounds and their reasons.
+//
+// The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
+// judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
+package availability
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/clients"
+	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// Names of the failures that the judge finds.
+const (
+	// Leaderless: a group with a healthy majority did not replace its leader within the bound.
+	Leaderless oracle.Name = "leaderless"
+	// Unavailable: a client that reached a healthy majority got no answer within the bound.
+	Unavailable oracle.Name = "unavailable"
+)
+
+const (
+	// lookEvery is the time between two looks at the world.
+	lookEvery = 50 * env.Millisecond
+	// searchTime is how long a client may take to find a leader that is there.
+	searchTime = env.Second
+	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
+	shortestTick = 50 * env.Millisecond
+)
+
+// Judge holds the waits of groups and clients against their bounds.
+type Judge struct {
+	run     *testbed.Run
+	cluster *cluster.Cluster
+	clients *clients.Clients
+	health  health
+	wire    wire
+	// tick is the longest tick of a node.
+	tick env.Time
+	// fetchWait is the longest time for which a fetch of the plan asks to wait for records.
+	fetchWait env.Time
+	// vacancies has the groups whose last leader cannot lead any more.
+	vacancies map[api.GroupID]*wait
+	// requests are the operations under way, oldest first. read is the number of events of the history
+	// that the judge has seen.
+	requests []*request
+	read     int
+}
+
+// wait is a time in which the world has not changed, and has given no excuse.
+type wait struct {
+	since env.Time
+	// ticks is the highest bound in that time. It does not fall when a stalled leader is replaced.
+	ticks int
+	// clique has the nodes that could serve.
+	clique nodeSet
+}
+
+// request is a client's operation on a partition, or on the coordinator of a consumer group.
+type request struct {
+	wait
+	host    *world.Host
+	client  machine
+	process histories.Process
+	event   histories.Index
+	call    *histories.Call
+	began   env.Time
+}
+
+// New returns a judge that has not begun to look.
+func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
+	j := &Judge{run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick, vacancies: make(map[api.GroupID]*wait)}
+	for i := range run.Plan.Operations {
+		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
+	}
+	return j
+}
+
+// Watch looks at the world now, and regularly from now on.
+func (j *Judge) Watch() {
+	nodes := j.cluster.Nodes
+	if j.run.Plan.Unrestricted || len(nodes) > maxNodes {
+		return
+	}
+	for _, n := range nodes[len(j.health.nodes):] {
+		j.tick = max(j.tick, n.Config().Tick)
+	}
+	j.health.update(j.run.World, nodes)
+	if !slices.Contains(j.health.cliques, j.health.up()) {
+		j.run.Oracle.Disturbed()
+	}
+	j.judgeGroup(api.MetaGroup)
+	for _, t := range j.run.Oracle.Meta().Topics() {
+		for _, p := range t.Partitions {
+			j.judgeGroup(p.Group)
+		}
+	}
+	for _, r := range j.requests {
+		j.judgeRequest(r)
+	}
+	j.run.World.Agenda.After(lookEvery, j.Watch)
+}
+
+// Sent is called with each message. number is the one that Delivered gets.
+func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
+	for _, packed := range m.GetPeer().GetRaft() {
+		id, message := api.GroupID(packed.GetGroup()), decodeWatched(packed.GetMessage())
+		if message == nil {
+			continue
+		}
+		sender, receiver := j.health.index(from), j.health.index(to)
+		if message.GetType() == raftpb.MsgSnap {
+			j.wire.snapshots[replica{id, to}] = api.Index(message.GetSnapshot().GetMetadata().GetIndex())
+		} else if sender >= 0 && (j.health.nodes[sender].good & j.health.running()).has(receiver) {
+			j.wire.noteBallot(id, message, ballot{at: j.now(), batch: number})
+		}
+	}
+}
+
+// Delivered is called with each message that reaches a host.
+func (j *Judge) Delivered(number uint64) { delete(j.wire.undelivered, number) }
+
+// Returned is called when a process has handled an event. The operations that the history has got
+// meanwhile are those of this process.
+func (j *Judge) Returned(host env.Endpoint) {
+	for events := j.run.Recorded.Events; j.read < len(events); j.read++ {
+		switch e := &events[j.read]; e.Kind {
+		case histories.Noted:
+		case histories.Invoke:
+			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host }); at >= 0 {
+				j.requests = append(j.requests, &request{host: j.clients.All[at].Host, process: e.Process, event: e.Index, call: e.Call, began: j.now()})
+			}
+		default:
+			j.requests = slices.DeleteFunc(j.requests, func(r *request) bool { return r.process == e.Process })
+		}
+	}
+}
+
+func (j *Judge) now() env.Time { return j.run.World.Agenda.Now() }
+
+// judgeGroup checks that a group replaces a leader that is down, paused or cut off.
+func (j *Judge) judgeGroup(id api.GroupID) {
+	host, _, _ := j.run.Oracle.Leader(id)
+	leader, running := j.health.index(host), j.health.running()
+	if leader < 0 || running.has(leader) && j.health.nodes[leader].open&running == running {
+		delete(j.vacancies, id)
+		return
+	}
+	w := j.vacancies[id]
+	if s := j.standingOf(id); w == nil || s.keepsLeader(&j.health) {
+		j.vacancies[id] = &wait{since: j.now()}
+		return
+	}
+	if waited, bound := j.measure(w, ^nodeSet(0), id); waited > bound {
+		j.run.FailAbout(Leaderless, oracle.About(oracle.Votes).On(host).In(id),
+			"group %d has had a healthy majority for %d ms, but no leader in place of %s; the bound is %d ms. %s",
+			id, waited/env.Millisecond, host, bound/env.Millisecond, j.health.describe(w.clique))
+	}
+}
+
+// judgeRequest checks that a client's operation has not waited too long.
+func (j *Judge) judgeRequest(r *request) {
+	id, known := j.groupOf(r.call)
+	before := r.client
+	r.client = inspect(j.run.World, r.host, j.cluster.Nodes)
+	if !known || r.client != before || r.client.condition != healthy {
+		r.wait = wait{since: j.now()}
+		return
+	}
+	waited, bound := j.measure(&r.wait, r.client.good, id, api.MetaGroup)
+	bound += searchTime
+	if r.call.Op == histories.Fetch {
+		waited -= j.fetchWait
+	}
+	j.run.Counts.GapMillis = max(j.run.Counts.GapMillis, int64(waited/env.Millisecond))
+	if waited > bound {
+		j.run.FailAbout(Unavailable, oracle.About(oracle.Clients, oracle.Votes).On(r.host.Name).In(id).ShownBy(r.event),
+			"%s began a %s in group %d %d ms ago, and has no answer. It has reached a healthy majority of that group and of meta for %d ms; the bound is %d ms. %s",
+			r.host.Name, r.call.Op, id, (j.now()-r.began)/env.Millisecond, waited/env.Millisecond, bound/env.Millisecond, j.health.describe(r.clique))
+	}
+}
+
+// measure returns how long some groups could have served through the given nodes, and their bound.
+func (j *Judge) measure(w *wait, reached nodeSet, groups ...api.GroupID) (waited, bound env.Time) {
+	if w.since < j.health.changed {
+		*w = wait{since: j.health.changed}
+	}
+	standings := make([]standing, len(groups))
+	for i, id := range groups {
+		standings[i] = j.standingOf(id)
+	}
+	at := slices.IndexFunc(j.health.cliques, func(clique nodeSet) bool {
+		return !slices.ContainsFunc(standings, func(s standing) bool { return !s.hasMajority(clique & reached) })
+	})
+	for i, id := range groups {
+		ticks, bounded := 0, false
+		if at >= 0 {
+			w.clique = j.health.cliques[at]
+			ticks, bounded = standings[i].ticks(&j.health, w.clique, reached, j.wire.setbacks(id, w.since-lookEvery))
+		}
+		if !bounded {
+			*w = wait{since: j.now()}
+			return 0, 0
+		}
+		w.ticks = max(w.ticks, ticks)
+	}
+	return j.now() - w.since, env.Time(w.ticks) * j.tick
+}
+
+// groupOf returns the raft group that has to answer a call. It returns false for a call that is not
+// judged, and for a partition that does not exist.
+func (j *Judge) groupOf(call *histories.Call) (api.GroupID, bool) {
+	m := j.run.Oracle.Meta()
+	switch call.Op {
+	case histories.Commit:
+		if t := m.TopicByName(api.GroupsTopic); t != nil {
+			return t.Partitions[api.GroupShard(call.Group, len(t.Partitions))].Group, true
+		}
+	case histories.Produce, histories.Fetch, histories.ListOffsets:
+		for _, t := range j.run.Oracle.Topics() {
+			if j.run.RecordedTopic(t.Name, t.Nth) == call.Topic && call.Partition >= 0 && int(call.Partition) < len(t.Groups) {
+				return t.Groups[call.Partition], m.PartitionOf(t.Groups[call.Partition]) != nil
+			}
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,99 @@
+package availability
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// The parts of the bound, in ticks of the slowest node. They repeat docs/guarantees.md and not the
+// broker's constants, so that a change of those is noticed.
+const (
+	// roundTicks is the longest election timeout.
+	roundTicks = 20
+	// failoverTicks covers two timeouts. One is enough for a busy group, but a quiescent one notices
+	// later, and nodes whose ticks differ may refuse the first candidate.
+	failoverTicks = 2 * roundTicks
+	// stallTicks is how long a leader waits for its disk before it hands over. If that fails, it waits
+	// as long again, and then falls silent.
+	stallTicks = 40
+	// maxSetbacks limits the further rounds that bad luck may explain.
+	maxSetbacks = 3
+)
+
+// standing is the state of a raft group in the world.
+type standing struct {
+	// quorums are the sets of voters that each need a majority, as indexes of nodes. A voter that has
+	// no log, or has to copy one, is -1.
+	quorums [][]int
+	// leader is the node that led last, or -1.
+	leader int
+}
+
+func (j *Judge) standingOf(id api.GroupID) standing {
+	o, running := j.run.Oracle, j.health.running()
+	leader, _, _ := o.Leader(id)
+	s := standing{leader: j.health.index(leader)}
+	for _, hosts := range o.Quorums(id, func(host env.Endpoint) bool { return running.has(j.health.index(host)) }) {
+		voters := make([]int, len(hosts))
+		for i, host := range hosts {
+			voters[i] = j.health.index(host)
+			if offered := j.wire.snapshots[replica{id, host}]; offered > 0 {
+				if _, synced := o.LogEnds(host, id); synced < offered {
+					voters[i] = -1
+				}
+			}
+		}
+		s.quorums = append(s.quorums, voters)
+	}
+	return s
+}
+
+// count returns how many of the voters are in a set.
+func count(voters []int, in nodeSet) (n int) {
+	for _, voter := range voters {
+		if in.has(voter) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *standing) hasMajority(in nodeSet) bool {
+	return len(s.quorums) > 0 && !slices.ContainsFunc(s.quorums, func(voters []int) bool { return count(voters, in) <= len(voters)/2 })
+}
+
+func (s *standing) hasAll(in nodeSet) bool {
+	return !slices.ContainsFunc(s.quorums, func(voters []int) bool { return count(voters, in) < len(voters) })
+}
+
+// keepsLeader reports whether the last leader runs and is in touch with a majority, so that raft has
+// no reason to replace it.
+func (s *standing) keepsLeader(h *health) bool {
+	return s.leader >= 0 && h.nodes[s.leader].runs() && s.hasMajority(h.nodes[s.leader].open&h.running())
+}
+
+// ticks returns how long the group may take to serve through a clique, which has its majority. It
+// returns false if the group has no bound, because it keeps a leader that is impaired, has poor links,
+// or is not among the nodes that the client reaches.
+func (s *standing) ticks(h *health, clique, reached nodeSet, setbacks int) (int, bool) {
+	ticks := failoverTicks + min(setbacks, maxSetbacks)*roundTicks
+	if s.leader < 0 || !h.nodes[s.leader].runs() {
+		return ticks, true
+	}
+	leader := &h.nodes[s.leader]
+	switch kept := s.keepsLeader(h); {
+	case leader.condition == impaired:
+		return 0, false
+	case kept && (!reached.has(s.leader) || !s.hasMajority(leader.good&(clique|1<<s.leader))):
+		return 0, false
+	case leader.condition == stalled && (setbacks > 0 || !s.hasAll(leader.good&(clique|1<<s.leader))):
+		return ticks + 2*stallTicks, true
+	case leader.condition == stalled:
+		return stallTicks + roundTicks, true
+	case !kept && leader.heard&clique != 0:
+		return ticks + roundTicks, true // its heartbeats delay the election until it steps down
+	}
+	return ticks, true
+}

@@ -1,0 +1,256 @@
+package oracle
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// ConfigLost: a topic's configs, partitions or replicas are not as its administrators have asked.
+const ConfigLost Name = "config-lost"
+
+// The subjects of orders. The first five are the configs of a topic.
+const (
+	retentionTime  = "retention.ms"
+	retentionBytes = "retention.bytes"
+	segmentBytes   = "segment.bytes"
+	messageBytes   = "max.message.bytes"
+	replicaCount   = "replication.factor"
+	partitionCount = "the number of partitions"
+	// moved is 1 for a command that adds or removes one replica, and 0 for one that moves it.
+	moved = "moved"
+)
+
+// trimmed is the subject of the requests to delete a partition's records.
+func trimmed(partition int) string { return fmt.Sprint("trimmed ", partition) }
+
+// unlimited stands for a limit that is not set, and for a value that the cluster may choose.
+const unlimited = math.MaxInt64
+
+// orders are what clients have asked of topics, as the wire shows it. The checks take their expected
+// values from here and not from meta's state, which may be wrong itself.
+type orders struct {
+	// byTopic has the orders for each topic name.
+	byTopic map[string][]*order
+	// waiting has the orders of the attempts without an answer.
+	waiting map[callKey]*order
+	// unsettled are the acknowledged orders that have no version yet.
+	unsettled []*order
+	defaults  map[string]int64
+}
+
+// order is one request, with all attempts that have its idempotency token.
+type order struct {
+	// topic is 0 if the request names none by id. creates: the order is for a new topic.
+	topic   api.TopicID
+	creates bool
+	token   string
+	values  map[string]int64
+	// sent is the time of the first attempt. acked is that of the first success, 0 without one.
+	sent, acked env.Time
+	// open counts the attempts that were not refused for certain.
+	open int
+	// A node that has applied meta up to index knows the order, and so does a partition whose settings
+	// have version. Both are valid if settled is set.
+	settled bool
+	index   api.Index
+	version uint64
+}
+
+func newOrders() orders {
+	return orders{
+		byTopic: make(map[string][]*order), waiting: make(map[callKey]*order),
+		defaults: map[string]int64{
+			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
+			replicaCount: unlimited, partitionCount: unlimited,
+		},
+	}
+}
+
+// FoundedWith tells the oracle the default segment size that the cluster's first node was given.
+func (l *logs) FoundedWith(defaultSegmentBytes uint64) {
+	l.orders.defaults[segmentBytes] = int64(defaultSegmentBytes)
+}
+
+// noteOrder notes a client's request, if it changes a topic.
+func (l *logs) noteOrder(from env.Endpoint, q *api.Request) {
+	ref, values := l.orders.parse(q)
+	if ref == nil {
+		return
+	}
+	name, token := ref.GetName(), string(q.GetIdempotencyToken())
+	if t := l.topic(api.TopicID(ref.GetId())); t != nil {
+		name = t.Name
+	}
+	list := l.orders.byTopic[name]
+	at := slices.IndexFunc(list, func(o *order) bool { return token != "" && o.token == token })
+	if at < 0 {
+		at, list = len(list), append(list, &order{
+			topic: api.TopicID(ref.GetId()), creates: q.GetCreateTopic() != nil, token: token, values: values, sent: l.world.Now(),
+		})
+	}
+	list[at].open++
+	l.orders.byTopic[name], l.orders.waiting[callKey{from, q.GetId()}] = list, list[at]
+}
+
+// parse returns the topic that a request changes, nil if there is none, and the values that it sets.
+func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
+	switch body := q.GetBody().(type) {
+	case *api.Request_CreateTopic:
+		c, values := body.CreateTopic, make(map[string]int64)
+		given := map[string]int64{partitionCount: int64(c.GetPartitions()), replicaCount: int64(c.GetReplicationFactor()), segmentBytes: int64(c.GetSegmentBytes())}
+		for _, subject := range []string{retentionTime, retentionBytes, segmentBytes, messageBytes, replicaCount, partitionCount} {
+			if values[subject] = given[subject]; values[subject] <= 0 {
+				values[subject] = s.defaults[subject]
+			}
+		}
+		return &api.TopicRef{Name: c.GetName()}, withConfigs(values, c.GetConfigs())
+	case *api.Request_AlterTopic:
+		if body.AlterTopic.GetValidateOnly() {
+			return nil, nil
+		}
+		values := make(map[string]int64)
+		for _, name := range body.AlterTopic.GetUnset() {
+			values[name] = s.defaults[name]
+		}
+		return body.AlterTopic.GetTopic(), withConfigs(values, body.AlterTopic.GetSet())
+	case *api.Request_AddPartitions:
+		return body.AddPartitions.GetTopic(), map[string]int64{partitionCount: int64(body.AddPartitions.GetPartitions())}
+	case *api.Request_DeleteRecords:
+		d := body.DeleteRecords
+		return d.GetTopic(), map[string]int64{trimmed(int(d.GetPartition())): orUnlimited(d.GetBefore())}
+	case *api.Request_MoveReplica:
+		if m := body.MoveReplica; m.GetFrom() == 0 || m.GetTo() == 0 {
+			return m.GetTopic(), map[string]int64{moved: 1}
+		}
+		return body.MoveReplica.GetTopic(), map[string]int64{moved: 0}
+	}
+	return nil, nil
+}
+
+func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string]int64 {
+	for _, c := range configs {
+		if value, err := strconv.ParseInt(c.GetValue(), 10, 64); err == nil {
+			values[c.GetName()] = orUnlimited(value)
+		}
+	}
+	return values
+}
+
+// orUnlimited converts the -1 by which requests say "no limit".
+func orUnlimited(value int64) int64 {
+	if value == -1 {
+		return unlimited
+	}
+	return value
+}
+
+// noteOutcome notes a node's answer to an order.
+func (l *logs) noteOutcome(to env.Endpoint, r *api.Response) {
+	key := callKey{to, r.GetId()}
+	o := l.orders.waiting[key]
+	if o == nil {
+		return
+	}
+	delete(l.orders.waiting, key)
+	switch {
+	case r.GetError().GetCode().Definite():
+		o.open--
+	case r.GetError() == nil && o.acked == 0:
+		o.acked = l.world.Now()
+		l.orders.unsettled = append(l.orders.unsettled, o)
+	}
+}
+
+// settleTime is how long after an acknowledgement the oracle's copy of meta has the change. It may lag,
+// because it is read from segments, and a write to those may fail.
+const settleTime = env.Second
+
+// settle gives index and version to the orders that the oracle's copy of meta must include by now.
+// Call it before that copy gets another entry, and before the orders are used.
+func (l *logs) settle() {
+	for s := &l.orders; len(s.unsettled) > 0 && s.unsettled[0].acked+settleTime <= l.world.Now(); s.unsettled = s.unsettled[1:] {
+		if o, t := s.unsettled[0], l.Meta().TopicByID(s.unsettled[0].topic); t != nil {
+			o.settled, o.index, o.version = true, l.groups[api.MetaGroup].last(), t.ConfigVersion
+		}
+	}
+}
+
+// possible returns the values that a subject of a topic may have, ascending. An order counts from its
+// first attempt until it is refused, or until a later one is acknowledged and known.
+func (l *logs) possible(t *Topic, subject string, known func(*order) bool) (values []int64) {
+	l.settle()
+	var counting []*order
+	replacedBefore := env.Time(-1)
+	for _, o := range l.orders.byTopic[t.Name] {
+		if _, sets := o.values[subject]; sets && o.open > 0 && (o.topic == 0 || o.topic == t.ID) {
+			counting = append(counting, o)
+			if o.acked > 0 && o.topic == t.ID && known(o) {
+				replacedBefore = max(replacedBefore, o.sent)
+			}
+		}
+	}
+	for _, o := range counting {
+		if replaced := replacedBefore >= 0 && (o.creates || o.acked > 0 && o.acked < replacedBefore); !replaced {
+			values = append(values, o.values[subject])
+		}
+	}
+	if value, has := l.orders.defaults[subject]; has && len(values) == 0 {
+		return []int64{value}
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+func acknowledged(*order) bool { return true }
+func noneKnown(*order) bool    { return false }
+
+// checkTopics compares what meta has of each topic with the orders. The cluster must be at rest.
+func (l *logs) checkTopics() {
+	for _, have := range l.Meta().Topics() {
+		t := l.topic(have.ID)
+		if t.Name == api.GroupsTopic {
+			continue // the cluster creates it
+		}
+		l.checkOrdered(t, partitionCount, int64(len(have.Partitions)))
+		for _, c := range l.Meta().Configs(have) {
+			if c.GetName() != replicaCount {
+				l.checkOrdered(t, c.GetName(), withConfigs(map[string]int64{}, []*api.TopicConfig{c})[c.GetName()])
+			}
+		}
+		// A command for one replica overrides the factor, and a move may cancel a change of the factor.
+		moves := l.possible(t, moved, noneKnown)
+		if len(moves) == 0 || !slices.Contains(moves, 1) && len(l.possible(t, replicaCount, noneKnown)) == 1 {
+			for _, p := range have.Partitions {
+				l.checkOrdered(t, replicaCount, int64(len(p.Wanted())))
+			}
+		}
+	}
+}
+
+func (l *logs) checkOrdered(t *Topic, subject string, have int64) {
+	want := l.possible(t, subject, acknowledged)
+	chosen := subject != retentionTime && subject != retentionBytes && slices.Contains(want, unlimited)
+	if !chosen && !slices.Contains(want, have) {
+		l.fail(ConfigLost, About(Retention).In(api.MetaGroup), "%s of topic %s is %s, but by the requests that were not refused or replaced it must be %s",
+			subject, t.Name, valuesText(have), valuesText(want...))
+	}
+}
+
+func valuesText(values ...int64) (text string) {
+	for i, value := range values {
+		if i > 0 {
+			text += " or "
+		}
+		if value == unlimited {
+			text += "unlimited"
+		} else {
+			text += strconv.FormatInt(value, 10)
+		}
+	}
+	return text
+}

@@ -1,0 +1,54 @@
+package oracle
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// steppingClock is a World whose time rises with each reading.
+type steppingClock struct {
+	World
+	now env.Time
+}
+
+func (c *steppingClock) Now() env.Time {
+	c.now++
+	return c.now
+}
+
+func TestPossibleValuesOfAConfig(t *testing.T) {
+	o := New(&steppingClock{})
+	topic := &Topic{ID: 1, Name: "t"}
+	set := func(id uint64, value, token string) {
+		q := api.NewRequest(&api.AlterTopicRequest{
+			Topic: &api.TopicRef{Name: "t", Id: 1}, Set: []*api.TopicConfig{{Name: retentionTime, Value: value}},
+		})
+		q.Id, q.IdempotencyToken = id, []byte(token)
+		o.noteOrder("c#1", q)
+	}
+	answer := func(id uint64, e *api.Error) { o.noteOutcome("c#1", &api.Response{Id: id, Error: e}) }
+	expect := func(after string, want ...int64) {
+		t.Helper()
+		if got := o.possible(topic, retentionTime, acknowledged); !slices.Equal(got, want) {
+			t.Errorf("after %s: %v, want %v", after, got, want)
+		}
+	}
+	o.noteOrder("c#1", api.NewRequest(&api.CreateTopicRequest{Name: "t"}))
+	set(1, "10", "")
+	expect("a request", 10, unlimited)
+	answer(1, api.Errorf(api.Code_NOT_LEADER, "no"))
+	expect("its refusal", unlimited)
+	set(2, "20", "token")
+	set(3, "30", "")
+	answer(3, nil)
+	set(4, "20", "token")
+	answer(4, nil)
+	expect("a retry whose first attempt may have come before another request", 20, 30)
+	set(5, "50", "")
+	set(6, "60", "")
+	answer(6, nil)
+	expect("a success, and an earlier request without an answer", 50, 60)
+}
