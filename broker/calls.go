@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/timers"
 )
 
 // calls tracks this node's unanswered requests to other nodes.
@@ -20,6 +21,8 @@ type calls struct {
 type call struct {
 	to   env.Endpoint
 	done func(*api.Response)
+	// timeout ends the call if no answer comes.
+	timeout *timers.Timer
 }
 
 // callPatience is how long a node waits for the answer of another.
@@ -43,11 +46,12 @@ func (c *calls) ask(to env.Endpoint, request *api.Request, done func(*api.Respon
 	c.last++
 	id := c.last
 	request.Id = id
-	c.waiting[id] = call{to, done}
-	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
-	c.clock.callAfter(callPatience, func() {
+	timeout := &timers.Timer{Do: func() {
 		c.finish(id, &api.Response{Error: api.Errorf(api.Code_TIMED_OUT, "no answer from %s", to)})
-	})
+	}}
+	c.waiting[id] = call{to, done, timeout}
+	c.clock.timers.Set(timeout, c.clock.source.Now()+callPatience)
+	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: request}})
 }
 
 // answered passes a response to the call that waits for it, or drops it if no call waits. Only the
@@ -66,6 +70,7 @@ func (c *calls) lost(peer env.Endpoint) {
 func (c *calls) finish(id uint64, response *api.Response) {
 	if waiting, ok := c.waiting[id]; ok {
 		delete(c.waiting, id)
+		c.clock.timers.Stop(waiting.timeout)
 		waiting.done(response)
 	}
 }

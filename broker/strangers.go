@@ -36,6 +36,9 @@ type strangers struct {
 	// reported lists other clusters that expect a node at this address. The log has a warning about
 	// each of them.
 	reported []string
+	// asking counts the nodes listed in --join whose cluster is still being asked for. Each has a call
+	// or a timer.
+	asking int
 }
 
 // checkRequest returns an error if the node cannot handle a request in its present state.
@@ -67,6 +70,7 @@ func (x *strangers) checkRequest(q *api.Request) *api.Error {
 // askJoinTargets finds out whether the nodes listed in --join belong to this node's cluster.
 func (x *strangers) askJoinTargets() {
 	for _, to := range x.cfg.Join {
+		x.asking++
 		x.askCluster(to, maxClusterChecks)
 	}
 }
@@ -77,6 +81,7 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 	x.calls.ask(to, q, func(response *api.Response) {
 		theirs := response.GetMetadata()
 		if theirs.GetClusterId() == x.identity.Cluster || theirs != nil && x.noteCluster(to, theirs, tries) || tries == 1 {
+			x.asking--
 			return
 		}
 		x.clock.callAfter(bootstrap.JoinPause, func() { x.askCluster(to, tries-1) })

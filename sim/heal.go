@@ -104,6 +104,7 @@ func (r *run) awaitAlarmsEnd() {
 		r.FailAbout(FalseAlarm, oracle.About().On(n.Host.Name),
 			"all has been well for %d s, and %s still says: %q", alarmLimit/env.Second, n.Host.Name, n.Alarms())
 	}
+	r.awaitRest()
 }
 
 // alarmedNode returns a node that reports a lost majority, nil if there is none.

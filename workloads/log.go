@@ -39,6 +39,9 @@ type Config struct {
 	// Failing: some members fail while they process records. Then they close their consumer, and
 	// start a new one.
 	Failing bool `json:"failing,omitempty"`
+	// Churning: some members close their consumer at random times, and join again after a pause. Some
+	// call Commit instead of CommitOffsets.
+	Churning bool `json:"churning,omitempty"`
 	// Latest: the consumer group starts at the end of the log.
 	Latest bool `json:"latest,omitempty"`
 	// Reborn makes the consumer group also read the topics that are repeatedly deleted and created
@@ -46,6 +49,8 @@ type Config struct {
 	Reborn bool `json:"reborn,omitempty"`
 	// Roaming: one more client writes to a topic of its own. Its records may go to any partition.
 	Roaming bool `json:"roaming,omitempty"`
+	// Scanners is how many of the clients also read whole topics, with one core.Reader after another.
+	Scanners int `json:"scanners,omitempty"`
 	// Forging: every second operation of a client that produces has forged records; see Op.Forged.
 	Forging bool `json:"forging,omitempty"`
 }
@@ -234,7 +239,7 @@ func (g *generator) onOwn(o *Op) {
 	names := g.config.OwnTopics()
 	o.Own = true
 	o.Topic = names[o.Number/episode%len(names)]
-	o.Partition = api.Partition(g.draw(o, drawPartition, ownPartitions))
+	o.Partition = api.Partition(g.draw(o, drawPartition, OwnPartitions))
 	switch o.Number % episode {
 	case 0:
 		o.Action = Create
@@ -245,7 +250,8 @@ func (g *generator) onOwn(o *Op) {
 	}
 }
 
-const ownPartitions = 2
+// OwnPartitions is the number of partitions of each of the OwnTopics.
+const OwnPartitions = 2
 
 // OwnTopics are the names of the topics that the last client creates and deletes.
 func (c Config) OwnTopics() []string {
@@ -275,7 +281,7 @@ func (g *generator) fillParameters(o *Op) {
 	case Beyond:
 		o.Count = int(1 + g.draw(o, drawCount, 1000))
 	case Create:
-		o.Count = ownPartitions
+		o.Count = OwnPartitions
 	}
 	if o.Action == Create || o.Action == Delete {
 		o.Partition = 0

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -47,15 +48,15 @@ func (c *Client) Fetch(ctx context.Context, topic string, partition int32, offse
 	if options.Topic == 0 {
 		options.Topic = uint64(c.incarnation(topic, partition, offset))
 	}
-	r, err := c.do(ctx, c.fetch(topic, partition, offset, options, false))
+	r, err := c.do(ctx, c.fetch(topic, partition, offset, options))
 	c.noteIncarnation(topic, partition, r)
 	c.observer.consumed(topic, partition, r.Records)
 	return fetched(r), err
 }
 
-func (c *Client) fetch(topic string, partition int32, offset int64, options FetchOptions, goesOn bool) request {
+func (c *Client) fetch(topic string, partition int32, offset int64, options FetchOptions) request {
 	return request{
-		op: fmt.Sprintf("fetch from %s partition %d at offset %d", topic, partition, offset),
+		op: fetchOp(topic, partition, offset),
 		start: func(timeout env.Time, done func(core.Result)) {
 			c.core.Fetch(topic, api.Partition(partition), api.Offset(offset), core.FetchOptions{
 				Topic:    api.TopicID(options.Topic),
@@ -63,11 +64,13 @@ func (c *Client) fetch(topic string, partition int32, offset int64, options Fetc
 			}, done)
 		},
 		call: func() histories.Call {
-			return histories.Call{
-				Op: histories.Fetch, Topic: topic, Partition: api.Partition(partition), Offset: api.Offset(offset), Continue: goesOn,
-			}
+			return histories.Call{Op: histories.Fetch, Topic: topic, Partition: api.Partition(partition), Offset: api.Offset(offset)}
 		},
 	}
+}
+
+func fetchOp(topic string, partition int32, offset int64) string {
+	return fmt.Sprintf("fetch from %s partition %d at offset %d", topic, partition, offset)
 }
 
 func fetched(r core.Result) Fetched {
@@ -95,25 +98,19 @@ type Consumer struct {
 	// that name.
 	id api.TopicID
 	// ready holds the messages that were fetched, but not yet returned by Next.
-	ready []Message
-	// ahead is the prefetch of the messages that follow those in the field ready.
-	ahead   *pending
-	process *process
-	// goesOn is true if the next fetch continues right after the last message received, with no
-	// seek in between. It is recorded in Config.History for the checker.
-	goesOn bool
+	ready []core.ConsumedRecord
+	// reader has the messages after those in ready. It is nil until the first Next after a seek or an
+	// error. Only the driver's goroutine may call it.
+	reader *core.Reader
 }
 
-const (
-	// consumeBytes and consumeWait bound one fetch.
-	consumeBytes = 1 << 20
-	consumeWait  = 5 * time.Second
-)
+// consumeBytes is the buffer of a Consumer's reader. A fetch takes half of it.
+const consumeBytes = 2 << 20
 
 // Consume makes a consumer of a partition. The consumer starts at the given offset, or at Earliest
 // or Latest.
 func (c *Client) Consume(topic string, partition int32, from int64) *Consumer {
-	return &Consumer{client: c, topic: topic, partition: partition, next: from, id: c.incarnation(topic, partition, from), process: &process{}}
+	return &Consumer{client: c, topic: topic, partition: partition, next: from, id: c.incarnation(topic, partition, from)}
 }
 
 // Next waits for the next message. After an error the consumer keeps its position, and Next can be
@@ -127,7 +124,7 @@ func (k *Consumer) Next(ctx context.Context) (Message, error) {
 			return Message{}, err
 		}
 	}
-	m := k.ready[0]
+	m := k.ready[0].Record
 	k.ready = k.ready[1:]
 	k.next = int64(m.Offset) + 1
 	return m, nil
@@ -150,53 +147,50 @@ func (k *Consumer) SeekTo(offset int64) {
 // SeekToPosition moves the consumer to a Position. If the topic was deleted and created again since
 // then, Next returns ErrTopicReplaced.
 func (k *Consumer) SeekToPosition(p Position) {
-	if k.ahead != nil {
-		// The abandoned prefetch is still in flight. A History allows one operation at a time per
-		// process (in Jepsen's sense), so later fetches are recorded under a new process.
-		k.process = &process{}
-	}
-	k.next, k.id, k.ready, k.ahead, k.goesOn = p.Offset, api.TopicID(p.Topic), nil, nil, false
+	k.next, k.id, k.ready, k.reader = p.Offset, api.TopicID(p.Topic), nil, nil
 	if p.Offset < 0 {
 		k.id = 0
 	}
 }
 
-// fill waits for the fetch in flight and starts the next one, which runs while Next returns
-// messages.
+// fill waits for the reader's next messages.
 func (k *Consumer) fill(ctx context.Context) error {
 	if err := k.locate(ctx); err != nil {
 		return err
 	}
-	if k.ahead != nil && k.ahead.isDone() && k.ahead.result.Err != nil && k.ahead.result.Successor == 0 {
-		k.ahead = nil // fetch again: the error of a prefetch may be out of date
+	op := fetchOp(k.topic, k.partition, k.next)
+	if k.reader == nil {
+		k.client.driver.Do(func() { k.reader = k.client.core.ReadPartition(k.readerRequest()) })
 	}
-	if k.ahead == nil {
-		if err := k.fetch(k.next); err != nil {
-			return err
-		}
-	}
-	if _, err := k.ahead.wait(ctx); !k.ahead.isDone() {
-		// The fetch continues, and the next call waits for it again.
-		return err
-	}
-	r, err := k.ahead.result, errorOf(k.ahead.op, ctx, k.ahead.result)
-	k.ahead = nil
+	var polled core.ReadResult
+	reader := k.reader
+	r, err := k.client.do(ctx, request{op: op, start: func(_ env.Time, done func(core.Result)) {
+		// The poll ends with messages, with the error of a fetch, or when ctx ends.
+		reader.Poll(math.MaxInt, math.MaxInt64, func(result core.ReadResult) {
+			polled = result
+			done(core.Result{Err: result.Err, Definite: true, Topic: result.Topic, Successor: result.Successor})
+		})
+	}})
 	k.client.noteIncarnation(k.topic, k.partition, r)
 	if r.Successor != 0 {
 		k.SeekTo(Earliest)
 	}
 	if err != nil {
+		k.reader = nil // a poll that was not waited for may take messages
 		return err
 	}
-	k.id = r.Topic
-	if k.ready = r.Records; len(k.ready) == 0 {
-		return nil
+	if k.id, k.ready = r.Topic, polled.Records; len(k.ready) == 0 {
+		return unansweredError(op, ctx)
 	}
-	k.goesOn = true
-	k.client.observer.consumed(k.topic, k.partition, k.ready)
-	// Ignore an error here: the next fill starts the fetch again.
-	_ = k.fetch(int64(k.ready[len(k.ready)-1].Offset) + 1)
+	k.client.observer.polled(k.ready)
 	return nil
+}
+
+func (k *Consumer) readerRequest() core.PartitionRequest {
+	p := core.TopicPartition{Topic: k.topic, ID: k.id, Partition: api.Partition(k.partition)}
+	return core.PartitionRequest{
+		TopicPartition: p, Offset: api.Offset(k.next), BufferedBytes: consumeBytes, Fetching: k.client.config.History.fetching(p),
+	}
 }
 
 // locate turns Earliest or Latest into an offset.
@@ -212,17 +206,6 @@ func (k *Consumer) locate(ctx context.Context) error {
 	r, err := k.client.listOffsets(ctx, k.topic, k.partition, spec)
 	if err == nil {
 		k.next, k.id = r.Response.GetListOffsets().GetOffset(), r.Topic
-	}
-	return err
-}
-
-// fetch begins a fetch in the background, and stores it in k.ahead.
-func (k *Consumer) fetch(from int64) error {
-	q := k.client.fetch(k.topic, k.partition, from, FetchOptions{Topic: uint64(k.id), MaxBytes: consumeBytes, MaxWait: consumeWait}, k.goesOn)
-	q.process = k.process
-	ahead, err := k.client.begin(context.Background(), q)
-	if err == nil {
-		k.ahead = ahead
 	}
 	return err
 }

@@ -84,6 +84,26 @@ func (h *History) invoke(describe func() histories.Call, by *process) *event {
 	return e
 }
 
+// fetching returns the function that records the fetches of one reader of a partition, as one
+// process. It returns nil if h is nil.
+func (h *History) fetching(p core.TopicPartition) func(api.Offset) func(core.Result) {
+	if h == nil {
+		return nil
+	}
+	by, next := &process{}, histories.NoOffset
+	return func(from api.Offset) func(core.Result) {
+		e := h.invoke(func() histories.Call {
+			return histories.Call{Op: histories.Fetch, Topic: p.Topic, Partition: p.Partition, Offset: from, Continue: from == next}
+		}, by)
+		return func(r core.Result) {
+			if n := len(r.Records); n > 0 {
+				next = r.Records[n-1].Offset + 1
+			}
+			e.end(r)
+		}
+	}
+}
+
 func (h *History) now() histories.Time { return histories.Time(time.Since(h.start)) }
 
 // end records the result of the operation.

@@ -16,8 +16,6 @@ type request struct {
 	start func(timeout env.Time, done func(core.Result))
 	// call describes the operation for Config.History; nil if such operations are not recorded.
 	call func() histories.Call
-	// process is the logical client under which Config.History records the operation; nil for any.
-	process *process
 }
 
 // pending is a request in flight.
@@ -45,7 +43,7 @@ func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
 		return nil, neverBegunError(q.op, ErrClosed)
 	}
 	p := &pending{operation: operation{client: c, ctx: ctx}, op: q.op}
-	event := c.config.History.invoke(q.call, q.process)
+	event := c.config.History.invoke(q.call, nil)
 	done := func(r core.Result) {
 		event.end(r)
 		p.result = r

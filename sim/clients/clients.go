@@ -2,7 +2,7 @@
 // members of the consumer group, the administrator, and the readers at the end.
 //
 // It owns their machines and client cores, and records their operations. It does not decide when a
-// client crashes, and it does not judge answers.
+// client crashes. Package promises and the checker judge the answers.
 package clients
 
 import (
@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/promises"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -40,16 +41,17 @@ type Clients struct {
 	// Assigned is called when a member of the consumer group begins to read a partition.
 	Assigned func(*Client)
 
-	run     *testbed.Run
-	cluster Cluster
-	topics  incarnations
-	audit   *audit  // reads the consumer group's committed offsets; nil without a group
-	roamer  *roamer // the producer whose records may go to any partition, or nil
+	run      *testbed.Run
+	cluster  Cluster
+	topics   incarnations
+	promises *promises.Judge
+	audit    *audit  // reads the consumer group's committed offsets; nil without a group
+	roamer   *roamer // the producer whose records may go to any partition, or nil
 }
 
 // New makes a Clients that has no clients yet. Add adds those of the plan.
 func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
-	all := &Clients{run: run, cluster: c, Admin: admin, Homes: newHomes(run), topics: newIncarnations()}
+	all := &Clients{run: run, cluster: c, Admin: admin, Homes: newHomes(run), topics: newIncarnations(), promises: promises.New(run)}
 	if run.Plan.Workload.Grouped() {
 		all.Group = ownership.New(run, all.isStatic)
 	}
@@ -65,6 +67,9 @@ type Client struct {
 	// runner is nil for a member of the consumer group. member is nil for every other client.
 	runner *runner.Runner
 	member *runner.Member
+	// scans: the client also runs a scanner. scanner is that of the current core.
+	scans   bool
+	scanner *scanner
 	// attempt is how long the client waits for a response before it retries the request.
 	attempt env.Time
 	// started is when the current core began.
@@ -91,14 +96,23 @@ func (c *Clients) startCore(h *world.Host, attempt env.Time) {
 func (c *Clients) startCoreAt(h *world.Host, nodes []env.Endpoint, attempt env.Time) {
 	c.Homes.started(h)
 	h.Start(func(p world.Place) env.Process {
-		return core.New(core.Config{
+		client := core.New(core.Config{
 			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.Codecs, Trace: c.run.Mark,
 		}, p.Clock, p.Network, p.Random)
+		c.promises.Started(h.Name, client, p.Clock)
+		return client
 	})
 }
 
 // log returns what the clients need to record their operations in the history.
 func (c *Clients) log() runner.Log { return runner.Log{Recorder: c.run.Recorder, Now: c.run.Now} }
+
+// logOf is log for a client whose operations package promises judges.
+func (c *Clients) logOf(h *world.Host) runner.Log {
+	log := c.log()
+	log.Watch = func(o runner.Operation) func(core.Result) { return c.promises.Begin(h.Name, o) }
+	return log
+}
 
 // Add makes the clients of the plan. Start starts them.
 func (c *Clients) Add() {
@@ -114,8 +128,9 @@ func (c *Clients) Add() {
 		if i%2 == 0 {
 			one.attempt = shortAttempt
 		}
+		one.scans = i < w.Scanners && !c.run.Plan.Unrestricted
 		one.runner = runner.New(runner.Config{
-			Log: c.log(), Ops: ops, Window: w.Window(i), There: c.exists, Timeout: timeout, Done: func() { one.done = true },
+			Log: c.logOf(one.Host), Ops: ops, Window: w.Window(i), There: c.exists, Timeout: timeout, Done: func() { one.done = true },
 		})
 		c.All = append(c.All, one)
 	}
@@ -153,6 +168,7 @@ func (c *Clients) Heal() {
 // one cluster, and learns the ids of created topics and the heartbeats of members.
 func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 	c.Homes.check(from, to, m.GetRequest())
+	c.promises.Sent(from, to, m)
 	if c.Group != nil {
 		c.topics.sent(from, to, m)
 		c.Group.Contacts.Sent(from, to, m)
@@ -172,6 +188,9 @@ func (c *Client) start() {
 			return
 		}
 		c.runner.Start(p.(*core.Client))
+		if c.scans {
+			c.startScanner(p.(*core.Client))
+		}
 	})
 }
 

@@ -21,6 +21,10 @@ func (c *Clients) addMembers() {
 	for i := range c.run.Plan.Workload.Members {
 		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("m%d", i+1)), attempt: shortAttempt}
 		config := c.memberConfig(i)
+		config.Log = c.logOf(one.Host)
+		config.Subscribe = func(options core.ConsumerOptions, events core.ConsumerEvents) (runner.Consumer, *api.Error) {
+			return c.promises.Subscribe(one.Host.Name, options, events)
+		}
 		config.Begins = func(member uint64, p core.AssignedPartition) {
 			c.Group.Assigned(member, p)
 			c.Assigned(one)
@@ -72,8 +76,13 @@ func (c *Clients) memberConfig(i int) runner.MemberConfig {
 	if w.Failing {
 		failEvery = int(draw("fail", 2) * (5 + draw("fail every", 60)))
 	}
+	var churn *prng.Stream
+	if w.Churning && draw("churn", 3) > 0 {
+		churn = prng.New(prng.Hash(seed, prng.HashString("churn times"), uint64(i)))
+	}
 	return runner.MemberConfig{
-		FailEvery: failEvery, Name: c.recordedTopic, Log: c.log(), Options: options, Max: int(16 + draw("max", 64)),
+		Churn: churn, CommitAll: w.Churning && draw("commit all", 2) == 0,
+		FailEvery: failEvery, Name: c.recordedTopic, Options: options, Max: int(16 + draw("max", 64)),
 		Work: env.Time(draw("work", 100)) * env.Millisecond, CommitEvery: int(1 + draw("commit", 5)),
 		StallEvery: int(draw("stall", 2) * (40 + draw("stall every", 60))), Stall: options.PollInterval + env.Time(draw("stalled", 3000))*env.Millisecond,
 		Until: histories.Time(c.run.Plan.Safety) * histories.Time(env.Millisecond),

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
+	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
 // Strayed: a record that was produced without a fixed partition (see roamer) is not at its
@@ -64,7 +65,11 @@ func (r *roamer) write(c *core.Client) {
 	}
 	value, to := histories.Value(r.sent), api.Partition(r.sent%roamingPartitions)
 	r.sent++
+	ended := r.clients.promises.Begin(r.host.Name, runner.Operation{
+		Call: histories.Call{Op: histories.Produce, Topic: RoamingTopic, Partition: to, Values: []histories.Value{value}}, Timeout: timeout,
+	})
 	c.Produce(RoamingTopic, to, []batch.Record{{Value: histories.Payload(value, 0)}}, core.ProduceOptions{Anywhere: true, Timeout: timeout}, func(result core.Result) {
+		ended(result)
 		if result.Err == nil {
 			r.acked[value] = roamingPlace{result.Partition, result.Offset}
 		}

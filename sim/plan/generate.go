@@ -68,6 +68,7 @@ func Generate(seed uint64) *Plan {
 
 func (g *generator) standard() *Plan {
 	g.plan.Workload.Roaming = g.seed.Split("roaming").Chance(1, 4)
+	g.plan.Workload.Scanners = int(max(0, g.seed.Split("scanners").Between(-1, 2)))
 	g.drawFamilies()
 	g.drawFaults()
 	g.drawThresholds()

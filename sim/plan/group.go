@@ -27,6 +27,7 @@ func (g *generator) addGroup() {
 	w := &g.plan.Workload
 	w.Members = int(g.seed.Split("group").Between(2, 4))
 	w.Failing = g.seed.Split("failing members").Chance(2, 3)
+	w.Churning = g.seed.Split("churning members").Chance(2, 3)
 	w.Latest = g.seed.Split("latest").Chance(1, 3)
 	w.Reborn = g.seed.Split("reborn topics").Chance(1, 2)
 	s := g.seed.Split(string(RogueMember))

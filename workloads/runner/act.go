@@ -95,7 +95,7 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 			call.Times = append(call.Times, int64(op.Time(i)))
 		}
 	}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil || !result.Definite {
 			r.recordFailedChange(s, result)
 			return
@@ -158,7 +158,7 @@ func (r *Runner) fetch(s *slot, op *workloads.Op) {
 		stood, known := s.stood[p]
 		call.Continue = known && stood == call.Offset && op.Action == workloads.Poll
 	}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
 			k.trimmed = k.trimmed || op.Action == workloads.Poll && result.Err.Code == api.Code_OFFSET_OUT_OF_RANGE
 			r.fail(s, result.Err.Code)
@@ -211,7 +211,7 @@ func offsetAfter(records []histories.Record) (api.Offset, bool) {
 func (r *Runner) list(s *slot, op *workloads.Op, spec api.OffsetSpec) {
 	p, k := r.knownPartition(op)
 	call := histories.Call{Op: histories.ListOffsets, Topic: p.topic, Partition: p.partition, Spec: spec}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
 			r.fail(s, result.Err.Code)
 			return
@@ -233,7 +233,7 @@ func (r *Runner) atTime(s *slot, op *workloads.Op) {
 	call := histories.Call{
 		Op: histories.ListOffsets, Topic: p.topic, Partition: p.partition, Spec: api.OffsetSpec_AT_TIME, Time: op.Stamp,
 	}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
 			r.fail(s, result.Err.Code)
 			return
@@ -251,7 +251,7 @@ func (r *Runner) trim(s *slot, op *workloads.Op) {
 		before = -1
 	}
 	call := histories.Call{Op: histories.DeleteRecords, Topic: p.topic, Partition: p.partition, Offset: before}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
 			r.recordFailedChange(s, result)
 			return
@@ -277,7 +277,7 @@ func (r *Runner) create(s *slot, op *workloads.Op) {
 	}
 	call := histories.Call{Op: histories.CreateTopic, Topic: incarnation(op.Topic, own.incarnation+1), Partitions: int32(op.Count)}
 	own.pending = true
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		own.pending = false
 		if result.Err != nil {
 			own.lost = !result.Definite
@@ -295,7 +295,7 @@ func (r *Runner) create(s *slot, op *workloads.Op) {
 
 func (r *Runner) delete(s *slot, op *workloads.Op, own *owned) {
 	own.pending = true
-	done := r.invoke(s, histories.Call{Op: histories.DeleteTopic, Topic: r.name(op.Topic)}, func(result core.Result) {
+	done := r.invoke(s, op, histories.Call{Op: histories.DeleteTopic, Topic: r.name(op.Topic)}, func(result core.Result) {
 		own.pending = false
 		if result.Err != nil {
 			own.lost = !result.Definite
@@ -314,7 +314,7 @@ func (r *Runner) init(s *slot, op *workloads.Op) {
 	if op.Action == workloads.Renew {
 		call.Producer, call.Epoch = r.producer, r.epoch
 	}
-	done := r.invoke(s, call, func(result core.Result) {
+	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
 			r.producer = 0
 			r.recordFailedChange(s, result)

@@ -7,12 +7,25 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 )
+
+// Consumer is what a Member uses of a core.Consumer.
+type Consumer interface {
+	Member() uint64
+	Poll(max int, wait env.Time, done func([]core.ConsumedRecord, *api.Error))
+	Done()
+	Commit(done func(*api.Error))
+	CommitOffsets(list []core.CommitPosition, done func(*api.Error))
+	Close(done func(*api.Error))
+}
 
 // MemberConfig is the behaviour of one member of a consumer group.
 type MemberConfig struct {
 	Log Log
+	// Subscribe makes a consumer on the member's present client.
+	Subscribe func(core.ConsumerOptions, core.ConsumerEvents) (Consumer, *api.Error)
 	// Options of the consumer. With AutoCommit the consumer commits by itself.
 	Options core.ConsumerOptions
 	// Max is the most records that a poll returns.
@@ -25,8 +38,13 @@ type MemberConfig struct {
 	Stall      env.Time
 	// Until is the time from which processing takes no time, and the member no longer fails.
 	Until histories.Time
-	// If AutoCommit is off, the member commits at every CommitEvery-th poll.
+	// If AutoCommit is off, the member commits at every CommitEvery-th poll. With CommitAll it
+	// calls Commit for that, and otherwise CommitOffsets.
 	CommitEvery int
+	CommitAll   bool
+	// Churn, if set, draws times at which the member leaves the group and joins it again. That stops
+	// at the time Until.
+	Churn *prng.Stream
 	// FailEvery simulates application errors: at every FailEvery-th poll (0: never), the member
 	// processes half of the records, closes its consumer, and starts a new one. These errors stop
 	// at the time Until.
@@ -56,7 +74,7 @@ func Incarnation(topic string, n int) string { return incarnation(topic, n) }
 // client crashes, the same Member continues with a new core.Client.
 type Member struct {
 	config   MemberConfig
-	consumer *core.Consumer
+	consumer Consumer
 	client   *core.Client
 	// life is a generation number, incremented when the client crashes. Callbacks from an earlier
 	// generation are ignored.
@@ -68,9 +86,9 @@ type Member struct {
 	spells map[core.TopicPartition]*spell
 	// open is the set of offset commits in flight, identified by their process ids in the history.
 	open map[histories.Process]bool
-	// failing: the member failed, and its consumer is being closed.
-	failing, stopped bool
-	done             func()
+	// polling: a poll has no answer yet. closing: Close was called on the present consumer.
+	polling, closing, stopped bool
+	done                      func()
 }
 
 // spell is a period in which the member owns a partition.
@@ -90,11 +108,11 @@ func NewMember(config MemberConfig) *Member {
 
 // Start joins the consumer group through a client core. The driver must flush the core afterwards.
 func (m *Member) Start(client *core.Client) {
-	m.client, m.spells, m.failing = client, map[core.TopicPartition]*spell{}, false
+	m.client, m.spells, m.closing = client, map[core.TopicPartition]*spell{}, false
 	m.record = histories.NewMember(m.config.Log.Recorder, m.config.Options.Group)
 	life := m.life
 	alive := func() bool { return m.life == life }
-	consumer, err := client.Subscribe(m.config.Options, core.ConsumerEvents{
+	consumer, err := m.config.Subscribe(m.config.Options, core.ConsumerEvents{
 		Assigned: func(list []core.AssignedPartition) {
 			if alive() {
 				m.assigned(list)
@@ -125,6 +143,7 @@ func (m *Member) Start(client *core.Client) {
 		m.close()
 		return
 	}
+	m.leaveLater()
 	m.poll()
 }
 
@@ -153,24 +172,24 @@ func (m *Member) Stop(done func()) {
 
 // close closes the consumer after processing all records that were handed out.
 func (m *Member) close() {
-	if m.failing {
-		return // the consumer is closing already, and the callback from onClosed will call m.done
+	if m.closing {
+		return // the callback from onClosed, or the next Start, will call m.done
 	}
 	m.markProcessed()
 	m.consumer.Done()
-	m.closes("its work is done")
-	m.consumer.Close(m.onClosed())
+	m.closeConsumer("its work is done")
 }
 
-func (m *Member) closes(reason string) {
+func (m *Member) closeConsumer(reason string) {
+	m.closing = true
 	if m.config.Closes != nil {
 		m.config.Closes(reason)
 	}
+	m.consumer.Close(m.onClosed())
 }
 
 // onClosed returns the function to call when the consumer is closed. If the member was told to
-// stop, the function calls done. If the member closed the consumer because of a failure, the
-// function starts a new consumer.
+// stop, the function calls done. Otherwise it has the member join again.
 func (m *Member) onClosed() func(*api.Error) {
 	life := m.life
 	return func(*api.Error) {
@@ -180,7 +199,7 @@ func (m *Member) onClosed() func(*api.Error) {
 			m.stopped = true
 			m.done()
 		default:
-			m.Start(m.client)
+			m.rejoin()
 		}
 	}
 }
@@ -250,24 +269,31 @@ func (m *Member) end(op histories.Op, list []*spell) {
 // poll marks all records handed out so far as processed, and asks for more.
 func (m *Member) poll() {
 	m.markProcessed()
-	life := m.life
+	consumer := m.consumer
+	goesOn := func() bool { return m.consumer == consumer && !m.closing }
+	m.polling = true
 	m.consumer.Poll(m.config.Max, 500*env.Millisecond, func(records []core.ConsumedRecord, err *api.Error) {
-		if m.life != life || m.done != nil {
+		if !goesOn() {
 			return
 		}
+		m.polling = false
 		m.recordPoll(records)
 		then := m.poll
 		if m.isToFail(records) {
 			then = func() { m.fail(records) }
 		}
 		m.client.After(m.pauseLength(err), func() {
-			if m.life == life && m.done == nil {
+			if goesOn() {
 				then()
 			}
 		})
 	})
 	m.polls++
-	if m.config.Options.AutoCommit == 0 && m.polls%m.config.CommitEvery == 0 {
+	switch {
+	case m.config.Options.AutoCommit > 0 || m.polls%m.config.CommitEvery != 0:
+	case m.config.CommitAll:
+		m.consumer.Commit(func(*api.Error) {})
+	default:
 		m.commit(m.partitions(), func(*api.Error) {})
 	}
 }
@@ -288,9 +314,7 @@ func (m *Member) fail(records []core.ConsumedRecord) {
 			m.record.ProcessedBefore(m.config.Log.Now(), m.config.name(p.TopicPartition), p.Partition, done)
 		}
 	}
-	m.failing = true
-	m.closes("its worker has failed halfway through a poll; the application neither confirms nor commits that poll")
-	m.consumer.Close(m.onClosed())
+	m.closeConsumer("its worker has failed halfway through a poll; the application neither confirms nor commits that poll")
 }
 
 // pauseLength returns how long the member waits after a poll: for as long as it processes the
@@ -366,11 +390,13 @@ func (m *Member) recordCommit(list []core.CommitPosition) func(core.Result) {
 	process := log.Recorder.NewProcess()
 	log.Recorder.Invoke(log.Now(), process, call)
 	m.open[process] = true
+	ended := log.watch(Operation{Call: call})
 	return func(r core.Result) {
 		if m.life != life {
 			return
 		}
 		delete(m.open, process)
+		defer ended(r)
 		switch {
 		case r.Err == nil:
 			log.Recorder.Ok(log.Now(), process, histories.Answer{})

@@ -18,6 +18,25 @@ import (
 type Log struct {
 	Recorder *histories.Recorder
 	Now      func() histories.Time
+	// Watch, if set, is called when a Runner begins an operation, or a Member's consumer a commit. It
+	// returns the function that gets the result.
+	Watch func(Operation) (ended func(core.Result))
+}
+
+// Operation is an operation as the application has begun it.
+type Operation struct {
+	Call histories.Call
+	// Op is nil unless the operation is one of a workload.
+	Op *workloads.Op
+	// Timeout is 0 if the client library chooses it.
+	Timeout env.Time
+}
+
+func (l Log) watch(o Operation) func(core.Result) {
+	if l.Watch == nil {
+		return func(core.Result) {}
+	}
+	return l.Watch(o)
 }
 
 // Config is one client's part of a workload.
@@ -195,19 +214,20 @@ func (r *Runner) finish() {
 
 // invoke records the start of an operation, and returns the callback for its result. The callback
 // calls judge, which must record the result.
-func (r *Runner) invoke(s *slot, call histories.Call, judge func(core.Result)) func(core.Result) {
+func (r *Runner) invoke(s *slot, op *workloads.Op, call histories.Call, judge func(core.Result)) func(core.Result) {
 	if !s.acted {
 		s.process = r.config.Log.Recorder.NewProcess()
 		s.acted, s.stood = true, map[place]api.Offset{}
 	}
 	s.busy = true
 	r.config.Log.Recorder.Invoke(r.config.Log.Now(), s.process, call)
-	life := r.life
+	life, ended := r.life, r.config.Log.watch(Operation{call, op, r.config.Timeout})
 	return func(result core.Result) {
 		if r.life != life {
 			return
 		}
 		judge(result)
+		ended(result)
 		s.busy = false
 		r.step()
 	}

@@ -17,6 +17,8 @@ type consumerBase struct {
 	// resume runs Consumer.pump or Reader.pump, which starts the work that is due next. Every
 	// response handler calls it last.
 	resume func()
+	// fetchBatches is Client.fetchPartition, or a function around it.
+	fetchBatches func(p TopicPartition, from api.Offset, options FetchOptions, done func(Result))
 	// partitionFailed is called when a request to a partition has failed, and the client has
 	// stopped retrying it.
 	partitionFailed func(TopicPartition, *api.Error)
@@ -26,6 +28,10 @@ type consumerBase struct {
 	// nextError is reported by the next poll only, fatalError by every poll. After a fatalError the
 	// consumer does nothing more.
 	nextError, fatalError *api.Error
+}
+
+func (c *Client) fetchPartition(p TopicPartition, from api.Offset, options FetchOptions, done func(Result)) {
+	c.fetchBatches(p.Topic, p.Partition, from, options, done)
 }
 
 func (b *consumerBase) now() env.Time { return b.client.clock.Now() }

@@ -274,7 +274,7 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	from := p.fetchFrom
 	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait}
 	p.request(func(done func(Result)) {
-		p.client.fetchBatches(p.key.Topic, p.key.Partition, from, options, done)
+		p.fetchBatches(p.key, from, options, done)
 	}, func(r Result) {
 		batches := r.Response.GetFetch().GetBatches()
 		end, err := endOf(batches)

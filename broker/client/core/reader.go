@@ -29,6 +29,9 @@ type Reader struct {
 	// troubles are the errors that polls have yet to report, oldest first.
 	troubles []ReadResult
 
+	// onDemand: the reader fetches only for polls; see ReadPartition.
+	onDemand bool
+
 	timer     timers.Timer
 	isStopped bool
 }
@@ -81,6 +84,8 @@ type ReadResult struct {
 	// Successor is the id of the new topic, if Err says that the topic was deleted and created
 	// again. The Reader then continues at the start of the new topic.
 	Successor api.TopicID
+	// Topic is the id of the topic that the Reader reads now, 0 if that is not known yet.
+	Topic api.TopicID
 	// End: UntilEnd was set, and the Reader has handed out all records.
 	End bool
 }
@@ -91,19 +96,25 @@ const troubledMaxAge = env.Second
 
 // Read makes a reader, which starts to fetch at once.
 func (c *Client) Read(request ReadRequest) *Reader {
-	r := &Reader{request: request, consumerBase: consumerBase{client: c}}
+	r := c.newReader(request)
+	r.pump()
+	return r
+}
+
+func (c *Client) newReader(request ReadRequest) *Reader {
+	r := &Reader{request: request, consumerBase: consumerBase{client: c, fetchBatches: c.fetchPartition}}
 	// With ResetLatest, a Reader whose position is beyond the end of the log continues at the end.
 	r.options = ConsumerOptions{FetchWait: c.config.Limits.ReadWait, BufferedBytes: request.BufferedBytes, Reset: ResetLatest}.withDefaults()
 	r.events.Displaced = r.reportDisplaced
 	r.checkLease, r.resume, r.timer.Do = func(env.Time) {}, r.pump, r.pump
 	r.partitionFailed = r.noteFailure
 	r.polls, r.assignment = poller{consumerBase: &r.consumerBase}, assignment{consumerBase: &r.consumerBase}
-	r.pump()
 	return r
 }
 
 // Poll passes the next records to the function done, up to max of them (500 if max is not
 // positive). If none arrive in time, it passes none. Only one poll may be in progress.
+// Client.Latest returns a handle whose GiveUp is StopPoll.
 func (r *Reader) Poll(max int, wait env.Time, done func(ReadResult)) {
 	if r.isStopped || r.polls.current != nil {
 		err := api.Errorf(api.Code_INVALID_REQUEST, "the reader of topic %q is closed, or polled already", r.request.Topic)
@@ -113,15 +124,31 @@ func (r *Reader) Poll(max int, wait env.Time, done func(ReadResult)) {
 	if max <= 0 {
 		max = defaultPollRecords
 	}
-	r.polls.current = &pollCall{max: max, deadline: r.now() + maxTime(wait), done: func(records []ConsumedRecord, err *api.Error) {
+	call := &pollCall{max: max, deadline: r.now() + maxTime(wait), done: func(records []ConsumedRecord, err *api.Error) {
 		result := ReadResult{Records: records, Err: err}
 		if err != nil {
 			result, r.troubles = r.troubles[0], r.troubles[1:]
 		}
+		result.Topic = r.topic
 		result.End = err == nil && len(records) == 0 && r.isFinished()
 		done(result)
 	}}
+	r.polls.current = call
 	r.pump()
+	r.client.latest = readerPoll{r, call}
+}
+
+// readerPoll is the Operation of a poll.
+type readerPoll struct {
+	reader *Reader
+	call   *pollCall
+}
+
+// GiveUp implements Operation.
+func (p readerPoll) GiveUp() {
+	if p.reader.polls.current == p.call {
+		p.reader.StopPoll()
+	}
 }
 
 // StopPoll ends the poll in progress without records. If the poll was just answered, StopPoll
@@ -154,7 +181,9 @@ func (r *Reader) pump() {
 			r.findStart(p)
 		}
 	}
-	r.assignment.pump(now)
+	if !r.onDemand || r.polls.current != nil {
+		r.assignment.pump(now)
+	}
 	if r.polls.current != nil {
 		r.answer(now)
 	}
@@ -192,6 +221,10 @@ func (r *Reader) setTimer(now env.Time) {
 	note(r.polls.current != nil, r.pollDeadline())
 	for _, p := range r.assignment.partitions {
 		note(!p.inFlight, p.retryAt)
+	}
+	if at == timers.Never {
+		r.client.timers.Stop(&r.timer) // a timer that is set keeps the reader in memory
+		return
 	}
 	r.client.timers.Set(&r.timer, at)
 }

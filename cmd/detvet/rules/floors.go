@@ -89,8 +89,9 @@ var plan = map[string]int{
 	"broker/client/clientprom": 9,
 	"broker/embed":             9,
 
-	"sim/cluster":   9,
-	"sim/ownership": 9,
+	"sim/cluster":           9,
+	"sim/internal/promises": 9,
+	"sim/ownership":         9,
 
 	"sim/adversary":   10,
 	"sim/clients":     10,
