@@ -19,7 +19,7 @@ func (m groupMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
 	if shard := m.group.shard; shard != nil {
 		tag, answer, count := shard.Apply(data)
 		if m.group.replica != nil {
-			m.group.replica.DropBefore(shard.State().LogStart())
+			m.group.replica.DropBefore(m.LogStart())
 		}
 		m.group.finish(tag, answer)
 		return count
@@ -99,7 +99,7 @@ func (g *group) becomeShard(state *consumergroup.State) {
 // bounds returns the first offset of the log, and the offset after its last one.
 func (g *group) bounds() (start, end api.Offset) {
 	if g.shard != nil {
-		return g.shard.State().LogStart(), g.shard.State().End()
+		return g.shard.State().LogStart(g.host.limits.ShardCommands), g.shard.State().End()
 	}
 	return g.partition.state.LogStart(), g.partition.state.End()
 }

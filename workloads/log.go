@@ -25,6 +25,8 @@ type Config struct {
 	// of partitions.
 	Topic      string `json:"topic" needed:"true"`
 	Partitions int    `json:"partitions" needed:"true"`
+	// Cold is how many of these partitions, the last ones, are seldom used. It is below Partitions.
+	Cold int `json:"cold,omitempty"`
 	// Added is how many more partitions the topic may get during the run.
 	Added int `json:"added,omitempty"`
 	// Kind is "" for the standard workload, or one of Kinds.
@@ -107,6 +109,7 @@ const (
 	drawSeek
 	drawStamp
 	drawFar
+	drawCold
 )
 
 // draw gives a number from 0 to n-1 that depends only on the seed, the operation and the purpose.
@@ -197,13 +200,19 @@ func (g *generator) at(o *Op) histories.Time {
 }
 
 // partition sends half of the operations to one hot partition, which the seed selects, and the rest
-// to a random partition. That may be one that the topic only gets later in the run.
+// to a random partition. That may be one that the topic only gets later in the run. A cold
+// partition passes most of its operations on to a warm one.
 func (g *generator) partition(o *Op) api.Partition {
 	n := int64(g.config.Partitions)
+	warm := max(n-int64(g.config.Cold), 1)
 	if g.draw(o, drawHot, 2) == 0 {
-		return api.Partition(prng.Scale(prng.Hash(g.seed, drawHot), n))
+		return api.Partition(prng.Scale(prng.Hash(g.seed, drawHot), warm))
 	}
-	return api.Partition(g.draw(o, drawPartition, n+int64(g.config.Added)))
+	p := g.draw(o, drawPartition, n+int64(g.config.Added))
+	if p >= warm && p < n && g.draw(o, drawCold, 12) > 0 {
+		p %= warm
+	}
+	return api.Partition(p)
 }
 
 func (g *generator) pick(o *Op, from []weighted) Action {

@@ -165,14 +165,16 @@ func TestBounds(t *testing.T) {
 	}
 }
 
+const keptCommands = 4096
+
 // The log keeps only its last keptCommands commands. Invalid ones count, too.
 func TestLogStart(t *testing.T) {
 	s := New(0, 0)
 	for range keptCommands + 10 {
 		s.Apply([]byte{1})
 	}
-	if s.LogStart() != 10 || s.End() != keptCommands+10 {
-		t.Errorf("the log has %d to %d", s.LogStart(), s.End())
+	if s.LogStart(keptCommands) != 10 || s.End() != keptCommands+10 {
+		t.Errorf("the log has %d to %d", s.LogStart(keptCommands), s.End())
 	}
 }
 
@@ -182,8 +184,8 @@ func TestLogStartOfLargeCommands(t *testing.T) {
 	kept := api.Offset(keptBytes / len(large))
 	for n := range 5 * kept {
 		s.Apply(large)
-		if have := s.End() - s.LogStart(); have > kept || have < min(n, kept/2) {
-			t.Fatalf("of %d MiB %d are kept, from %d on", n+1, have, s.LogStart())
+		if have := s.End() - s.LogStart(keptCommands); have > kept || have < min(n, kept/2) {
+			t.Fatalf("of %d MiB %d are kept, from %d on", n+1, have, s.LogStart(keptCommands))
 		}
 		if n%7 == 0 {
 			again := New(0, 0)

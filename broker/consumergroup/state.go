@@ -30,10 +30,9 @@ const (
 	// expireEvery is how often the state looks for groups that have been empty for Retention. Time
 	// is measured by the commands' time stamps.
 	expireEvery api.Milliseconds = 60_000
-	// The log keeps its last keptCommands commands, only for debugging. If together they exceed
-	// keptBytes, it keeps between keptBytes/2 and keptBytes of them. The state needs no old
+	// The log keeps at most keptBytes of commands, and may keep half as much. The state needs no old
 	// commands, because every segment begins with the whole state.
-	keptCommands, keptBytes = 4096, 16 << 20
+	keptBytes = 16 << 20
 )
 
 // State is the state of one coordinator.
@@ -79,8 +78,11 @@ func (s *State) SegmentBytes() uint64 { return s.segmentBytes }
 // End is one past the offset of the last command.
 func (s *State) End() api.Offset { return api.Offset(s.commands) }
 
-// LogStart is the offset of the first command that retention must keep.
-func (s *State) LogStart() api.Offset { return api.Offset(max(s.start, s.commands-keptCommands)) }
+// LogStart is the offset of the first command that retention must keep, if it keeps the given number of
+// commands. It keeps fewer if they exceed keptBytes.
+func (s *State) LogStart(commands int) api.Offset {
+	return api.Offset(max(s.start, s.commands-int64(commands)))
+}
 
 // group is one consumer group. This package always says "raft group" for the other kind.
 type group struct {

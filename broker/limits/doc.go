@@ -2,6 +2,6 @@
 // configure. Not a stable API.
 //
 // Real nodes and clients always have the default values. A short simulation would never reach most
-// of them, so it draws others from its seed; see sim/plan. Nodes of one cluster may differ in every
-// limit: a value that decides replicated state or a stored format does not belong here.
+// of them, so it draws others from its seed; see sim/plan. A value that decides what a
+// command does, or what is stored, does not belong here.
 package limits

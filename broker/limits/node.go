@@ -41,6 +41,9 @@ type Node struct {
 	Tombstones int
 	// RollTicks is the least time between two rolls that a leader proposes for a partition.
 	RollTicks int
+	// ShardCommands is how many commands the log of a shard of consumer groups keeps, only for debugging.
+	// It must be equal on all nodes, because a replica asks others for the segments that it should have.
+	ShardCommands int
 
 	// The journal writes updates that no caller waits for after IdleFlushes calls of Flush, or when they
 	// have IdleBytes.
@@ -104,11 +107,12 @@ func DefaultNode() *Node {
 		PeerBatchBytes:   4 << 20,
 		Routes:           16,
 
-		Creations:  64,
-		Removals:   32,
-		Opening:    8,
-		Tombstones: 64,
-		RollTicks:  100,
+		Creations:     64,
+		Removals:      32,
+		Opening:       8,
+		Tombstones:    64,
+		RollTicks:     100,
+		ShardCommands: 4096,
 
 		IdleFlushes:     16,
 		IdleBytes:       256 << 10,

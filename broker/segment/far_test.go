@@ -3,13 +3,15 @@ package segment
 import (
 	"bytes"
 	"testing"
+
+	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
 // Indexes, terms and offsets pass 2^32 within one log. It is opened again and read from the disk.
 func TestNumbersBeyond32Bits(t *testing.T) {
-	d, first := newDisk(1), firstState
+	d, first := disktest.New(1), firstState
 	first.Index, first.Term, first.Next = 1<<32-30, 1<<32-1, 1<<32-50
-	s := Create(d.log(), first)
+	s := Create(logOn(d), first)
 	for n := range 60 {
 		term := first.Term
 		if n >= 40 {

@@ -56,8 +56,8 @@ func TestTimes(t *testing.T) {
 		{of("rpc.refusalTime"), of("rpc.handshakeTime"), "a client that is not let in hears why, and its link ends before that of one that says nothing"},
 		{dial, of("rpc.handshakeTime"), "a node gives a connection no less time than the client does"},
 		{of("rpc.handshakeTime"), of("rpc.strangerTime"), "a connection has time for a handshake, and then to say who it is"},
-		{of("fetch.maxFetchWait"), of("rpc.idleTime"), "a link is not idle while a fetch waits on it"},
-		{of("client.pollWait"), of("fetch.maxFetchWait"), "a node holds a fetch back for as long as consumers ask"},
+		{of("limits.FetchWait"), of("rpc.idleTime"), "a link is not idle while a fetch waits on it"},
+		{of("client.pollWait"), of("limits.FetchWait"), "a node holds a fetch back for as long as consumers ask"},
 		{of("rpc.retryMin"), of("bootstrap.JoinPause"), "a node that asks again to join dials again"},
 		{of("rpc.retryMax"), call, "a call between nodes is not over before a peer that is back was dialed"},
 		{handover + of("rpc.drainTime"), leave, "a node that stops hands over, and sends its last answers"},
@@ -74,7 +74,7 @@ func loadTimes(t *testing.T) func(name string) time.Duration {
 	t.Helper()
 	watch(t)
 	config := &packages.Config{Mode: packages.LoadSyntax, Dir: root}
-	loaded, err := packages.Load(config, "./broker", "./broker/bootstrap", "./broker/fetch", "./broker/replica", "./broker/rpc", "./broker/client", "./broker/client/core", "./broker/server", "./cmd/reprise")
+	loaded, err := packages.Load(config, "./broker", "./broker/bootstrap", "./broker/limits", "./broker/replica", "./broker/rpc", "./broker/client", "./broker/client/core", "./broker/server", "./cmd/reprise")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -147,7 +147,7 @@ func (m *rogueMember) ask(q *api.Request, done func(*api.Response)) {
 	r := m.run
 	if m.coordinator == "" {
 		m.coordinator = cluster.NodeName(1)
-		if p := r.Partition(plan.Coordinator()); p != nil {
+		if p := r.Partition(r.Plan.Coordinator()); p != nil {
 			if host, _, ok := r.Oracle.Leader(p.Group); ok {
 				m.coordinator = host
 			}

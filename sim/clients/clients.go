@@ -96,9 +96,13 @@ func (c *Clients) startCore(h *world.Host, attempt env.Time) {
 func (c *Clients) startCoreAt(h *world.Host, nodes []env.Endpoint, attempt env.Time) {
 	c.Homes.started(h)
 	h.Start(func(p world.Place) env.Process {
-		client := core.New(core.Config{
-			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.Codecs, Trace: c.run.Mark,
-		}, p.Clock, p.Network, p.Random)
+		config := core.Config{
+			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.Codecs(), Trace: c.run.Mark,
+		}
+		if h != c.Admin.host { // the administrator acts for the simulator, so it must not be refused
+			tuneClient(c.run.Plan.Thresholds, &config)
+		}
+		client := core.New(config, p.Clock, p.Network, p.Random)
 		c.promises.Started(h.Name, client, p.Clock)
 		return client
 	})

@@ -72,6 +72,7 @@ func (c *Clients) memberConfig(i int) runner.MemberConfig {
 	if draw("static", 3) == 0 {
 		options.Instance = fmt.Sprintf("i%d", i)
 	}
+	tuneConsumer(c.run.Plan.Thresholds, &options)
 	failEvery := 0
 	if w.Failing {
 		failEvery = int(draw("fail", 2) * (5 + draw("fail every", 60)))

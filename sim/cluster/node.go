@@ -76,6 +76,7 @@ func (n *Node) Boot() {
 		n.joinAt = config.Join
 		n.broker = broker.New(config, broker.World{
 			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: n.traced,
+			Limits: n.run.NodeLimits(),
 		})
 		return n.broker
 	})
@@ -114,9 +115,10 @@ func (n *Node) Config() broker.Config {
 		n.vary(&config)
 	}
 	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, n.run.Plan.ScrubBytes()
-	config.Codecs = testbed.Codecs
+	config.Codecs = testbed.Codecs()
 	config.Version, config.Level = version, n.level
 	config.GroupShards, config.GroupSegmentBytes = plan.GroupShards, plan.GroupSegmentBytes
+	tune(n.run.Plan.Thresholds, &config)
 	return config
 }
 

@@ -69,7 +69,7 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 	if g.machine.meta != nil {
 		return
 	}
-	start, _ := g.machine.bounds()
+	start, _ := g.machine.bounds(o.ShardCommands)
 	if slices.ContainsFunc(h.disk.Incomplete(), func(name string) bool { return strings.HasPrefix(name, v.Folder) }) {
 		return // the disk has lost some of the files
 	}
@@ -93,7 +93,7 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 func (o *Oracle) Needed(host env.Endpoint, file string) bool {
 	d := o.hosts.byName[host].disk
 	id, _ := segmentOf(file)
-	start, _ := o.group(id).machine.bounds()
+	start, _ := o.group(id).machine.bounds(o.ShardCommands)
 	for _, name := range d.Names() {
 		if path.Dir(name) != path.Dir(file) {
 			continue

@@ -31,6 +31,8 @@ type logs struct {
 	produced map[uint32]env.Time
 	// disturbed is the last time at which a node's clock or progress may have been held up.
 	disturbed env.Time
+	// ShardCommands is the limit of that name that the nodes have.
+	ShardCommands int
 }
 
 // group is the state of one raft group.
@@ -269,7 +271,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	l.settle()
 	kept := *f
 	kept.Data = bytes.Clone(f.Data)
-	_, base := g.machine.bounds()
+	_, base := g.machine.bounds(l.ShardCommands)
 	conf := g.conf(g.last())
 	count := int32(0)
 	if f.Type == raftpb.EntryNormal {
@@ -390,7 +392,7 @@ func (l *logs) Level(id api.GroupID) api.Level {
 // LogStart is the lowest offset that a group must keep.
 func (l *logs) LogStart(id api.GroupID) api.Offset {
 	if g := l.groups[id]; g != nil {
-		start, _ := g.machine.bounds()
+		start, _ := g.machine.bounds(l.ShardCommands)
 		return start
 	}
 	return 0

@@ -90,13 +90,14 @@ func (m *machine) level() api.Level {
 	return m.partition.Level()
 }
 
-// bounds gives the lowest offset that must be kept, and the offset of the next record.
-func (m *machine) bounds() (start, next api.Offset) {
+// bounds gives the lowest offset that must be kept, and the offset of the next record. A shard keeps
+// its last shardCommands commands.
+func (m *machine) bounds(shardCommands int) (start, next api.Offset) {
 	switch {
 	case m.partition != nil:
 		return m.partition.LogStart(), m.partition.End()
 	case m.groups != nil:
-		return m.groups.LogStart(), m.groups.End()
+		return m.groups.LogStart(shardCommands), m.groups.End()
 	}
 	return 0, 0
 }

@@ -73,23 +73,15 @@ func (g *generator) standard() *Plan {
 	g.drawFaults()
 	g.drawThresholds()
 	g.finish(workloads.Generate(g.plan.Seed, g.plan.Workload))
+	g.enlargeRecords()
 	return g.plan
-}
-
-// drawThresholds lowers the thresholds for direct writes and for quiescence, each in a
-// quarter of the seeds. Real nodes have both, but a simulation is too small to reach them.
-func (g *generator) drawThresholds() {
-	c := &g.plan.Config
-	if c.DirectBytes == 0 && g.seed.Split("direct").Chance(1, 4) {
-		c.DirectBytes = drawDirectBytes(g.seed)
-	}
-	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)
 }
 
 // drawFaults draws the settings of the cluster, and then the faults of all families that are on.
 func (g *generator) drawFaults() {
 	g.drawConfig()
 	g.drawShape()
+	g.addColdPartitions()
 	g.addProcessFaults()
 	g.addUpgrades()
 	g.addDiskFaults()
@@ -104,6 +96,7 @@ func (g *generator) drawFaults() {
 	g.addCommands()
 	g.addPairs()
 	g.addAimedFaults()
+	script{g}.addOutage()
 	g.fitFaultsToShape()
 }
 

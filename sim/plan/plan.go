@@ -27,6 +27,8 @@ type Plan struct {
 	// nodes has one replica on each.
 	Replicas int    `json:"replicas,omitempty"`
 	Config   Config `json:"config" needed:"true"`
+	// Thresholds are the settings and limits that differ from their usual values.
+	Thresholds Thresholds `json:"thresholds,omitempty"`
 	// Safety is the length of the phase with faults. Then all faults end, and the cluster must
 	// recover within Liveness.
 	Safety   Milliseconds `json:"safety_ms"`

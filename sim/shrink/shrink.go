@@ -11,6 +11,7 @@
 package shrink
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -181,6 +182,7 @@ func (s *shrinker) sweep(k kind, size int) (changed bool) {
 func clone(p *plan.Plan) *plan.Plan {
 	c := *p
 	c.Faults, c.Operations = slices.Clone(p.Faults), slices.Clone(p.Operations)
+	c.Thresholds = maps.Clone(p.Thresholds)
 	return &c
 }
 

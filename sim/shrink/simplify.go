@@ -1,6 +1,7 @@
 package shrink
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -25,6 +26,19 @@ func (s *shrinker) simplify() {
 	s.stage = "settings"
 	for _, change := range plainer {
 		s.try(change)
+	}
+	s.dropThresholds(slices.Sorted(maps.Keys(s.best.Thresholds)))
+}
+
+// dropThresholds gives the named thresholds their usual values, as far as the plan still fails. It tries
+// all at once, and then each half, because a failure seldom needs more than one or two.
+func (s *shrinker) dropThresholds(names []string) {
+	dropped := len(names) == 0 || s.try(func(p *plan.Plan) {
+		maps.DeleteFunc(p.Thresholds, func(name string, _ int64) bool { return slices.Contains(names, name) })
+	})
+	if half := len(names) / 2; !dropped && half > 0 {
+		s.dropThresholds(names[:half])
+		s.dropThresholds(names[half:])
 	}
 }
 

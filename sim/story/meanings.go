@@ -101,8 +101,6 @@ var Inside = map[string]Meaning{
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
 	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
-	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
-	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
 	"wrong-error":        {"an application that keeps the rules got an error that it must not get, or a result at the wrong time", "which errors the client retries, and which batches it has in flight"},
 	"sent-anyway":        {"a call that may have had an effect was reported as failed, or sent so that it can happen twice", "how the client tells an attempt in doubt from one that was refused or never sent"},
 	"uncommitted-work":   {"a consumer gave up a partition without committing what was processed, and reported no error", "the last commit of a revocation or of Close"},

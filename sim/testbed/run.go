@@ -6,7 +6,6 @@
 package testbed
 
 import (
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -21,10 +20,6 @@ const (
 	// no answer, or a client did not find a partition.
 	Stuck oracle.Name = "stuck"
 )
-
-// Codecs are the compression codecs of all simulated nodes and clients. They include only those
-// whose output is the same on every platform.
-var Codecs = batch.NewCodecs(batch.NewGzip())
 
 // Run is what all parts of one run share.
 type Run struct {
@@ -48,6 +43,7 @@ type Run struct {
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History = newHistory(w)
+	o.ShardCommands = r.NodeLimits().ShardCommands
 	return r
 }
 

@@ -93,11 +93,13 @@ var plan = map[string]int{
 	"sim/internal/promises": 9,
 	"sim/ownership":         9,
 
-	"sim/adversary":   10,
-	"sim/clients":     10,
-	"sim/convergence": 10,
+	"sim/adversary":         10,
+	"sim/clients":           10,
+	"sim/convergence":       10,
+	"sim/internal/operator": 10,
 
-	"sim/nemesis": 11,
+	"sim/nemesis":               11,
+	"sim/internal/availability": 11,
 
 	"sim": 12,
 

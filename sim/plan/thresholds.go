@@ -1,0 +1,193 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// Thresholds replace settings and limits of nodes and clients, so that a short run crosses them. A
+// name is "node.", "client." or "consumer.", and then a field of the configuration or of package
+// limits. Durations are in nanoseconds. What is not named keeps its usual value.
+type Thresholds map[string]int64
+
+// Thresholds that are more than the value of a field.
+const (
+	// WithFirstUser gives the nodes a first user to create.
+	WithFirstUser = "node.FirstUser"
+	// WithGzip makes the clients compress their batches.
+	WithGzip = "client.Codec"
+	// WithPattern makes the members of the consumer group subscribe by a pattern. Its value is the
+	// interval at which they match it against the topics.
+	WithPattern = "consumer.Refresh"
+
+	groupShards = "node.GroupShards"
+)
+
+// threshold is a name that Thresholds may have, and the range of its values.
+type threshold struct {
+	name      string
+	low, high int64
+}
+
+const ms = int64(env.Millisecond)
+
+// thresholds lists all names. A range ends about where a run stops crossing the value. It begins
+// where the cluster still keeps up with the workload.
+var thresholds = []threshold{
+	{"node.BalanceTicks", 10, 100},
+	{WithFirstUser, 1, 1},
+	{"node.GroupSegmentBytes", 4 * kibi, 64 * kibi},
+	{groupShards, 1, GroupShards},
+	{"node.JournalFiles", 3, 8},
+	{"node.MaxBatchBytes", 4 * kibi, 64 * kibi},
+	{"node.QuiesceFrom", 1, 16},
+	{"node.SpreadTicks", 1, 20},
+	{"node.StallTicks", 8, 40},
+
+	{"node.Proposals", 2, 32},
+	{"node.Reads", 2, 16},
+	{"node.HeldReads", 1, 2},
+	{"node.MessageBytes", 64, 16 * kibi},
+	{"node.InflightMessages", 1, 16},
+	{"node.InflightBytes", 64, 64 * kibi},
+	{"node.UncommittedBytes", 1 * kibi, 64 * kibi},
+	{"node.ApplyBytes", 1, 8 * kibi},
+	{"node.EntriesAhead", 1, 8},
+	{"node.CopyFailures", 1, 4},
+	{"node.PeerBatchBytes", 1, 8 * kibi},
+	{"node.Routes", 1, 4},
+	{"node.Creations", 1, 4},
+	{"node.Removals", 1, 2},
+	{"node.Opening", 1, 4},
+	{"node.Tombstones", 1, 8},
+	{"node.RollTicks", 4, 100},
+	{"node.ShardCommands", 1, 256},
+	{"node.IdleFlushes", 1, 64},
+	{"node.IdleBytes", 1, 1 * kibi},
+	{"node.KeptBufferBytes", 512, 16 * kibi},
+	{"node.Holders", 1, 2},
+	{"node.RecoveryBytes", 512, 64 * kibi},
+	{"node.TailBytes", 64, 64 * kibi},
+	{"node.ChunkBytes", 64, 16 * kibi},
+	{"node.LargeDataBytes", 1, 4 * kibi},
+	{"node.PointSpacingBytes", 1, 4 * kibi},
+	{"node.Points", 2, 16},
+	{"node.IndexedSegments", 1, 4},
+	{"node.CacheTicks", 2, 100},
+	{"node.MinLoadBytes", 64, 16 * kibi},
+	{"node.MaxLoadBytes", 512, 32 * kibi},
+	{"node.SkippedBytes", 64, 4 * kibi},
+	{"node.FetchBytes", 512, 32 * kibi},
+	{"node.FetchWait", 50 * ms, 500 * ms},
+	{"node.WaitingFetches", 1, 4},
+	{"node.ReadingBytes", 1, 64 * kibi},
+	{"node.QueuedFetches", 1, 4},
+	{"node.Seeks", 1, 2},
+	{"node.SeekBytes", 1, 16 * kibi},
+
+	{"client.AttemptTimeout", 200 * ms, 2_000 * ms},
+	{"client.BackoffMin", 2 * ms, 50 * ms},
+	{"client.BackoffMax", 50 * ms, 250 * ms},
+	{"client.BatchBytes", 1, 8 * kibi},
+	{"client.BufferedBytes", 4 * kibi, 64 * kibi},
+	{WithGzip, 1, 1},
+	{"client.Linger", ms / 10, 100 * ms},
+	{"client.OperationTimeout", 500 * ms, 8_000 * ms},
+	{"client.Waiting", 4, 32},
+
+	{"client.Inflight", 1, 4},
+	{"client.FirstBatchBytes", 64, 4 * kibi},
+	{"client.GrownBatchBytes", 256, 16 * kibi},
+	{"client.GrowTime", ms / 100, 50 * ms},
+	{"client.MinRecycledBytes", 1, 256},
+	{"client.MaxRecycledBytes", 1 * kibi, 32 * kibi},
+	{"client.WriterIdleTime", 20 * ms, 5_000 * ms},
+	{"client.AvoidTime", 10 * ms, 5_000 * ms},
+	{"client.LinkTimeout", 1 * ms, 250 * ms},
+	{"client.Redirects", 1, 2},
+	{"client.MetadataAge", 100 * ms, 5_000 * ms},
+	{"client.IdleMetadataAge", 200 * ms, 10_000 * ms},
+	{"client.OffsetsPerRequest", 1, 3},
+	{"client.MinFetchBytes", 1, 4 * kibi},
+	{"client.PollParts", 4, 64},
+	{"client.ReadWait", 50 * ms, 5_000 * ms},
+	{"client.TopicAge", 200 * ms, 10_000 * ms},
+
+	{WithPattern, 200 * ms, 5_000 * ms},
+}
+
+func (t Thresholds) check() error {
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		i := slices.IndexFunc(thresholds, func(known threshold) bool { return known.name == name })
+		if i < 0 {
+			var names []string
+			for _, known := range thresholds {
+				names = append(names, known.name)
+			}
+			return fmt.Errorf("there is no threshold %q; the thresholds are %v", name, names)
+		}
+		if known := thresholds[i]; t[name] < known.low || t[name] > known.high {
+			return fmt.Errorf("threshold %s %d: it is from %d to %d", name, t[name], known.low, known.high)
+		}
+	}
+	return nil
+}
+
+// drawThresholds sets a random part of the thresholds: none in a quarter of the seeds, and up to two
+// thirds in the others. If every seed set all, the lowest limit on a path would hide those behind it.
+//
+// It also lowers the thresholds for direct writes and for quiescence, each in a quarter of the seeds.
+func (g *generator) drawThresholds() {
+	p, c := g.plan, &g.plan.Config
+	if c.DirectBytes == 0 && g.seed.Split("direct").Chance(1, 4) {
+		c.DirectBytes = drawDirectBytes(g.seed)
+	}
+	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)
+
+	all := g.seed.Split("thresholds")
+	sixths := []int64{0, 1, 2, 4}[all.Below(4)]
+	p.Thresholds = Thresholds{}
+	for _, t := range thresholds {
+		if s := all.Split(t.name); s.Chance(sixths, 6) {
+			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
+		}
+	}
+	for i := range p.Faults {
+		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic {
+			t.Partition = p.Coordinator().Partition
+		}
+	}
+}
+
+// Coordinator is the function of that name for a plan whose thresholds may set the number of shards.
+func (p *Plan) Coordinator() Target {
+	shards := cmp.Or(int(p.Thresholds[groupShards]), GroupShards)
+	return Target{Topic: api.GroupsTopic, Partition: int32(api.GroupShard(GroupName, shards))}
+}
+
+func logBetween(s *prng.Stream, low, high int64) int64 {
+	n := s.Between(int64(bits.Len64(uint64(low))), int64(bits.Len64(uint64(high))))
+	return s.Between(max(low, 1<<(n-1)), min(high, 1<<n-1))
+}
+
+// enlargeRecords makes about one produce in a hundred a single record of up to 64 KiB, in a sixth of the
+// seeds. Such records cross the sizes that stay constants, such as that from which a CRC is derived.
+func (g *generator) enlargeRecords() {
+	s := g.seed.Split("large records")
+	if !s.Chance(1, 6) {
+		return
+	}
+	for i := range g.plan.Operations {
+		if o := &g.plan.Operations[i]; o.Action == workloads.Produce && !o.Forged && s.Chance(1, 100) {
+			o.Count, o.Size = 1, int(logBetween(s, 8*kibi, 64*kibi-1))
+		}
+	}
+}
