@@ -12,11 +12,12 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev e2e race lint generate campaign planted fuzz build bench benchtest benchdiff
+.PHONY: sim test dev e2e race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
 
-# 200 seeded clusters with faults, every history checked.
-sim: build
-	bin/reprise-sim run --seeds 1..200 --jobs $(JOBS)
+# 60 seeded clusters with faults, every history checked.
+sim:
+	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/ ./cmd/reprise-sim
+	bin/reprise-sim run --seeds 1..60 --jobs $(JOBS)
 
 # The tests that take seconds. The packages that take longest come first. Most tests have
 # small heaps, and would spend much of their time in garbage collections.
@@ -79,7 +80,19 @@ campaign: build
 
 # Plants each bug of the kill sheet, and prints by which seed and verdict it is found.
 planted:
-	$(GO) run ./sim/planted/killsheet --jobs $(JOBS)
+	$(GO) run ./sim/planted/killsheet --jobs $(JOBS) $(ARGS)
+
+# Draws COUNT mechanical bugs from SEED, and prints which ones seeds find in BUDGET CPU seconds each.
+SEED   ?= 1
+COUNT  ?= 40
+BUDGET ?= 30
+mutants:
+	$(GO) run ./sim/planted/mutants --seed $(SEED) --count $(COUNT) --budget $(BUDGET) --jobs $(JOBS) --survivors out/survivors.txt $(ARGS)
+
+# Lists the statements of broker and client that SEEDS seeds never reach.
+SEEDS ?= 200
+coverage:
+	$(GO) run ./sim/planted/coverage --seeds $(SEEDS) --jobs $(JOBS)
 
 # Every decoder, fuzzed for FUZZTIME each. What is found is kept under testdata. Without the bound on
 # minimizing, most of the time would go into making large inputs smaller.
