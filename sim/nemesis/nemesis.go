@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/operator"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -26,14 +27,14 @@ type Nemesis struct {
 	clients   *clients.Clients
 	adversary *adversary.Adversary
 
-	targets     targets
-	moments     moments
-	aims        aims
-	damage      damage
-	network     network
-	admin       administration
-	permissions permissions
-	seconds     secondClusters
+	targets  targets
+	moments  moments
+	aims     aims
+	damage   damage
+	network  network
+	admin    administration
+	operator *operator.Operator
+	seconds  secondClusters
 }
 
 // New makes a nemesis that has not injected anything yet.
@@ -45,7 +46,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n.damage = damage{run: run, cluster: c}
 	n.network = network{run: run, cluster: c, clients: all}
 	n.admin = administration{run: run, cluster: c, admin: all.Admin}
-	n.permissions = permissions{run: run, admin: all.Admin}
+	n.operator = operator.New(run, c, all.Admin)
 	n.seconds = secondClusters{run: run, cluster: c, clients: all}
 	return n
 }
@@ -105,7 +106,9 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	case plan.RetainTime, plan.RetainBytes, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas:
 		return n.admin.changeTopic(f)
 	case plan.Permit:
-		return n.permissions.create(f)
+		return n.operator.Permit(f)
+	case plan.SetOffsets:
+		return n.operator.SetOffsets(f)
 	case plan.CrashAll:
 		return n.crashAll(i)
 	case plan.RollingRestart:
@@ -146,13 +149,12 @@ func (n *Nemesis) sendMalformed(i *injection) bool {
 	return true
 }
 
-// CheckPermissions checks that every node has loaded from its disk the users and ACLs that result
-// from the acknowledged changes.
-func (n *Nemesis) CheckPermissions() {
-	for _, node := range n.cluster.Members() {
-		n.permissions.check(node)
-	}
-}
+// AccessLost: a user or an ACL differs from the acknowledged state.
+const AccessLost = operator.AccessLost
+
+// CheckPermissions fails the run if users, ACLs, or the offsets that an operator has set differ from
+// the acknowledged changes.
+func (n *Nemesis) CheckPermissions() { n.operator.CheckEnd() }
 
 // Traced is called with each trace event of a node.
 func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {

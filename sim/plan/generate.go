@@ -444,7 +444,7 @@ func (g *generator) addMembershipFaults() {
 		})
 	}
 	g.maybeAddFaults(Elect, 1, 5, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = g.partition(s), s.Below(4)/3 })
-	g.maybeAddFaults(Permit, 1, 4, func(s *prng.Stream, f *Fault) { f.Strength = s.Below(3) })
+	g.maybeAddFaults(Permit, 1, 4, func(s *prng.Stream, f *Fault) { f.Strength = s.Below(50) })
 }
 
 func (g *generator) addClockFaults() {

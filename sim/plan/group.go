@@ -30,6 +30,7 @@ func (g *generator) addGroup() {
 	w.Churning = g.seed.Split("churning members").Chance(2, 3)
 	w.Latest = g.seed.Split("latest").Chance(1, 3)
 	w.Reborn = g.seed.Split("reborn topics").Chance(1, 2)
+	g.maybeAddFaults(SetOffsets, 1, 2, func(s *prng.Stream, f *Fault) { f.Strength = s.Between(10, 60) })
 	s := g.seed.Split(string(RogueMember))
 	if s.Chance(1, 3) {
 		return

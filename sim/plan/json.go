@@ -96,6 +96,8 @@ func (p *Plan) checkFaults() error {
 			return fmt.Errorf("fault %d (%s): strength %d; a clock runs at %d to %d thousandths of the true rate", i, f.Kind, f.Strength, minRate, maxRate)
 		case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
 			return fmt.Errorf("fault %d (set-replicas): strength %d; from 1 to %d replicas are possible", i, f.Strength, maxReplicas)
+		case (f.Kind == Permit || f.Kind == SetOffsets) && f.Strength > maxLoop:
+			return fmt.Errorf("fault %d (%s): strength %d; at most %d changes are possible", i, f.Kind, f.Strength, maxLoop)
 		case f.Kind == CrashLoop && f.Strength > maxLoop:
 			return fmt.Errorf("fault %d (crash-loop): strength %d; at most %d crashes are possible", i, f.Strength, maxLoop)
 		}

@@ -254,8 +254,11 @@ const (
 	AddPartitions Kind = "add-partitions"
 	// Permit: an operator creates a user and an ACL for that user. With Strength 1, the operator
 	// then deletes the user. With Strength 2, the operator changes the user's password and deletes
-	// the ACL.
+	// the ACL. A larger Strength is the number of all changes, of which the further ones are drawn.
 	Permit Kind = "permit"
+	// SetOffsets: an operator commits and resets the offsets of a consumer group without members,
+	// and deletes the group. Strength is the number of changes.
+	SetOffsets Kind = "set-offsets"
 )
 
 // NewestFileOnly is the Strength of a LostJournal that deletes only the journal's newest file.
@@ -268,7 +271,7 @@ var Kinds = []Kind{
 	Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Join, Move, Leave, Elect,
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
-	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas,
+	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -285,7 +288,7 @@ func (k Kind) Family() string {
 		return "clock"
 	case Malformed, RogueProducer:
 		return "load"
-	case RogueMember:
+	case RogueMember, SetOffsets:
 		return "groups"
 	case RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions:
 		return "topics"

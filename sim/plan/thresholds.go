@@ -18,8 +18,10 @@ import (
 // limits. Durations are in nanoseconds. What is not named keeps its usual value.
 type Thresholds map[string]int64
 
-// Thresholds that are more than the value of a field.
+// Thresholds that the simulator has to know by name.
 const (
+	// MaxBatchBytes is the limit of a batch in topics that have none of their own.
+	MaxBatchBytes = "node.MaxBatchBytes"
 	// WithFirstUser gives the nodes a first user to create.
 	WithFirstUser = "node.FirstUser"
 	// WithGzip makes the clients compress their batches.
@@ -47,7 +49,7 @@ var thresholds = []threshold{
 	{"node.GroupSegmentBytes", 4 * kibi, 64 * kibi},
 	{groupShards, 1, GroupShards},
 	{"node.JournalFiles", 3, 8},
-	{"node.MaxBatchBytes", 4 * kibi, 64 * kibi},
+	{MaxBatchBytes, 4 * kibi, 64 * kibi},
 	{"node.QuiesceFrom", 1, 16},
 	{"node.SpreadTicks", 1, 20},
 	{"node.StallTicks", 8, 40},

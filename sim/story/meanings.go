@@ -94,6 +94,8 @@ var Inside = map[string]Meaning{
 	"phantom-lag":        {"a group is said to be further behind than there are records", "how lag is counted"},
 	"false-alarm":        {"a node still reports a lost majority after the cluster has recovered", "the code that ends an alarm when the majority is back"},
 	"access-lost":        {"users or ACLs are not as they were acknowledged", "how the meta group applies the request, and whether its saved state has the result"},
+	"wrong-permission":   {"a request is allowed or denied against the ACLs", "what the request needs, and which ACLs the index takes into account"},
+	"wrong-offsets":      {"a group without members, or its offsets, are not as they were acknowledged", "how the shard applies a commit, a reset or a deletion, and reads that no quorum has confirmed"},
 	"damage-left":        {"a file is still damaged some time after the heal", "the scrub, and who could give the file"},
 	"own-damage":         {"a node finds damage on a disk that no fault has touched", "what the node wrote to that file, and what it synced before a crash"},
 	"not-restored":       {"a node says that it has repaired a file, and has not", "how the node verifies a file after its repair"},

@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -51,7 +52,7 @@ func (j *Judge) mayRenewTwice(c *call) bool {
 // limit changes twice, smaller records may fail too, because the client splits a batch only once.
 func (j *Judge) mayBeTooLarge(c *call) bool {
 	const defaultLimit, perRecord = 1 << 20, 40
-	limit, changes := int64(defaultLimit), 0
+	limit, changes := cmp.Or(j.run.Plan.Thresholds[plan.MaxBatchBytes], defaultLimit), 0
 	for i := range j.run.Plan.Faults {
 		if f := &j.run.Plan.Faults[i]; f.Kind == plan.MessageBytes && f.Strength > 0 {
 			limit, changes = min(limit, f.Strength), changes+1
