@@ -67,6 +67,9 @@ func (w *partitionWriter) attemptTimeout(b *inflightBatch) env.Time {
 // takeCalls removes waiting Produce calls from the head of the queue, and returns them with the
 // total size of their records. It takes as many as fit into maxBytes, but at least one.
 func (w *partitionWriter) takeCalls(maxBytes int) (calls []*produceCall, bytes int) {
+	if limit := w.queue[0].batchLimit; limit > 0 {
+		maxBytes = min(maxBytes, limit)
+	}
 	n, bytes := 1, w.queue[0].bytes
 	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBytes; n++ {
 		bytes += w.queue[n].bytes
@@ -82,19 +85,15 @@ func (w *partitionWriter) takeCalls(maxBytes int) (calls []*produceCall, bytes i
 	return calls, bytes
 }
 
-// canSplit reports whether a batch that was refused as too large may be split into smaller ones. A
-// batch that results from a split is not split again. Otherwise the client would keep retrying if a
-// node enforces a lower limit than its metadata reports.
-func (b *inflightBatch) canSplit() bool {
-	return b.notAppended() && len(b.calls) > 1 && !b.calls[0].wasSplit
-}
+// canSplit reports whether a batch that was refused as too large may be split into smaller ones.
+func (b *inflightBatch) canSplit() bool { return b.notAppended() && len(b.calls) > 1 }
 
-// split puts the records of an oversized batch back into the queue, to be sent in smaller batches.
-// It also drops the topic's cached metadata, because max.message.bytes was probably lowered. So the
-// next batches use the new limit.
+// split puts the records of an oversized batch back into the queue, to be sent in batches of at most
+// half its size. So splitting ends even if a node enforces a lower limit than the metadata reports.
+// split also drops the topic's cached metadata, because max.message.bytes was probably lowered.
 func (w *partitionWriter) split(b *inflightBatch) {
 	for _, p := range b.calls {
-		p.wasSplit = true
+		p.batchLimit = b.bytes / 2
 	}
 	w.returnToQueue(b)
 	w.client.cluster.topics[w.key.topic].forget(w.topic)

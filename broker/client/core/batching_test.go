@@ -136,8 +136,10 @@ func TestLoweredLimitFailsNoRecord(t *testing.T) {
 		s.produce(mode, "a")
 		s.limitBatches(50_000, 50_000)
 		s.stream(mode, 80, 10_000, api.Code_OK)
-		// Now the nodes enforce a lower limit than they report, so splitting the batches does not
-		// help. The client must pass the error on.
+		// Now the nodes enforce a lower limit than they report, so the client must find it by
+		// splitting. Only records that are too large by themselves fail.
+		s.limitBatches(50_000, 15_000)
+		s.stream(mode, 20, 10_000, api.Code_OK)
 		s.limitBatches(50_000, 1000)
 		s.stream(mode, 8, 10_000, api.Code_BATCH_TOO_LARGE)
 	}

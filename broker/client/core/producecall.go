@@ -16,10 +16,10 @@ type produceCall struct {
 	writer *partitionWriter
 	// anywhere: while the partition is not available, the records may go to another partition.
 	anywhere bool
-	// wasSplit: these records were queued again because their batch was too large.
-	wasSplit bool
-	ended    bool
-	done     func(Result)
+	// batchLimit bounds the next batch of these records after one was too large. It is 0 before that.
+	batchLimit int
+	ended      bool
+	done       func(Result)
 }
 
 // encodedSize returns an upper bound for the size of encoded records, in bytes.

@@ -48,17 +48,20 @@ func (j *Judge) mayRenewTwice(c *call) bool {
 	return c.Call.Producer != 0 && j.mayHave(plan.CrashClient)
 }
 
-// mayBeTooLarge reports whether the records of a call alone may exceed their topic's limit. If the
-// limit changes twice, smaller records may fail too, because the client splits a batch only once.
+// mayBeTooLarge reports whether the records of a call alone may exceed their topic's limit. A batch
+// cannot be split once an attempt is in doubt, so such a call may fail for the records of others.
 func (j *Judge) mayBeTooLarge(c *call) bool {
 	const defaultLimit, perRecord = 1 << 20, 40
-	limit, changes := cmp.Or(j.run.Plan.Thresholds[plan.MaxBatchBytes], defaultLimit), 0
+	limit := cmp.Or(j.run.Plan.Thresholds[plan.MaxBatchBytes], defaultLimit)
 	for i := range j.run.Plan.Faults {
 		if f := &j.run.Plan.Faults[i]; f.Kind == plan.MessageBytes && f.Strength > 0 {
-			limit, changes = min(limit, f.Strength), changes+1
+			limit = min(limit, f.Strength)
 		}
 	}
-	return c.Op != nil && (changes > 1 || int64(batch.Overhead+c.Op.Count*(max(c.Op.Size, histories.MinPayload)+perRecord)) > limit)
+	if !c.result.Definite {
+		return limit < defaultLimit
+	}
+	return c.Op != nil && int64(batch.Overhead+c.Op.Count*(max(c.Op.Size, histories.MinPayload)+perRecord)) > limit
 }
 
 // isPermitted reports whether a call may end with a code, at least when its time is over.
