@@ -97,7 +97,8 @@ func TestThePlanCounts(t *testing.T) {
 		t.Error("one operation less made no difference")
 	}
 	p = smallPlan(3, 8)
-	p.Faults = p.Faults[1:]
+	first := slices.IndexFunc(p.Faults, func(f plan.Fault) bool { return f.Moment == plan.AtOnce })
+	p.Faults = slices.Delete(p.Faults, first, first+1)
 	if Run(p, Options{}).Trace == base {
 		t.Error("one fault less made no difference")
 	}

@@ -9,7 +9,9 @@ func (r *Replica) Backlog(note func(what string, amount int)) {
 	}
 	note("reads that count against the limit", r.reads.waiting)
 	note("reads that wait for a quorum", len(r.reads.unsent)+len(r.reads.unconfirmed)+len(r.reads.confirmed))
-	note("snapshots that wait for an answer", len(r.snapshots.sent))
+	for _, s := range r.snapshots.sent {
+		noteIf("snapshots that wait for an answer", r.awaitsSnapshot(s.to))
+	}
 	note("responses that wait for a cut of a segment", r.direct.cuts+len(r.direct.held))
 	noteIf("copies of logs", r.snapshots.copying != nil || r.snapshots.copied != nil)
 	noteIf("loads of entries for followers", r.entryCache.loading)

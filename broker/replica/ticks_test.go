@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 // idleHost is a Host that ignores the replica's notifications.
@@ -32,7 +33,7 @@ func follower(t interface{ Fatal(...any) }) *Replica {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Replica{state: state{cfg: Config{ID: 1, Host: idleHost{}}, raft: node, image: &journal.Image{}}}
+	r := &Replica{state: state{cfg: Config{ID: 1, Host: idleHost{}, Limits: limits.DefaultNode()}, raft: node, image: &journal.Image{}}}
 	beat(r)
 	return r
 }

@@ -8,3 +8,6 @@ func (n *Node) Unannounced() bool {
 	known := n.run.Oracle.Meta().Node(n.lastID)
 	return n.moves > 0 && known != nil && env.Endpoint(known.Address) != n.Host.Address
 }
+
+// Recovering reports whether the node does not serve yet, and is still reading its disk.
+func (n *Node) Recovering() bool { return !n.served && n.Host.Disk.Loading() }

@@ -58,6 +58,8 @@ type Node struct {
 	// removed: the cluster has removed the node while its process still runs. The process is
 	// expected to notice that and exit.
 	removed bool
+	// served: the running process has begun to serve.
+	served  bool
 	reports *reports
 }
 
@@ -67,7 +69,7 @@ func (n *Node) Boot() {
 	if n.Host.Up() || n.retired {
 		return
 	}
-	n.stopping = false
+	n.stopping, n.served = false, false
 	n.reports.restart()
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)
@@ -199,6 +201,7 @@ func (n *Node) traced(e trace.Event) {
 	n.run.Mark(e)
 	n.run.LogTrace(n.Host.Name, e)
 	n.reports.traced(e)
+	n.served = n.served || e.Name == testbed.NodeServes
 	if e.Name == testbed.NodeServes && n.JournalDamaged {
 		n.run.FailAbout(DamageIgnored, oracle.About().On(n.Host.Name),
 			"%s serves, but must refuse to start, because a synced part of its journal is damaged or missing", n.Host.Name)

@@ -69,10 +69,11 @@ type Disk struct {
 	crashes     uint64 // counter, hashed into the random effects of each crash
 	made        uint64 // counts the files created, to give each a number
 	stalledTill env.Time
-	slow        int64 // factor of all delays, at least 1
-	limit       int64 // greatest sum of the sizes of all files; below 0 is unlimited
-	refused     bool  // a call failed because of the limit
-	hidden      bool  // Handle.Free ignores the limit; see HideLimit
+	loadedAt    env.Time // when the last load began
+	slow        int64    // factor of all delays, at least 1
+	limit       int64    // greatest sum of the sizes of all files; below 0 is unlimited
+	refused     bool     // a call failed because of the limit
+	hidden      bool     // Handle.Free ignores the limit; see HideLimit
 	// latest has the running process's last call on each file or folder that it has changed.
 	latest map[string]*call
 	tree

@@ -160,6 +160,7 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	if h.dead() {
 		return
 	}
+	h.disk.loadedAt = h.disk.agenda.Now()
 	answer := h.answerAfter(h.disk.latest[name])
 	f := h.disk.files[name]
 	if f == nil {

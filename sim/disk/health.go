@@ -8,6 +8,9 @@ const briskDelay = 5 * env.Millisecond
 // Stalled reports whether syncs, loads and listings wait for a stall to end.
 func (d *Disk) Stalled() bool { return d.agenda.Now() < d.stalledTill }
 
+// Loading reports whether a load has begun so recently that the next one may be about to follow.
+func (d *Disk) Loading() bool { return d.agenda.Now() < d.loadedAt+2*briskDelay }
+
 // Impaired reports whether the disk is slow, has failed a call of the running process, or may
 // return other data than was written.
 func (d *Disk) Impaired() bool {

@@ -1,6 +1,8 @@
 package oracle
 
 import (
+	"slices"
+
 	"bytes"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -37,7 +39,8 @@ type ackTracker struct {
 // noteRequest remembers a produce until its response.
 func (t *ackTracker) noteRequest(from, to env.Endpoint, r *api.Request) {
 	if p := r.GetProduce(); p != nil && t.hosts.byName[to] != nil && t.hosts.byName[from] == nil {
-		t.calls[callKey{from, r.GetId()}] = p
+		// The client may reuse the batch's memory before the acknowledgement can be checked.
+		t.calls[callKey{from, r.GetId()}] = &api.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Batch: slices.Clone(p.Batch)}
 	}
 }
 

@@ -199,7 +199,8 @@ func (m *Membership) JoinedAnew(id uint64) {
 // restartsMembers reports whether members of the group may restart in this run. A static member
 // that restarts takes its place back from the member that replaced it.
 func restartsMembers(p *plan.Plan) bool {
-	return p.Workload.Failing || slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == plan.CrashClient })
+	return p.Workload.Failing || p.Workload.Churning ||
+		slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == plan.CrashClient })
 }
 
 // Reading are the partitions that the member reads.

@@ -69,6 +69,8 @@ func (p *Plan) check() error {
 		return fmt.Errorf("%d faults; at most %d are possible", len(p.Faults), maxFaults)
 	case p.Workload.Clients < 1 || p.Workload.Partitions < 1 || p.Workload.Topic == "":
 		return errors.New("the workload needs a client, a topic and a partition")
+	case p.Workload.Scanners < 0 || p.Workload.Cold < 0:
+		return errors.New("the workload's numbers of scanners and of cold partitions are not negative")
 	case p.Workload.Kind != "" && !slices.Contains(workloads.Kinds, p.Workload.Kind):
 		return fmt.Errorf("there is no workload %q; there are %q and %v", p.Workload.Kind, "", workloads.Kinds)
 	}

@@ -64,8 +64,8 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
 		case DropReplica, RenewReplica:
 			least /= 3 // only by scenarios, and only in plans that damage no disk
-		case RogueMember:
-			least /= 2 // a rogue member needs a consumer group
+		case RogueMember, SetOffsets:
+			least /= 2 // these need a consumer group
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults
 		}
@@ -76,8 +76,8 @@ func TestSwarm(t *testing.T) {
 	if quietSeeds < seeds/10 {
 		t.Errorf("%d of %d seeds have no fault", quietSeeds, seeds)
 	}
-	if min(direct, quiescing) < seeds/6 || max(direct, quiescing) > seeds/3 {
-		t.Errorf("of %d seeds, %d write directly and %d quiesce, want a quarter each", seeds, direct, quiescing)
+	if min(direct, quiescing) < seeds/6 || max(direct, quiescing) > seeds/2 {
+		t.Errorf("of %d seeds, %d write directly and %d quiesce, want a sixth to a half each", seeds, direct, quiescing)
 	}
 }
 

@@ -162,6 +162,9 @@ func (g *generator) drawThresholds() {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}
+	if len(p.Thresholds) == 0 {
+		p.Thresholds = nil // as in a plan that was read from a file
+	}
 	for i := range p.Faults {
 		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic {
 			t.Partition = p.Coordinator().Partition

@@ -34,7 +34,9 @@ func (s *shrinker) simplify() {
 // all at once, and then each half, because a failure seldom needs more than one or two.
 func (s *shrinker) dropThresholds(names []string) {
 	dropped := len(names) == 0 || s.try(func(p *plan.Plan) {
-		maps.DeleteFunc(p.Thresholds, func(name string, _ int64) bool { return slices.Contains(names, name) })
+		for _, name := range names {
+			delete(p.Thresholds, name)
+		}
 	})
 	if half := len(names) / 2; !dropped && half > 0 {
 		s.dropThresholds(names[:half])
@@ -50,6 +52,9 @@ const smallFile = 4096
 var plainer = []func(*plan.Plan){
 	renumberPartitions,
 	func(p *plan.Plan) { p.Workload.Clients = slices.Max(append(clientsOf(p), 0)) + 1 },
+	func(p *plan.Plan) { p.Workload.Scanners = 0 },
+	func(p *plan.Plan) { p.Workload.Churning = false },
+	func(p *plan.Plan) { p.Workload.Roaming = false },
 	// Smaller files need fewer operations to fill.
 	func(p *plan.Plan) { p.Config.SegmentBytes = min(p.Config.SegmentBytes, smallFile) },
 	func(p *plan.Plan) { p.Config.CheckpointBytes = min(p.Config.CheckpointBytes, smallFile) },
@@ -103,7 +108,7 @@ func renumberPartitions(p *plan.Plan) {
 			t.Partition = int32(number[api.Partition(t.Partition)])
 		}
 	}
-	p.Workload.Partitions = max(len(number), 1)
+	p.Workload.Partitions, p.Workload.Cold = max(len(number), 1), 0
 }
 
 // families returns which categories of faults (process, disk, and so on) the plan still contains.

@@ -316,7 +316,7 @@ func (r *Runner) init(s *slot, op *workloads.Op) {
 	}
 	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil {
-			r.producer = 0
+			r.producer, r.epoch = 0, 0
 			r.recordFailedChange(s, result)
 			return
 		}

@@ -99,7 +99,9 @@ func (h *health) update(w *world.World, nodes []*cluster.Node) {
 	h.nodes = append(h.nodes, make([]machine, len(nodes)-len(h.nodes))...)
 	for i, n := range nodes {
 		m := inspect(w, n.Host, nodes)
-		if m.runs() && n.Unannounced() {
+		if n.Recovering() {
+			m.condition = down
+		} else if m.runs() && n.Unannounced() {
 			m.condition = impaired
 		}
 		same, h.nodes[i] = same && m == h.nodes[i], m
