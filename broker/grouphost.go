@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
@@ -74,9 +77,17 @@ func (h *groupHost) RetryLater(times int, then func()) {
 	h.clock.callAfter(min(env.Time(times)*repairPause, maxRepairPause), then)
 }
 
+// ErrMetaLost: the node's log of the meta group is damaged, and the other nodes have deleted the
+// damaged part. Replace the node.
+var ErrMetaLost = errors.New("the log of meta is damaged, and no other node has that part any more")
+
 // LogLost implements replica.Copier. It asks the meta group to replace this replica by a new one on
-// the same node. For the meta group itself it does nothing: its replicas never discard their log.
+// the same node. A node has only one replica of the meta group in its life, so it stops instead.
 func (h *groupHost) LogLost(id api.GroupID) {
+	if id == api.MetaGroup {
+		h.Fail(fmt.Errorf("%w; move this folder aside, start the node with --join on an empty folder, and remove node %d", ErrMetaLost, h.identity.Node))
+		return
+	}
 	p := h.meta.state.PartitionOf(id)
 	if p == nil || !h.meta.hasState() {
 		return // no metadata yet: the meta group's log is still being opened or restored

@@ -48,7 +48,8 @@ func (n *Node) handleStop(err error) {
 	case errors.Is(err, broker.ErrRemoved) && n.run.Oracle.Meta().Node(n.id) == nil:
 		n.run.LogEvent(string(n.Host.Name), "ends: %v", err)
 		n.Retire()
-	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)):
+	case n.JournalDamaged && (errors.Is(err, journal.ErrDamaged) || errors.Is(err, broker.ErrCopy)),
+		errors.Is(err, broker.ErrMetaLost) && n.Host.Disk.HadDamage() && n.run.Oracle.IsOvertaken(n.Host.Name):
 		n.run.LogEvent(string(n.Host.Name), "does not start: %v", err)
 		n.Retire()
 		n.Replace()

@@ -29,7 +29,7 @@ func (d damage) canDamage(n *cluster.Node) bool {
 	if d.run.Plan.Unrestricted {
 		return true
 	}
-	return !d.run.Plan.Fragile() && d.run.Oracle.FewestVoters() >= plan.SturdyVoters &&
+	return !d.run.Plan.Fragile() && d.run.Oracle.FewestVoters() >= plan.SturdyVoters && !d.run.Oracle.HasSoleFounder() &&
 		!slices.ContainsFunc(d.cluster.Nodes, func(other *cluster.Node) bool { return other != n && other.HasLostData() })
 }
 

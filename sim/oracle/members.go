@@ -32,7 +32,7 @@ type renewal struct {
 // Delivered is called with each frame of a node that reaches a host.
 func (o *Oracle) Delivered(from, to env.Endpoint) {
 	if o.hosts.byName[to] != nil {
-		o.heard[from] = o.world.Now()
+		o.heard[from], o.hosts.byName[to].lastHeard = o.world.Now(), o.world.Now()
 	}
 }
 

@@ -39,6 +39,31 @@ func (o *Oracle) Quorums(id api.GroupID, running func(env.Endpoint) bool) (sets 
 	return sets
 }
 
+// HasSoleFounder reports whether a voter of the meta group would need the founder's vote after a power
+// failure. That lasts until it has synced a commit index beyond the change that added it.
+func (o *Oracle) HasSoleFounder() bool {
+	g := o.group(api.MetaGroup)
+	return slices.ContainsFunc(g.conf(g.last()).GetVoters(), func(voter uint64) bool {
+		h := o.hosts.byName[o.holder(g, voter)]
+		if h == nil {
+			return false
+		}
+		im := h.durable.image(g.id)
+		conf := g.conf(max(im.hard.Commit, im.checkpoint.Index))
+		return len(conf.GetVoters()) == 1 || len(conf.GetVotersOutgoing()) == 1
+	})
+}
+
+// IsOvertaken reports whether another node has its checkpoint of the meta group in a later segment than
+// a host. That node has deleted the segment that the host needs, so it cannot give a copy.
+func (o *Oracle) IsOvertaken(name env.Endpoint) bool {
+	mine := o.hosts.byName[name].durable.image(api.MetaGroup)
+	return mine != nil && slices.ContainsFunc(o.hosts.order, func(h *host) bool {
+		theirs := h.durable.image(api.MetaGroup)
+		return theirs != nil && theirs.checkpoint.Segment > mine.checkpoint.Segment
+	})
+}
+
 // holder returns the host whose synced journal has a replica, "" if there is none.
 func (o *Oracle) holder(g *group, replica uint64) env.Endpoint {
 	if h := o.hosts.byName[g.homes[api.ReplicaID(replica)]]; h != nil {
