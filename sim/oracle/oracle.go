@@ -48,6 +48,8 @@ const (
 	// AckNotCommitted: a node acknowledged a batch at an offset where no replica has applied a
 	// record.
 	AckNotCommitted Name = "ack-not-committed"
+	// UnconfirmedRead: a leader answered a read without asking whether it still leads.
+	UnconfirmedRead Name = "unconfirmed-read"
 	// AckMismatch: a produce was acknowledged at an offset where the log has another batch.
 	AckMismatch Name = "ack-mismatch"
 	// AckNotDurable: a node acknowledged a batch that is not durable on a majority of the replicas.
@@ -122,6 +124,8 @@ type Oracle struct {
 	hosts    *hosts
 	promises promises
 	acks     ackTracker
+	// reads are the reads that have no answer yet.
+	reads map[callKey]read
 }
 
 // findings are the first violation and the counts of checks.
@@ -168,6 +172,8 @@ type host struct {
 	parsed map[string]extent
 	// seen is the last observed state of each replica on the host, since the node's last start.
 	seen map[api.GroupID]replicaState
+	// lastHeard is when the node last received a message from another node.
+	lastHeard env.Time
 	// started is the time of the node's last start.
 	started env.Time
 	// restarted is true if the node's disk already had files at that start.
@@ -199,7 +205,7 @@ func New(w World) *Oracle {
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
-		logs: l, hosts: h, promises: promises{logs: l, hosts: h},
+		logs: l, hosts: h, promises: promises{logs: l, hosts: h}, reads: make(map[callKey]read),
 		acks: ackTracker{logs: l, hosts: h, calls: make(map[callKey]*api.ProduceRequest)},
 	}
 }
@@ -320,11 +326,13 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		if o.hosts.byName[from] == nil {
 			o.noteCommand(body.Request.GetMoveReplica())
 			o.noteOrder(from, body.Request)
+			o.noteRead(from, body.Request)
 			o.noteProduce(body.Request.GetProduce().GetBatch())
 		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)
 		o.noteOutcome(to, body.Response)
+		o.checkRead(from, to, body.Response)
 	}
 }
 

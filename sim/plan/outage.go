@@ -6,7 +6,9 @@ import "slices"
 const shortestOutage, longestOutage = 6_000, 9_000
 
 // addOutage takes a leader away for long, in half of the plans. Time is judged only while the world
-// stays as it is, so the outage begins in the longest lull between the other faults.
+// stays as it is, so the outage begins in the longest lull between the other faults. Half
+// of the outages also push other disturbances aside. A plan with cold partitions always has such an
+// outage, because little else makes a quiescent group elect.
 func (g script) addOutage() {
 	var kinds []Kind
 	f, s := &g.plan.Families, g.seed.Split("outage")
@@ -17,9 +19,10 @@ func (g script) addOutage() {
 		kinds = append(kinds, Isolate, CutOff, OneWay)
 	}
 	if f.Disk {
-		kinds = append(kinds, StallDisk, StallDisk, FullDisk)
+		kinds = append(kinds, StallDisk, StallDisk, FullDisk, FullDisk)
 	}
-	if len(kinds) == 0 || s.Chance(1, 2) {
+	cold := g.plan.Workload.Cold > 0
+	if len(kinds) == 0 || s.Chance(1, 2) && !cold {
 		return
 	}
 	outage := Fault{Kind: kinds[s.Below(int64(len(kinds)))], At: g.longestLull(), Target: g.anyLeader(s), Inward: s.Chance(1, 2)}
@@ -27,7 +30,25 @@ func (g script) addOutage() {
 	if outage.Kind == FullDisk {
 		outage.Strength = ReserveBytes / kibi * 3 / 4
 	}
+	if cold {
+		outage.At = quiet + calmBefore // no aimed fault from earlier waits for its event yet
+	}
+	if s.Chance(1, 2) || cold {
+		g.makeLull(outage.At-calmBefore, outage.At+calmAfter)
+	}
 	g.schedule(outage)
+}
+
+// In calmBefore, idle groups quiesce. calmAfter is above a client's usual bound.
+const calmBefore, calmAfter = 1_500, 4_000
+
+// makeLull drops the disturbances of machines and links that overlap a stretch of time.
+func (g *generator) makeLull(from, to Milliseconds) {
+	g.plan.Faults = slices.DeleteFunc(g.plan.Faults, func(f Fault) bool {
+		passes := slices.Contains([]string{"process", "network", "clock"}, f.Kind.Family()) ||
+			slices.Contains([]Kind{SlowDisk, StallDisk, FullDisk, FailWrite, FailSync}, f.Kind)
+		return passes && f.Length > 0 && f.At < to && f.At+f.Length > from
+	})
 }
 
 // longestLull returns a time shortly after the beginning of the longest stretch in which no fault of

@@ -31,6 +31,7 @@ const (
 	WithPattern = "consumer.Refresh"
 
 	groupShards = "node.GroupShards"
+	waiting     = "client.Waiting"
 )
 
 // threshold is a name that Thresholds may have, and the range of its values.
@@ -103,7 +104,7 @@ var thresholds = []threshold{
 	{WithGzip, 1, 1},
 	{"client.Linger", ms / 10, 100 * ms},
 	{"client.OperationTimeout", 500 * ms, 8_000 * ms},
-	{"client.Waiting", 4, 32},
+	{waiting, 4, 32},
 
 	{"client.Inflight", 1, 4},
 	{"client.FirstBatchBytes", 64, 4 * kibi},
@@ -161,6 +162,9 @@ func (g *generator) drawThresholds() {
 		if s := all.Split(t.name); s.Chance(sixths, 6) {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
+	}
+	if p.Workload.Scanners > 0 || p.Workload.Members > 0 {
+		delete(p.Thresholds, waiting) // a reader needs an operation for each of its partitions
 	}
 	if len(p.Thresholds) == 0 {
 		p.Thresholds = nil // as in a plan that was read from a file

@@ -108,6 +108,7 @@ var Inside = map[string]Meaning{
 	"uncommitted-work":   {"a consumer gave up a partition without committing what was processed, and reported no error", "the last commit of a revocation or of Close"},
 	"misread":            {"a reader or a consumer handed out other records than the next ones", "where the client begins in a partition, and what it does with its buffer when its position moves"},
 	"leak":               {"a budget or a queue of a node or a client is not back at zero at rest", "each way in which the counted work can end, errors and timeouts included"},
+	"unconfirmed-read":   {"a leader answered a read without asking whether it still leads", "which reads wait for a quorum, and any lease or shortcut that lets one pass"},
 	"stuck":              {"the cluster did not recover in time, or an operation had no answer", "the step that should follow the last one shown, and who has to take it"},
 	"panic":              {"a node or a client panicked", "the stack in the witness"},
 	"hang":               {"the simulation did not end", "a loop that does not end"},
