@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -120,18 +119,8 @@ func TestProduceIsStopped(t *testing.T) {
 	}
 }
 
-// unread is an input of many lines. It counts how many of them were read.
-type unread struct{ given atomic.Int32 }
-
-func (u *unread) Read(to []byte) (int, error) {
-	const most = 40
-	if u.given.Add(1) > most {
-		return 0, io.EOF
-	}
-	return copy(to, "line\n"), nil
-}
-
-// A produce stops at the first failure that would also apply to the next records.
+// A produce stops at the first failure that would also apply to the next records, although its
+// input is still open.
 func TestProduceGivesUp(t *testing.T) {
 	_, _, flags := oneTopic(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -147,13 +136,14 @@ func TestProduceGivesUp(t *testing.T) {
 		{append(flags, "--topic", "nowhere"), "UNKNOWN_TOPIC_OR_PARTITION"},
 		{[]string{"--topic", "t", "--bootstrap", nobody, "--timeout", "100ms"}, `how many partitions there are could not be asked: `},
 	} {
-		in := &unread{}
-		got := call(t.Context(), in, append([]string{"produce"}, test.args...)...)
+		in, lines := io.Pipe()
+		done := startCall(t.Context(), in, append([]string{"produce"}, test.args...)...)
+		if _, err := io.WriteString(lines, "line\n"); err != nil {
+			t.Fatal(err)
+		}
+		got := awaitCall(t, done)
 		if got.code != cli.Failed || got.stdout != "0 records acknowledged\n" || !strings.Contains(got.says, "1 of 1 records were not acknowledged, and no more were sent") || !strings.Contains(got.says, test.says) {
 			t.Errorf("%v: %+v; want %q", test.args, got, test.says)
-		}
-		if given := in.given.Load(); given > 5 {
-			t.Errorf("%v: %d lines were read where the first had failed", test.args, given)
 		}
 	}
 }
