@@ -17,7 +17,7 @@ func newScenarios() *cobra.Command {
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, s := range plan.Scenarios() {
-				fmt.Fprintf(cmd.OutOrStdout(), "%-23s%s\n", s.Name, s.Says)
+				fmt.Fprintf(cmd.OutOrStdout(), "%-24s %s\n", s.Name, s.Says)
 			}
 			return nil
 		},
