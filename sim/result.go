@@ -200,7 +200,7 @@ func (r *run) logs() *checker.Facts {
 func readBatch(base api.Offset, data []byte) []histories.Record {
 	data = slices.Clone(data)
 	batch.SetBaseOffset(data, base)
-	all, err := batch.Records(data, testbed.Codecs())
+	all, err := batch.Records(data, testbed.NewCodecs())
 	if err != nil {
 		return []histories.Record{{Offset: base, Value: histories.Unreadable, Corrupt: true}}
 	}

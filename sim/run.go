@@ -111,7 +111,7 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 		r.DigestReceived()
 	}
 	if o.Record {
-		r.Recording = recording.New(w.Agenda.Now, testbed.Codecs(), r.topicName)
+		r.Recording = recording.New(w.Agenda.Now, testbed.NewCodecs(), r.topicName)
 	}
 	admin := clients.NewAdmin(r.Run)
 	r.cluster = cluster.New(r.Run, admin, r.traced)

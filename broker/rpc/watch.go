@@ -51,6 +51,11 @@ func (w *watch) begin(q *api.Request) {
 	w.begun[q.GetId()] = b
 }
 
+// KindOf returns the kind of a request, such as "produce". It returns "" for a ping.
+//
+// Deprecated: Use api.Request.Kind.
+func KindOf(q *api.Request) string { return q.Kind() }
+
 func (w *watch) end(r *api.Response) {
 	if w.observer == nil {
 		return

@@ -97,7 +97,7 @@ func (c *Clients) startCoreAt(h *world.Host, nodes []env.Endpoint, attempt env.T
 	c.Homes.started(h)
 	h.Start(func(p world.Place) env.Process {
 		config := core.Config{
-			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.Codecs(), Trace: c.run.Mark,
+			Bootstrap: nodes, AttemptTimeout: attempt, Codecs: testbed.NewCodecs(), Trace: c.run.Mark,
 		}
 		if h != c.Admin.host { // the administrator acts for the simulator, so it must not be refused
 			tuneClient(c.run.Plan.Thresholds, &config)

@@ -117,7 +117,7 @@ func (n *Node) Config() broker.Config {
 		n.vary(&config)
 	}
 	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, n.run.Plan.ScrubBytes()
-	config.Codecs = testbed.Codecs()
+	config.Codecs = testbed.NewCodecs()
 	config.Version, config.Level = version, n.level
 	config.GroupShards, config.GroupSegmentBytes = plan.GroupShards, plan.GroupSegmentBytes
 	tune(n.run.Plan.Thresholds, &config)

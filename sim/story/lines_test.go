@@ -45,7 +45,7 @@ func asked(client env.Endpoint, q *api.Request, a *api.Response) step {
 func stuckStory(t *testing.T, about oracle.Subject, steps []step) string {
 	t.Helper()
 	var now env.Time
-	recorder := recording.New(func() env.Time { return now }, testbed.Codecs(), func(api.TopicID) string { return "" })
+	recorder := recording.New(func() env.Time { return now }, testbed.NewCodecs(), func(api.TopicID) string { return "" })
 	recorder.Identified("n2", 3)
 	for _, s := range steps {
 		now += 100 * env.Millisecond

@@ -31,9 +31,14 @@ func (r *Run) NodeLimits() *limits.Node {
 	return l
 }
 
-// Codecs returns the compression codecs of a simulated node or client. A codec has state, so each
+// NewCodecs returns the compression codecs of a simulated node or client. A codec has state, so each
 // process needs its own.
-func Codecs() batch.Codecs { return batch.NewCodecs(Gzip()) }
+func NewCodecs() batch.Codecs { return batch.NewCodecs(Gzip()) }
+
+// Codecs is one shared result of NewCodecs.
+//
+// Deprecated: It is not safe for runs side by side. Use NewCodecs.
+var Codecs = NewCodecs()
 
 // Gzip returns the codec of clients that compress.
 func Gzip() batch.Codec { return storedGzip{batch.NewGzip()} }

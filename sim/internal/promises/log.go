@@ -53,7 +53,7 @@ func (j *Judge) visit(p core.TopicPartition, f func(api.Offset, batch.Record)) {
 	}
 	j.run.Oracle.Batches(id, func(base api.Offset, data []byte) {
 		// The checker reports a batch that cannot be read.
-		_ = batch.Visit(data, testbed.Codecs(), func(_ api.Offset, r batch.Record) {
+		_ = batch.Visit(data, testbed.NewCodecs(), func(_ api.Offset, r batch.Record) {
 			f(base, r)
 			base++
 		})

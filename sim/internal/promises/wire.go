@@ -114,7 +114,7 @@ func changesOf(q *api.Request) (list []change, at place) {
 	case *api.Request_Produce:
 		// A batch that cannot be read gets CORRUPT_BATCH, which checkResult reports.
 		info, _ := batch.Parse(body.Produce.GetBatch())
-		_ = batch.Visit(body.Produce.GetBatch(), testbed.Codecs(), func(_ api.Offset, r batch.Record) {
+		_ = batch.Visit(body.Produce.GetBatch(), testbed.NewCodecs(), func(_ api.Offset, r batch.Record) {
 			list = append(list, change{op: histories.Produce, number: int64(histories.ParsePayload(0, r.Value).Value)})
 		})
 		producer := batch.Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: info.Sequence}
