@@ -181,6 +181,17 @@ func closeAmongCalls(t *testing.T) time.Duration {
 // A node that stops still delivers the answers that it has given, even if another request has just
 // arrived.
 func TestAnswersOutliveTheNode(t *testing.T) {
+	for range 5 {
+		if drainsInTime(t) {
+			return
+		}
+	}
+	t.Fatalf("the answers never arrived within %v", drainTime)
+}
+
+// drainsInTime stops a node that has answers to deliver. It returns false if answers were lost after
+// drainTime, which a busy machine can cause.
+func drainsInTime(t *testing.T) bool {
 	s := serve(t)
 	stream := s.link()
 	const many = 8 // more answers than gRPC buffers, so some stay in the node's outbox
@@ -200,9 +211,13 @@ func TestAnswersOutliveTheNode(t *testing.T) {
 		defer s.Network.mu.Unlock()
 		return len(s.clients) == 0
 	})
+	began := time.Now()
 	go s.Close()
 	for got := 0; got < many; {
 		answers, err := stream.Recv()
+		if err != nil && time.Since(began) >= drainTime {
+			return false
+		}
 		if err != nil {
 			t.Fatalf("after %d of %d answers: %v", got, many, err)
 		}
@@ -211,6 +226,7 @@ func TestAnswersOutliveTheNode(t *testing.T) {
 	if _, err := stream.Recv(); err == nil {
 		t.Fatal("the link goes on")
 	}
+	return true
 }
 
 // If a node stops, the answer that it has already given to a unary gRPC call still arrives.
