@@ -37,7 +37,7 @@ func NewCodecs() batch.Codecs { return batch.NewCodecs(Gzip()) }
 
 // Codecs is one shared result of NewCodecs.
 //
-// Deprecated: It is not safe for runs side by side. Use NewCodecs.
+// Deprecated: Use NewCodecs. A codec has state, so parallel simulations must not share this variable.
 var Codecs = NewCodecs()
 
 // Gzip returns the codec of clients that compress.
