@@ -233,12 +233,14 @@ func (k *cluster) sortEndpoints() {
 // one in the list.
 //
 // If the failed node is not the current endpoint, the client was directed to it as a leader, and
-// skip takes a random endpoint. The reason: a removed node that still runs keeps naming leaders
+// skip takes a random other endpoint. The reason: a removed node that still runs keeps naming leaders
 // that are gone, and with fixed steps the client could return to that node again and again.
 func (k *cluster) skip(node env.Endpoint) {
-	step := 1
 	if k.anyNode() != node {
-		step = int(k.random.Below(int64(len(k.endpoints))))
+		k.nextEndpoint += int(k.random.Below(int64(len(k.endpoints))))
 	}
-	k.nextEndpoint = (k.nextEndpoint + step) % len(k.endpoints)
+	if k.anyNode() == node {
+		k.nextEndpoint++
+	}
+	k.nextEndpoint %= len(k.endpoints)
 }

@@ -229,3 +229,23 @@ func (s *scene) strand(removed, gone, live api.NodeID) {
 		return &api.Response{Error: &api.Error{Code: api.Code_NOT_LEADER, LeaderId: uint64(gone), LeaderAddress: string(s.world.Endpoints()[gone-1])}}, true
 	})
 }
+
+// The leader of meta falls silent. The retry goes to another node, whichever one the client draws.
+func TestSilentNodeIsNotAskedTwice(t *testing.T) {
+	s := newScene(t, core.Config{})
+	for round := range 30 {
+		s.world.LeadMeta(api.NodeID(round%3 + 1))
+		var asked []api.NodeID
+		s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+			if q.GetInitProducer() == nil {
+				return nil, false
+			}
+			asked = append(asked, id)
+			return errorResponse(api.Code_TIMED_OUT), len(asked) == 1
+		})
+		s.expect(s.await(func(done func(core.Result)) { s.client.InitProducer(0, 0, 0, done) }), api.Code_OK, true)
+		if asked[0] == asked[1] {
+			t.Fatalf("round %d: nodes asked: %v", round, asked)
+		}
+	}
+}
