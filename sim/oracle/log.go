@@ -107,12 +107,12 @@ func (g *group) term(index api.Index) api.Term {
 	return g.at(index).frame.Term
 }
 
-// conf is the configuration after an entry.
+// conf is the configuration after an entry, or the latest one if the oracle has not seen that entry yet.
 func (g *group) conf(index api.Index) *raftpb.ConfState {
-	if index <= firstIndex {
+	if index = min(index, g.last()); index <= firstIndex {
 		return g.machine.firstConf
 	}
-	return g.at(min(index, g.last())).conf
+	return g.at(index).conf
 }
 
 // state returns the hash of the group's state machine after the entry at index was applied.
