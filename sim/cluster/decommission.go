@@ -189,7 +189,7 @@ func (d *decommission) step() {
 		return
 	case m.Node(d.id) == nil:
 		d.handleRemovedNode()
-	case d.busy:
+	case d.busy, d.waitsForLostNode():
 	case len(held) > 0:
 		d.drain()
 	case !m.Node(d.id).Removing:
@@ -197,6 +197,14 @@ func (d *decommission) step() {
 		d.request(func(c *core.Client, done func(core.Result)) { c.RemoveNode(d.id, testbed.AdminTimeout, done) })
 	}
 	d.cluster.run.World.Agenda.After(StepPause, d.step)
+}
+
+// waitsForLostNode reports whether another node is lost for good and has to be removed first. Two drains
+// at once would hand the same replica to each other without end.
+func (d *decommission) waitsForLostNode() bool {
+	return !d.node.retired && slices.ContainsFunc(d.cluster.decommissions, func(other *decommission) bool {
+		return other.node.retired && !other.done
+	})
 }
 
 // handleRemovedNode completes the decommission once the meta group has dropped the node's id. A
