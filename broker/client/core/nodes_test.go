@@ -235,6 +235,7 @@ func TestSilentNodeIsNotAskedTwice(t *testing.T) {
 	s := newScene(t, core.Config{})
 	for round := range 30 {
 		s.world.LeadMeta(api.NodeID(round%3 + 1))
+		s.expect(s.await(func(done func(core.Result)) { s.client.Metadata(&api.MetadataRequest{}, 0, done) }), api.Code_OK, true)
 		var asked []api.NodeID
 		s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
 			if q.GetInitProducer() == nil {
