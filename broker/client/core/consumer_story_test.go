@@ -291,3 +291,26 @@ func TestGroupStoryRepeats(t *testing.T) {
 		t.Errorf("the same seed told two stories: %x and %x", a, b)
 	}
 }
+
+// Commits are numbered from 1, because the coordinator does not recognize a late copy of commit 0.
+func TestConsumerNumbersItsCommits(t *testing.T) {
+	s := withGroups(t)
+	s.fill(2)
+	r := s.subscribe(core.ConsumerOptions{})
+	var numbers []uint64
+	s.script(func(_ api.NodeID, q *api.Request) (*api.Response, bool) {
+		if commit := q.GetCommitOffsets(); commit != nil {
+			numbers = append(numbers, commit.GetSequence())
+		}
+		return nil, false
+	})
+	for range 2 {
+		r.poll(1, env.Second)
+		r.Done()
+		r.Commit(func(*api.Error) {})
+		s.run(env.Second)
+	}
+	if len(numbers) < 2 || numbers[0] != 1 || numbers[1] != 2 {
+		t.Errorf("commits are numbered %v", numbers)
+	}
+}
