@@ -125,6 +125,9 @@ func (r *Replica) transmit(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgSnap {
 		r.snapshotSent(api.ReplicaID(m.GetTo()))
 	}
+	if isRefusedVote(m) {
+		r.tellRemoval(m)
+	}
 	if !r.holdCommit(m) {
 		r.cfg.Host.Transmit(r.cfg.Group, m)
 	}

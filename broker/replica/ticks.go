@@ -95,6 +95,9 @@ func (r *Replica) step(m *raftpb.Message) {
 		return
 	}
 	_ = r.raft.Step(m)
+	if isRefusedVote(m) {
+		r.learnRemoval(m)
+	}
 	if r.delaysElection(m) {
 		r.election.elapsed = 0
 	}
