@@ -74,11 +74,11 @@ type position struct {
 }
 
 // uncommitted lists the offsets to commit: in each partition, the offset up to which records are
-// processed. A partition is left out if the committed offset is already as high.
+// processed. A partition is left out if the committed offset is already as high, or if it was lost.
 func uncommitted(partitions []*ownedPartition) []position {
 	var list []position
 	for _, p := range partitions {
-		if p.start != startUnknown && p.announced && p.processed > p.committed {
+		if p.start != startUnknown && p.announced && !p.removed && p.processed > p.committed {
 			list = append(list, position{partition: p, offset: p.processed})
 		}
 	}
