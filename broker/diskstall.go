@@ -23,6 +23,10 @@ type diskStall struct {
 	frozen map[api.GroupID]bool
 }
 
+// handoverTicks is how long the node looks for a successor. One look is not enough, because raft regularly
+// takes all followers for inactive until they answer its next heartbeat.
+const handoverTicks = 2 * tickEvery
+
 // watch is called once a tick. When a sync has taken StallTicks, the node hands over the leadership
 // of all its groups. After twice that time it stops the ticks and messages of the groups that it
 // still leads, so that the other replicas elect a new leader.
@@ -37,19 +41,19 @@ func (s *diskStall) watch() {
 	if s.ticks < s.cfg.StallTicks {
 		return
 	}
-	first := s.ticks == s.cfg.StallTicks
+	handsOver := s.ticks < s.cfg.StallTicks+handoverTicks
 	for _, g := range s.local.order {
 		if g.replica == nil || !g.replica.Leads() {
 			continue
 		}
-		if to, ok := g.replica.Successor(anyReplica); first && ok {
+		if to, ok := g.replica.Successor(anyReplica); handsOver && ok {
 			g.replica.Transfer(to)
 		}
 		if s.ticks == 2*s.cfg.StallTicks {
 			s.freeze(g)
 		}
 	}
-	if first {
+	if s.ticks == s.cfg.StallTicks {
 		s.trace(trace.Event{Level: trace.Warn, Name: "journal sync stalled, leadership handed over"})
 	}
 }
