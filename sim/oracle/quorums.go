@@ -39,6 +39,14 @@ func (o *Oracle) Quorums(id api.GroupID, running func(env.Endpoint) bool) (sets 
 	return sets
 }
 
+// LastCommitted returns the index of a group's last committed entry, 0 if there is none.
+func (o *Oracle) LastCommitted(id api.GroupID) api.Index {
+	if g := o.groups[id]; g != nil {
+		return g.last()
+	}
+	return 0
+}
+
 // HasSoleFounder reports whether a voter of the meta group would need the founder's vote after a power
 // failure. That lasts until it has synced a commit index beyond the change that added it.
 func (o *Oracle) HasSoleFounder() bool {

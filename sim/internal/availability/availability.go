@@ -35,6 +35,8 @@ const (
 	lookEvery = 50 * env.Millisecond
 	// searchTime is how long a client may take to find a leader that is there.
 	searchTime = env.Second
+	// catchUpPause is the longest time without progress of a replica that counts as catching up.
+	catchUpPause = 250 * env.Millisecond
 	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
 	shortestTick = 50 * env.Millisecond
 )
@@ -52,6 +54,7 @@ type Judge struct {
 	fetchWait env.Time
 	// vacancies has the groups whose last leader cannot lead any more.
 	vacancies map[api.GroupID]*wait
+	progress  map[replica]progress
 	// requests are the operations under way, oldest first. read is the number of events of the history
 	// that the judge has seen.
 	requests []*request
@@ -80,7 +83,10 @@ type request struct {
 
 // New returns a judge that has not begun to look.
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
-	j := &Judge{run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick, vacancies: make(map[api.GroupID]*wait)}
+	j := &Judge{
+		run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick,
+		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress),
+	}
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
 	}

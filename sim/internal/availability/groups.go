@@ -25,7 +25,7 @@ const (
 // standing is the state of a raft group in the world.
 type standing struct {
 	// quorums are the sets of voters that each need a majority, as indexes of nodes. A voter that has
-	// no log, or has to copy one, is -1.
+	// no log, or is still catching up, is -1.
 	quorums [][]int
 	// leader is the node that led last, or -1.
 	leader int
@@ -39,15 +39,31 @@ func (j *Judge) standingOf(id api.GroupID) standing {
 		voters := make([]int, len(hosts))
 		for i, host := range hosts {
 			voters[i] = j.health.index(host)
-			if offered := j.wire.snapshots[replica{id, host}]; offered > 0 {
-				if _, synced := o.LogEnds(host, id); synced < offered {
-					voters[i] = -1
-				}
+			if host != "" && j.catchesUp(replica{id, host}) {
+				voters[i] = -1
 			}
 		}
 		s.quorums = append(s.quorums, voters)
 	}
 	return s
+}
+
+// progress is how far a replica's log was synced at the last look, and when it was last seen to grow.
+type progress struct {
+	synced api.Index
+	grewAt env.Time
+}
+
+// catchesUp reports whether a replica has to copy the log, or lacks committed entries and is getting them.
+// How long that takes depends on how much it lacks, so it has no bound.
+func (j *Judge) catchesUp(r replica) bool {
+	_, synced := j.run.Oracle.LogEnds(r.host, r.group)
+	p, seen := j.progress[r]
+	if seen && synced > p.synced {
+		p.grewAt = j.now()
+	}
+	j.progress[r] = progress{synced, p.grewAt}
+	return synced < j.wire.snapshots[r] || synced < j.run.Oracle.LastCommitted(r.group) && j.now() < p.grewAt+catchUpPause
 }
 
 // count returns how many of the voters are in a set.
