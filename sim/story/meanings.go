@@ -104,6 +104,7 @@ var Inside = map[string]Meaning{
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
 	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
 	"wrong-error":        {"an application that keeps the rules got an error that it must not get, or a result at the wrong time", "which errors the client retries, and which batches it has in flight"},
+	"place-retaken":      {"a static member joined again as if it were new, which fences a consumer that has taken its place", "whether a join names the former member id"},
 	"sent-anyway":        {"a call that may have had an effect was reported as failed, or sent so that it can happen twice", "how the client tells an attempt in doubt from one that was refused or never sent"},
 	"uncommitted-work":   {"a consumer gave up a partition without committing what was processed, and reported no error", "the last commit of a revocation or of Close"},
 	"misread":            {"a reader or a consumer handed out other records than the next ones", "where the client begins in a partition, and what it does with its buffer when its position moves"},

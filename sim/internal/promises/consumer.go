@@ -22,8 +22,6 @@ type consumer struct {
 	// app has the application's callbacks. Assigned, Revoked, Lost and Committing are set.
 	app   core.ConsumerEvents
 	owned map[core.TopicPartition]*progress
-	// member is the member id under which partitions were last assigned.
-	member uint64
 	// polledAt is when the last poll began. ownsUntil is the last time that Owns has named.
 	polledAt, ownsUntil env.Time
 	// expelled is wire.expulsions as of the last loss of the membership.
@@ -46,6 +44,7 @@ type progress struct {
 // Subscribe makes a judged consumer on a host's client.
 func (j *Judge) Subscribe(host env.Endpoint, options core.ConsumerOptions, events core.ConsumerEvents) (runner.Consumer, *api.Error) {
 	p := j.processes[host]
+	p.member = 0
 	k := &consumer{
 		process: p, options: options, app: events, owned: make(map[core.TopicPartition]*progress),
 		polledAt: p.clock.Now(), expelled: p.expulsions,

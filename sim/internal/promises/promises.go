@@ -24,6 +24,8 @@ const (
 	// WrongError: an application that keeps the rules got an error that it must not get, or got a
 	// result too early or too late.
 	WrongError oracle.Name = "wrong-error"
+	// PlaceRetaken: a static member joins again as if it were new, which fences a successor.
+	PlaceRetaken oracle.Name = "place-retaken"
 	// SentAnyway: the wire contradicts a definite failure, or shows records sent so that they can be
 	// appended twice.
 	SentAnyway oracle.Name = "sent-anyway"

@@ -23,6 +23,8 @@ type wire struct {
 	unanswered map[uint64]*attempt
 	// expulsions counts the answers that tell the client that it is no member of its group.
 	expulsions int
+	// member is the member id under which the latest consumer was last assigned partitions, 0 if none.
+	member uint64
 }
 
 func newWire() wire {
@@ -136,6 +138,10 @@ func changesOf(q *api.Request) (list []change, at place) {
 
 // requested adds a request to the attempts of its calls, and checks that it may be sent.
 func (p *process) requested(to env.Endpoint, q *api.Request) {
+	if j := q.GetJoinGroup(); p.member != 0 && j.GetInstance() != "" && j.GetMember() == 0 && j.GetFormer() == 0 {
+		p.fail(PlaceRetaken, oracle.About(oracle.Consumers).Of(p.member).On(to),
+			"member %d joins again as instance %q and does not name its former id, so it would fence a successor", p.member, j.GetInstance())
+	}
 	changes, at := changesOf(q)
 	for _, key := range changes {
 		c := p.calls[key]
