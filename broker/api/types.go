@@ -80,6 +80,9 @@ const (
 	ReplicaChangesLevel Level = 3
 	// IdempotencyTokenBytes is the length of that token.
 	IdempotencyTokenBytes = 16
+	// KafkaLevel is the cluster level from which nodes serve Kafka's protocol, and logs may hold what
+	// it brings.
+	KafkaLevel Level = 4
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
