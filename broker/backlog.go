@@ -29,12 +29,7 @@ func (g *group) backlog(note func(string, int)) {
 		return
 	}
 	g.replica.Backlog(note)
-	if g.partition != nil {
-		note("waiting fetches", g.partition.readers.Waiting())
-	}
-	if g.shard != nil {
-		g.shard.Backlog(note)
-	}
+	g.machine.backlog(note)
 }
 
 func countTrue(flags ...bool) (n int) {

@@ -11,7 +11,7 @@ import (
 // groups.
 type shardLog struct {
 	group *group
-	// shard is the coordinator that uses this shardLog. Installing a snapshot replaces group.shard,
+	// shard is the coordinator that uses this shardLog. Installing a snapshot replaces the group's,
 	// so Lost compares the two to detect that this coordinator is obsolete.
 	shard *coordinator.Shard
 }
@@ -34,7 +34,7 @@ func (l *shardLog) Barrier(done func(*api.Error)) {
 func (l *shardLog) Serves() bool { return l.group.replica.Serves() }
 
 func (l *shardLog) Lost() *api.Error {
-	if g := l.group; g.shard != l.shard || !g.replica.Leads() {
+	if g := l.group; g.shard() != l.shard || !g.replica.Leads() {
 		return g.host.directory.notLeaderError(g.id)
 	}
 	return nil
@@ -70,7 +70,7 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 			p = shards[api.GroupShard(r.Group, len(shards))]
 		}
 		h.withLeader(p, refuse, func(g *group) {
-			g.shard.Handle(r, c.endpoint, func(response *api.Response) { h.reply(c, h.boundedResponse(response)) })
+			g.shard().Handle(r, c.endpoint, func(response *api.Response) { h.reply(c, h.boundedResponse(response)) })
 		})
 	})
 	return true

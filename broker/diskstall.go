@@ -75,8 +75,8 @@ func (s *diskStall) thaw() {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.frozen)) {
-		if g := s.local.groups[id]; g != nil && g.leads && g.shard != nil {
-			g.shard.Lead()
+		if g := s.local.groups[id]; g != nil && g.leads {
+			g.machine.lead()
 		}
 	}
 	s.frozen = nil

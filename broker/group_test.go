@@ -34,7 +34,7 @@ func TestAnswerGoesByOriginAndNumber(t *testing.T) {
 func TestProposalOfUnseenLeadership(t *testing.T) {
 	var answer *api.Response
 	h := assemble(&self{clock: &nodeClock{}}, World{Random: prng.New(1), Trace: trace.Discard}).host
-	g := &group{host: h, replica: &replica.Replica{}, waiting: map[command.Tag]func(*api.Response){{Number: 1}: func(r *api.Response) { answer = r }}}
+	g := &group{host: h, machine: h.meta, replica: &replica.Replica{}, waiting: map[command.Tag]func(*api.Response){{Number: 1}: func(r *api.Response) { answer = r }}}
 	h.local.groups[api.MetaGroup] = g
 	h.Changed(g.replica)
 	if answer.GetError().GetCode() != api.Code_LEADERSHIP_LOST {

@@ -54,9 +54,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	if leads {
 		g.leads, g.ledSince = true, h.clock.ticks
 		g.balanceAt = h.clock.ticks + uint64(h.cfg.BalanceTicks)
-		if g.shard != nil {
-			g.shard.Lead()
-		}
+		g.machine.lead()
 		h.outbox.announceLeader(g)
 	}
 }

@@ -4,102 +4,69 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/coordinator"
-	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/replica"
 )
 
-// groupMachine is the state machine of every raft group except the meta group: a partition with
-// records, or a shard with consumer groups. A new replica learns from the metadata which of the two
-// it is. A replica that restarts learns this from its saved state, because recovery cannot wait for
-// the metadata.
-type groupMachine struct{ group *group }
-
-// Apply implements replica.Machine.
-func (m groupMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
-	defer m.checkLevel()
-	if shard := m.group.shard; shard != nil {
-		tag, answer, count := shard.Apply(data)
-		if m.group.replica != nil {
-			m.group.replica.DropBefore(m.LogStart())
-		}
-		m.group.finish(tag, answer)
-		return count
-	}
-	return m.group.partition.apply(data, sum)
+// machine is the state machine of a raft group, with the work that its leader does for it:
+// metaGroup, partitionMachine or shardMachine.
+type machine interface {
+	replica.Machine
+	// logEnd returns the offset after the log's last one.
+	logEnd() api.Offset
+	// level returns the cluster level that the group has adopted. Its log may contain only commands
+	// that exist at that level.
+	level() api.Level
+	// lead is called when the replica begins to act as leader, and stepDown when it stops.
+	lead()
+	stepDown()
+	// applied is called after a burst of entries.
+	applied()
+	// tick does the regular work of a leader that serves.
+	tick(*reconciler)
+	// backlog is the machine's part of Node.Backlog.
+	backlog(note func(string, int))
 }
 
-func (m groupMachine) checkLevel() { m.group.host.checkLevel(m.group.id, m.group.level()) }
+// hasRecords reports whether the group is a partition of an ordinary topic.
+func (g *group) hasRecords() bool {
+	_, ok := g.machine.(*partitionMachine)
+	return ok
+}
 
-// Save implements replica.Machine.
-func (m groupMachine) Save() []byte {
-	if shard := m.group.shard; shard != nil {
-		return shard.State().Save()
-	}
-	return m.group.partition.state.Save()
+// partition returns the machine of a group that has records.
+func (g *group) partition() *partitionMachine { return g.machine.(*partitionMachine) }
+
+// shard returns the coordinator of a group that is a partition of api.GroupsTopic.
+func (g *group) shard() *coordinator.Shard { return g.machine.(*shardMachine).shard }
+
+// bounds returns the first offset of the log, and the offset after its last one.
+func (g *group) bounds() (start, end api.Offset) { return g.machine.LogStart(), g.machine.logEnd() }
+
+// groupMachine passes a replica's calls to the machine that its group has now: a partition or a
+// shard. A new replica learns from the metadata which of the two it is. A replica that restarts
+// learns this from its saved state, because recovery cannot wait for the metadata.
+type groupMachine struct{ *group }
+
+// Apply implements replica.Machine.
+func (g groupMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
+	defer g.checkLevel()
+	return g.machine.Apply(index, data, sum)
 }
 
 // Restore implements replica.Machine.
-func (m groupMachine) Restore(data []byte) error {
-	defer m.checkLevel()
-	if consumergroup.IsState(data) {
-		state := consumergroup.New(0, 0)
-		if err := state.Restore(data); err != nil {
-			return err
-		}
-		m.group.becomeShard(state)
-		return nil
+func (g groupMachine) Restore(data []byte) error {
+	defer g.checkLevel()
+	if g.hasRecords() && consumergroup.IsState(data) {
+		g.machine = newShardMachine(g.group, consumergroup.New(0, 0))
 	}
-	if m.group.partition == nil {
-		m.group.becomePartition(partition.New(0, 0))
-	}
-	return m.group.partition.restore(data)
+	return g.machine.Restore(data)
 }
+
+// Save implements replica.Machine.
+func (g groupMachine) Save() []byte { return g.machine.Save() }
 
 // SegmentBytes implements replica.Machine.
-func (m groupMachine) SegmentBytes() uint64 {
-	if shard := m.group.shard; shard != nil {
-		return shard.State().SegmentBytes()
-	}
-	return m.group.partition.state.Settings().SegmentBytes
-}
-
-// directLevel is the cluster level from which entries may be written directly. Below it, a node may
-// still go back to a release that cannot read them.
-const directLevel api.Level = 2
-
-// onlyAppends implements replica.Config.OnlyAppends.
-func (g *group) onlyAppends(data []byte) bool {
-	if g.shard != nil || g.level() < directLevel {
-		return false
-	}
-	_, isProduce := partition.Batch(data)
-	return isProduce
-}
-
-// rolls implements replica.Config.Rolls.
-func (g *group) rolls(data []byte) bool { return g.partition != nil && g.partition.state.Rolls(data) }
+func (g groupMachine) SegmentBytes() uint64 { return g.machine.SegmentBytes() }
 
 // LogStart implements replica.Machine.
-func (m groupMachine) LogStart() api.Offset {
-	start, _ := m.group.bounds()
-	return start
-}
-
-// becomePartition sets the raft group's state machine to that of an ordinary topic partition.
-func (g *group) becomePartition(state *partition.State) {
-	g.partition, g.shard = newPartitionMachine(g, state), nil
-}
-
-// becomeShard makes the raft group a shard, which holds the state of some consumer groups.
-func (g *group) becomeShard(state *consumergroup.State) {
-	log := &shardLog{group: g}
-	log.shard = coordinator.New(state, log, clusterView{g.host}, g.host.cfg.MaxBatchBytes)
-	g.partition, g.shard = nil, log.shard
-}
-
-// bounds returns the first offset of the log, and the offset after its last one.
-func (g *group) bounds() (start, end api.Offset) {
-	if g.shard != nil {
-		return g.shard.State().LogStart(g.host.limits.ShardCommands), g.shard.State().End()
-	}
-	return g.partition.state.LogStart(), g.partition.state.End()
-}
+func (g groupMachine) LogStart() api.Offset { return g.machine.LogStart() }

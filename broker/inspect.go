@@ -43,11 +43,7 @@ func (n *Node) Inspect() []GroupView {
 			Commit: status.Commit, Applied: g.replica.Applied(), Conf: conf, Folder: g.replica.Folder(),
 		}
 		view.Copied, view.CopyBytes = g.replica.Copying()
-		if g.id == api.MetaGroup {
-			view.State = n.meta.Save()
-		} else {
-			view.State = groupMachine{g}.Save()
-		}
+		view.State = g.machine.Save()
 		views = append(views, view)
 	}
 	return views
@@ -79,8 +75,8 @@ func (n *Node) Replicas() []ReplicaView {
 			Group: g.id, Replica: g.replica.ID(), Role: s.Role, Term: s.Term, Commit: s.Commit, Applied: g.replica.Applied(),
 			Proposals: len(g.waiting),
 		}
-		if g.partition != nil {
-			v.Offset, v.Fetches = g.partition.state.End(), g.partition.readers.Waiting()
+		if g.hasRecords() {
+			v.Offset, v.Fetches = g.partition().state.End(), g.partition().readers.Waiting()
 		}
 		views = append(views, v)
 	}
@@ -154,10 +150,11 @@ type ConsumerGroupView struct {
 func (n *Node) ConsumerGroups() []ConsumerGroupView {
 	var views []ConsumerGroupView
 	for _, g := range n.local.order {
-		if g.shard == nil || g.replica == nil || !g.replica.Serves() {
+		m, isShard := g.machine.(*shardMachine)
+		if !isShard || g.replica == nil || !g.replica.Serves() {
 			continue
 		}
-		state := g.shard.State()
+		state := m.shard.State()
 		for _, s := range state.Groups() {
 			v := ConsumerGroupView{Group: s.Name, State: GroupStable, Members: s.Members, Generation: uint64(s.Generation)}
 			switch {

@@ -144,9 +144,9 @@ func (k *replicaKeeper) createReplica(p *meta.Partition) {
 	// All initial replicas of a partition must start with identical state. So they use the settings
 	// that the topic was created with, even if these have changed since.
 	if p.Topic.Name == api.GroupsTopic {
-		g.becomeShard(consumergroup.New(p.Topic.Level, p.Topic.SegmentBytes))
+		g.machine = newShardMachine(g, consumergroup.New(p.Topic.Level, p.Topic.SegmentBytes))
 	} else {
-		g.becomePartition(partition.New(p.Topic.Level, p.Topic.SegmentBytes))
+		g.machine = newPartitionMachine(g, partition.New(p.Topic.Level, p.Topic.SegmentBytes))
 	}
 	cfg := k.replicaConfig(g, mine.ID)
 	made := func(r *replica.Replica) { k.start(g, r) }
@@ -342,9 +342,11 @@ func (k *replicaKeeper) createMeta(done func()) {
 
 func (k *replicaKeeper) newGroup(id api.GroupID) *group {
 	g := &group{host: k.host, id: id, waiting: make(map[command.Tag]func(*api.Response))}
-	if id != api.MetaGroup {
+	if id == api.MetaGroup {
+		g.machine = k.meta
+	} else {
 		// This empty state is a placeholder. Recovery or a snapshot replaces it.
-		g.becomePartition(partition.New(0, 0))
+		g.machine = newPartitionMachine(g, partition.New(0, 0))
 	}
 	k.local.add(g)
 	return g

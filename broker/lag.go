@@ -75,7 +75,7 @@ func (n *Node) logOf(p consumergroup.Partition) (start, end api.Offset, place lo
 		return 0, 0, logElsewhere
 	}
 	g := n.local.groups[t.Partitions[p.Number].Group]
-	if g == nil || g.replica == nil || g.partition == nil {
+	if g == nil || g.replica == nil || !g.hasRecords() {
 		return 0, 0, logElsewhere
 	}
 	start, end = g.bounds()

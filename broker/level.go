@@ -23,20 +23,11 @@ import (
 //
 // Until the level is raised, nodes can go back to the earlier release.
 
-// level returns the cluster level that the raft group has adopted. The group's log may contain only
-// commands that exist at that level.
-func (g *group) level() api.Level {
-	if g.shard != nil {
-		return g.shard.State().Level()
-	}
-	return g.partition.state.Level()
-}
-
 // checkLevel stops the node if a log has a higher cluster level than this release supports. The
 // node could not understand all commands in that log, and would get a wrong state.
-func (h *groupHost) checkLevel(id api.GroupID, level api.Level) {
-	if level > h.cfg.Level {
-		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w", h.directory.groupName(id), level, h.cfg.Level, command.ErrNewer))
+func (g *group) checkLevel() {
+	if h, level := g.host, g.machine.level(); level > h.cfg.Level {
+		h.Fail(fmt.Errorf("the log of %s has level %d, and this release knows %d: %w", h.directory.groupName(g.id), level, h.cfg.Level, command.ErrNewer))
 	}
 }
 
@@ -75,7 +66,7 @@ func (r *reconciler) raiseLevel() {
 // lower one. This node must lead the group.
 func (r *reconciler) adoptLevel(g *group) {
 	level := r.meta.state.Level()
-	if g.level() >= level || g.levelProposed {
+	if g.machine.level() >= level || g.levelProposed {
 		return
 	}
 	g.levelProposed = true

@@ -16,6 +16,7 @@ type metaGroup struct {
 	calls     *calls
 	directory *directory
 	group     *group
+	keeper    *replicaKeeper
 	state     *meta.State
 	// replicasDue: nodes or topics have changed, so replicas may have to be created or removed.
 	replicasDue bool
@@ -37,7 +38,7 @@ type tombstone struct {
 // Apply implements replica.Machine.
 func (m *metaGroup) Apply(_ api.Index, data []byte, _ uint32) int32 {
 	out := m.state.Apply(data)
-	m.group.host.checkLevel(api.MetaGroup, m.state.Level())
+	m.group.checkLevel()
 	if out.Response != nil {
 		if out.Response.GetInitProducer() == nil && out.Response.GetError() == nil {
 			m.replicasDue = true
@@ -56,7 +57,7 @@ func (m *metaGroup) Restore(data []byte) error {
 	if err := m.state.Restore(data); err != nil {
 		return err
 	}
-	m.group.host.checkLevel(api.MetaGroup, m.state.Level())
+	m.group.checkLevel()
 	return nil
 }
 
@@ -65,6 +66,18 @@ func (m *metaGroup) SegmentBytes() uint64 { return m.state.SegmentBytes() }
 
 // LogStart implements replica.Machine. The meta group's log has no records.
 func (m *metaGroup) LogStart() api.Offset { return 0 }
+
+func (m *metaGroup) logEnd() api.Offset        { return 0 }
+func (m *metaGroup) level() api.Level          { return m.state.Level() }
+func (m *metaGroup) lead()                     {}
+func (m *metaGroup) stepDown()                 {}
+func (m *metaGroup) applied()                  { m.keeper.followMeta() }
+func (m *metaGroup) backlog(func(string, int)) {}
+
+func (m *metaGroup) tick(r *reconciler) {
+	r.raiseLevel()
+	r.growGroups(m.group)
+}
 
 // hasState reports whether the node has usable metadata. A new node has none before its first
 // snapshot. State that was replayed from a log that then failed to open does not count.

@@ -89,6 +89,7 @@ func assemble(me *self, world World) *Node {
 	h.pieces = newPieceRequests(me, calls)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
+	meta.keeper = n.keeper
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
 		self: me, network: world.Network, announcer: n.announcer, directory: directory, local: local, meta: meta,
@@ -164,7 +165,9 @@ func (n *Node) Lost(peer env.Endpoint) {
 func (n *Node) Flush() {
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
-		n.afterPump(n.host.dirty[i].Group())
+		if g := n.local.groups[n.host.dirty[i].Group()]; g != nil {
+			g.machine.applied()
+		}
 	}
 	if n.failed != nil {
 		return
@@ -178,20 +181,6 @@ func (n *Node) Flush() {
 	}
 	n.outbox.sendAll()
 	n.clock.setWakeTime()
-}
-
-// afterPump acts on what a group has just applied.
-func (n *Node) afterPump(id api.GroupID) {
-	g := n.local.groups[id]
-	switch {
-	case g == nil:
-	case id == api.MetaGroup:
-		n.keeper.followMeta()
-	case g.shard != nil:
-		g.shard.Applied()
-	default:
-		g.partition.readers.Look()
-	}
 }
 
 // tick advances the groups' clocks and does the regular work.

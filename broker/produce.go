@@ -30,7 +30,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(h.batchError(g, q, err))
 			return
 		}
-		if out, certain := g.partition.state.Past(info); certain && g.replica.Serves() {
+		if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
 			answer(partitionResponse(out))
 			return
 		}
@@ -39,7 +39,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			return
 		}
 		encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-			return partition.EncodeProduce(tag, now, g.partition.age(), q.GetBatch()), nil
+			return partition.EncodeProduce(tag, now, g.partition().age(), q.GetBatch()), nil
 		}
 		if q.GetAcks() == api.Acks_NONE {
 			g.propose(encode, nil)

@@ -27,7 +27,7 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 				refuse(h.directory.readError(g.id, err))
 				return
 			}
-			state := g.partition.state
+			state := g.partition().state
 			out := &api.DescribeProducersResponse{Known: int32(state.KnownProducers())}
 			for _, p := range state.Producers(limit, h.clock.now()) {
 				out.Producers = append(out.Producers, &api.ProducerState{

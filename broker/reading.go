@@ -13,7 +13,7 @@ type partitionLog struct{ group *group }
 
 func (r partitionLog) Confirm(done func(*api.Error)) { r.group.confirm(done) }
 func (r partitionLog) Serves() bool                  { return r.group.replica.Serves() }
-func (r partitionLog) State() *partition.State       { return r.group.partition.state }
+func (r partitionLog) State() *partition.State       { return r.group.partition().state }
 func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
 
 // Lost implements fetch.Log. It returns NOT_LEADER if the given log is no longer in use: the topic
@@ -47,15 +47,15 @@ func (h *handlers) withReaders(c caller, topic *api.TopicRef, partition int32, w
 		return
 	}
 	h.withPartitionLeader(topic, partition, func(e *api.Error) { h.refuse(c, e) }, func(g *group) {
-		then(g.partition.readers, func(response *api.Response) { h.reply(c, response) })
+		then(g.partition().readers, func(response *api.Response) { h.reply(c, response) })
 	})
 }
 
 // dropReaders drops the fetches of a client that is gone.
 func (h *handlers) dropReaders(client env.Endpoint) {
 	for _, g := range h.local.order {
-		if g.partition != nil {
-			g.partition.readers.Drop(client)
+		if g.hasRecords() {
+			g.partition().readers.Drop(client)
 		}
 	}
 	h.reader.Drop(client)

@@ -26,6 +26,40 @@ type reconciler struct {
 	growing bool
 }
 
+// reconciliation is what the reconciler remembers of one group.
+type reconciliation struct {
+	// preferred is the replica that should lead, as the meta group has decided.
+	preferred api.ReplicaID
+	// balanceAt is the earliest tick at which leadership may move to the preferred replica.
+	balanceAt uint64
+	// transferNow lets leadership move without waiting for balanceAt.
+	transferNow bool
+	// levelProposed: an entry that raises the group's cluster level is proposed and not applied
+	// yet.
+	levelProposed bool
+	// retentionProposed: an entry that changes the partition's retention limits, or advances its
+	// age, is proposed and not applied yet; see proposeRetention.
+	retentionProposed bool
+	// campaigns is how many more elections this replica starts without waiting for raft's election
+	// timeout. It drops to 0 once there is a leader.
+	campaigns int
+	// reconciled holds the meta group's applied index and the index of this group's configuration,
+	// as of the last time the group's replicas matched the metadata. reconcileReplicas skips the
+	// group until either index changes.
+	reconciled reconciledAt
+	// changing: this node leads the group while its replicas change. The reconciler then looks at the
+	// group whenever it ticks, because a move takes several steps.
+	changing bool
+	// metaConfirmed is the last term in which this node, as the group's leader, brought its
+	// metadata up to date with a linearizable read (see confirmMeta).
+	metaConfirmed api.Term
+	// metaConfirming is set while that read is in flight.
+	metaConfirming bool
+	// reportedConf is the log index of the last committed configuration that was reported to the meta
+	// group.
+	reportedConf api.Index
+}
+
 // createFirstUser creates the cluster's first user, if the cluster has no user yet.
 func (r *reconciler) createFirstUser() {
 	if r.cfg.FirstUser == nil || !r.meta.hasState() || len(r.meta.state.Access().Users) > 0 {
@@ -66,11 +100,7 @@ func (r *reconciler) reconcile(g *group) {
 		return
 	}
 	r.adoptLevel(g)
-	if g.shard != nil {
-		g.shard.Tick()
-	} else {
-		r.proposeRetention(g, p)
-	}
+	g.machine.tick(r)
 	if (r.clock.ticks/reconcileEvery)%announceEvery == 0 {
 		r.outbox.announceLeader(g)
 	}
@@ -134,8 +164,7 @@ func (r *reconciler) reconcileMeta(g *group) {
 		r.meta.spreadAt = r.clock.ticks + uint64(r.cfg.SpreadTicks)
 		return
 	}
-	r.raiseLevel()
-	r.growGroups(g)
+	g.machine.tick(r)
 	voters, learners := r.meta.state.LiveMetaConfig(r.directory.silentNodes())
 	settled := g.replica.Reconcile(replica.Membership{Voters: voters, Learners: learners})
 	_, index := g.replica.Conf()

@@ -14,18 +14,18 @@ import (
 // proposeRetention proposes an entry with the topic's settings, if the partition has older ones.
 // Otherwise, when State.Due asks for it, it proposes an entry that advances the log's age, the
 // clock by which all replicas expire records. It also frees the space of expired records.
-func (r *reconciler) proposeRetention(g *group, p *meta.Partition) {
+func (r *reconciler) proposeRetention(g *group) {
 	r.proposeRoll(g)
 	if g.retentionProposed {
 		return
 	}
 	var encode encoder
-	age := g.partition.age()
-	if want := r.settingsOf(p.Topic); want.Version > g.partition.state.Settings().Version {
+	age := g.partition().age()
+	if want := r.settingsOf(r.meta.state.PartitionOf(g.id).Topic); want.Version > g.partition().state.Settings().Version {
 		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeSettings(tag, now, want), nil
 		}
-	} else if g.partition.state.Due(age) {
+	} else if g.partition().state.Due(age) {
 		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeAge(tag, now, age), nil
 		}
@@ -47,7 +47,7 @@ func (r *reconciler) proposeRoll(g *group) {
 	if (r.clock.ticks+uint64(g.id))/reconcileEvery%uint64(rounds) != 0 {
 		return
 	}
-	if g.level() >= partition.RollLevel && g.partition.state.LogStart() > g.replica.Store().ActiveStart() {
+	if g.machine.level() >= partition.RollLevel && g.partition().state.LogStart() > g.replica.Store().ActiveStart() {
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeRoll(tag, now), nil
 		}, nil)

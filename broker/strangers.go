@@ -122,7 +122,7 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 // and without records. Empty topics do not count, because they may be accidental: a node that has
 // lost its disk may found a new cluster, and its old clients then create their topics there.
 func (x *strangers) isUnused() bool {
-	records := func(g *group) bool { return g.partition != nil && g.partition.state.End() > 0 }
+	records := func(g *group) bool { return g.hasRecords() && g.partition().state.End() > 0 }
 	return x.identity.Founded != "" && x.meta.hasState() && len(x.meta.state.Nodes()) == 1 && !slices.ContainsFunc(x.local.order, records)
 }
 

@@ -226,7 +226,7 @@ func (t *ackTracker) holders(g *group, index api.Index) []env.Endpoint {
 // must not change it.
 func (l *logs) Meta() *meta.State {
 	if g := l.groups[api.MetaGroup]; g != nil {
-		return g.machine.meta
+		return g.machine.meta()
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 
 // checkFirstFile checks that the files of a replica reach down to the log start.
 func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
-	if g.machine.meta != nil {
+	if g.machine.meta() != nil {
 		return
 	}
 	start, _ := g.machine.bounds(o.ShardCommands)

@@ -10,8 +10,8 @@ import (
 // shardOf returns the raft group that stores a consumer group, or nil.
 func (l *logs) shardOf(name string) *group {
 	for _, id := range l.Groups() {
-		if g := l.groups[id]; g.machine.groups != nil {
-			if _, ok := g.machine.groups.Describe(name); ok {
+		if g := l.groups[id]; g.machine.groups() != nil {
+			if _, ok := g.machine.groups().Describe(name); ok {
 				return g
 			}
 		}
@@ -25,14 +25,14 @@ func (l *logs) Members(name string) []consumergroup.MemberInfo {
 	if g == nil {
 		return nil
 	}
-	d, _ := g.machine.groups.Describe(name)
+	d, _ := g.machine.groups().Describe(name)
 	return d.Members
 }
 
 // CommittedOffsets returns the offsets of a consumer group, according to the same log as Members.
 func (l *logs) CommittedOffsets(name string) []consumergroup.Offset {
 	if g := l.shardOf(name); g != nil {
-		return g.machine.groups.Offsets(name)
+		return g.machine.groups().Offsets(name)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (l *logs) Assignee(name string, p consumergroup.Partition) consumergroup.Me
 	if g == nil {
 		return 0
 	}
-	list, _ := fields(g.id, g.machine.save()) // the fields before an error are still valid
+	list, _ := fields(g.id, g.machine.Save()) // the fields before an error are still valid
 	want := fmt.Sprintf("partition %d of topic %d", p.Number, p.Topic)
 	for _, m := range l.Members(name) {
 		for _, f := range list {

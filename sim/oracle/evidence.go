@@ -61,7 +61,7 @@ func (g *group) clockReadings() string {
 // change that this makes. A comparison of saved states cannot show a field that Save leaves out,
 // because both states lack it. The text is "" or begins with ". ".
 func (g *group) lostBySaving() string {
-	p, restored := g.machine.partition, partition.New(0, 0)
+	p, restored := g.machine.partition(), partition.New(0, 0)
 	if p == nil || restored.Restore(p.Save()) != nil {
 		return ""
 	}

@@ -135,7 +135,7 @@ func (g *group) stateAfter(index api.Index) []byte {
 			m.apply(f.Data)
 		}
 	}
-	return m.save()
+	return m.Save()
 }
 
 // find gives the index of the entry with the record at an offset.
@@ -275,10 +275,10 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	conf := g.conf(g.last())
 	count := int32(0)
 	if f.Type == raftpb.EntryNormal {
-		count = g.machine.apply(kept.Data)
-		if g.machine.above {
+		var above bool
+		if count, above = g.machine.apply(kept.Data); above {
 			l.fail(AboveLevel, h.about(g.id, Levels).At(f.Index),
-				"%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.level())
+				"%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.Level())
 		}
 	} else {
 		next, err := applyConfChange(conf, &kept)
@@ -298,7 +298,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	if count > 0 {
 		g.records = append(g.records, located{base: base, count: count, index: f.Index})
 	}
-	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.save()), conf: conf})
+	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.Save()), conf: conf})
 	l.checkRetention(g, &kept)
 	// Batch sizes are normally checked in append messages, but a group with one replica sends none.
 	if len(g.leaderships) == 0 {
@@ -384,7 +384,7 @@ func (g *group) nextAfter(index api.Index) api.Offset {
 // Level returns the format version (api.Level) of the commands in a group's log.
 func (l *logs) Level(id api.GroupID) api.Level {
 	if g := l.groups[id]; g != nil && !g.machine.isNew() {
-		return g.machine.level()
+		return g.machine.Level()
 	}
 	return 0
 }
@@ -401,7 +401,7 @@ func (l *logs) LogStart(id api.GroupID) api.Offset {
 // Batches calls a function with every committed batch of records of a group.
 func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	g := l.groups[id]
-	if g == nil || g.machine.partition == nil {
+	if g == nil || g.machine.partition() == nil {
 		return
 	}
 	for _, l := range g.records {

@@ -19,19 +19,25 @@ import (
 
 // machine is the oracle's own copy of a group's state machine. The replicas are compared with it.
 type machine struct {
-	// Exactly one of these three fields is set once m.begin has succeeded.
-	meta      *meta.State
-	partition *partition.State
-	groups    *consumergroup.State
+	// reference is set once m.begin has succeeded.
+	reference
 
 	firstState string
 	firstConf  *raftpb.ConfState
-	// above is set if the last applied command requires a higher cluster level than the group's log
-	// has reached.
-	above bool
 }
 
-func (m *machine) isNew() bool { return m.meta == nil && m.partition == nil && m.groups == nil }
+// reference is what the oracle needs of every kind of state machine.
+type reference interface {
+	Save() []byte
+	Restore([]byte) error
+	Level() api.Level
+	// apply applies an entry, and returns the number of records that it appended. above is set if
+	// the command requires a higher cluster level than the group's log has reached.
+	apply(data []byte) (count int32, above bool)
+	offsets(shardCommands int) (start, next api.Offset)
+}
+
+func (m *machine) isNew() bool { return m.reference == nil }
 
 // begin initializes the state machine from f, the snapshot at the start of the group's first
 // segment.
@@ -41,75 +47,66 @@ func (m *machine) begin(id api.GroupID, f *segment.Frame) error {
 		return err
 	}
 	m.firstConf, m.firstState = st.conf, fingerprint(st.machine)
+	var s reference = partitionReference{partition.New(0, 0)}
 	if id == api.MetaGroup {
-		s := meta.New()
-		if err := s.Restore(st.machine); err != nil {
-			return err
-		}
-		m.meta = s
-		return nil
+		s = metaReference{meta.New()}
+	} else if consumergroup.IsState(st.machine) {
+		s = shardReference{consumergroup.New(0, 0)}
 	}
-	if consumergroup.IsState(st.machine) {
-		s := consumergroup.New(0, 0)
-		if err := s.Restore(st.machine); err != nil {
-			return err
-		}
-		m.groups = s
-		return nil
-	}
-	s := partition.New(0, 0)
 	if err := s.Restore(st.machine); err != nil {
 		return err
 	}
-	m.partition = s
+	m.reference = s
 	return nil
-}
-
-// apply applies an entry, and returns the number of records that it appended.
-func (m *machine) apply(data []byte) int32 {
-	switch {
-	case m.meta != nil:
-		m.above = m.meta.Apply(data).Above
-		return 0
-	case m.groups != nil:
-		return m.groups.Apply(data).Count
-	}
-	out := m.partition.Apply(data)
-	m.above = out.Above
-	return out.Count
-}
-
-// level returns the cluster level (the feature version) that the group's log has reached.
-func (m *machine) level() api.Level {
-	switch {
-	case m.meta != nil:
-		return m.meta.Level()
-	case m.groups != nil:
-		return m.groups.Level()
-	}
-	return m.partition.Level()
 }
 
 // bounds gives the lowest offset that must be kept, and the offset of the next record. A shard keeps
 // its last shardCommands commands.
 func (m *machine) bounds(shardCommands int) (start, next api.Offset) {
-	switch {
-	case m.partition != nil:
-		return m.partition.LogStart(), m.partition.End()
-	case m.groups != nil:
-		return m.groups.LogStart(shardCommands), m.groups.End()
+	if m.isNew() {
+		return 0, 0
 	}
-	return 0, 0
+	return m.offsets(shardCommands)
 }
 
-func (m *machine) save() []byte {
-	switch {
-	case m.meta != nil:
-		return m.meta.Save()
-	case m.groups != nil:
-		return m.groups.Save()
-	}
-	return m.partition.Save()
+// meta returns the state of the meta group, and nil for any other group.
+func (m *machine) meta() *meta.State {
+	r, _ := m.reference.(metaReference)
+	return r.State
+}
+
+// partition returns the state of a partition with records, and nil for any other group.
+func (m *machine) partition() *partition.State {
+	r, _ := m.reference.(partitionReference)
+	return r.State
+}
+
+// groups returns the state of a shard, and nil for any other group.
+func (m *machine) groups() *consumergroup.State {
+	r, _ := m.reference.(shardReference)
+	return r.State
+}
+
+type metaReference struct{ *meta.State }
+
+func (r metaReference) apply(data []byte) (int32, bool)      { return 0, r.Apply(data).Above }
+func (r metaReference) offsets(int) (start, next api.Offset) { return 0, 0 }
+
+type partitionReference struct{ *partition.State }
+
+func (r partitionReference) apply(data []byte) (int32, bool) {
+	out := r.Apply(data)
+	return out.Count, out.Above
+}
+
+func (r partitionReference) offsets(int) (start, next api.Offset) { return r.LogStart(), r.End() }
+
+type shardReference struct{ *consumergroup.State }
+
+func (r shardReference) apply(data []byte) (int32, bool) { return r.Apply(data).Count, false }
+
+func (r shardReference) offsets(commands int) (start, next api.Offset) {
+	return r.LogStart(commands), r.End()
 }
 
 // state is a decoded state frame: the snapshot of a raft group that begins each segment file.

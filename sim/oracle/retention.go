@@ -91,7 +91,7 @@ func (l *logs) rules(t *Topic, p *partition.State) (strictest, mildest rule, seg
 // client asked for that. It also checks that the partition's retention clock (partition.State.Age)
 // does not exceed the true time since the partition was created.
 func (l *logs) checkRetention(g *group, f *segment.Frame) {
-	p := g.machine.partition
+	p := g.machine.partition()
 	t, number := l.topicOf(g.id)
 	if p == nil || t == nil {
 		return
@@ -183,10 +183,10 @@ func (k *retained) oldestSpan() (bytes int64) {
 func (l *logs) PendingRetention(id api.GroupID) string {
 	g := l.groups[id]
 	p := l.Meta().PartitionOf(id)
-	if g == nil || g.machine.partition == nil || p == nil {
+	if g == nil || g.machine.partition() == nil || p == nil {
 		return ""
 	}
-	if have := g.machine.partition.Settings().Version; have != p.Topic.ConfigVersion {
+	if have := g.machine.partition().Settings().Version; have != p.Topic.ConfigVersion {
 		return fmt.Sprintf("group %d has version %d of its topic's configs, but meta has version %d", id, have, p.Topic.ConfigVersion)
 	}
 	if len(g.kept.batches) == 0 {
@@ -203,7 +203,7 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 // returns "" if there are none. Such records may stay only in a closed segment that has other
 // records too. Below partition.RollLevel they may also stay in the active segment.
 func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
-	p, d := o.group(id).machine.partition, o.hosts.byName[at.Host].disk
+	p, d := o.group(id).machine.partition(), o.hosts.byName[at.Host].disk
 	if p == nil || p.LogStart() == 0 {
 		return ""
 	}

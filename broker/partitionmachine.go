@@ -1,0 +1,106 @@
+package broker
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/partition"
+)
+
+// partitionMachine is the state machine of a partition. While this node leads, it also counts the
+// log's age: the time since the log began. Retention uses it to delete old records.
+//
+// A new leader resumes counting from the latest age written in the log, and skips the time since
+// that entry. Skipping time can only delay a deletion.
+//
+// Adding the skipped time would be unsafe. A previous leader may have skipped the same interval
+// before it stamped new records with the log's age. These records would then seem older than they
+// are, and expire too early.
+type partitionMachine struct {
+	group   *group
+	state   *partition.State
+	readers *fetch.Partition
+	// ageOffset is added to the node's uptime to get the log's age, while the node leads.
+	ageOffset api.Milliseconds
+}
+
+func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
+	return &partitionMachine{group: g, state: state, readers: g.host.reader.Partition(partitionLog{g})}
+}
+
+func (m *partitionMachine) serves() bool { return m.group.replica != nil && m.group.replica.Serves() }
+
+// age returns the time since the log began, which retention uses as its clock. A leader derives it
+// from its uptime. Other replicas know only the latest age written in the log.
+func (m *partitionMachine) age() api.Milliseconds {
+	if !m.serves() {
+		return m.state.Age()
+	}
+	return m.group.host.clock.uptime() + m.ageOffset
+}
+
+// noteAge sets ageOffset from the latest age written in the log, so that a follower counts on from
+// that age if it is elected. On a leader it does nothing.
+func (m *partitionMachine) noteAge() {
+	if !m.serves() {
+		m.ageOffset = m.state.Age() - m.group.host.clock.uptime()
+	}
+}
+
+// Apply implements replica.Machine.
+func (m *partitionMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
+	out := m.state.ApplySummed(data, sum)
+	m.noteAge()
+	if out.Count > 0 {
+		m.readers.Appended(len(data))
+	}
+	if r := m.group.replica; r != nil {
+		r.DropBefore(out.LogStart)
+	}
+	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
+	return out.Count
+}
+
+// Restore implements replica.Machine.
+func (m *partitionMachine) Restore(data []byte) error {
+	if err := m.state.Restore(data); err != nil {
+		return err
+	}
+	m.noteAge()
+	return nil
+}
+
+// Save implements replica.Machine.
+func (m *partitionMachine) Save() []byte { return m.state.Save() }
+
+// SegmentBytes implements replica.Machine.
+func (m *partitionMachine) SegmentBytes() uint64 { return m.state.Settings().SegmentBytes }
+
+// LogStart implements replica.Machine.
+func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
+
+func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
+func (m *partitionMachine) level() api.Level   { return m.state.Level() }
+func (m *partitionMachine) lead()              {}
+func (m *partitionMachine) applied()           { m.readers.Look() }
+func (m *partitionMachine) tick(r *reconciler) { r.proposeRetention(m.group) }
+
+func (m *partitionMachine) stepDown() {
+	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })
+}
+
+func (m *partitionMachine) backlog(note func(string, int)) {
+	note("waiting fetches", m.readers.Waiting())
+}
+
+// directLevel is the cluster level from which entries may be written directly. Below it, a node may
+// still go back to a release that cannot read them.
+const directLevel api.Level = 2
+
+// onlyAppends implements replica.Config.OnlyAppends.
+func (g *group) onlyAppends(data []byte) bool {
+	_, isProduce := partition.Batch(data)
+	return isProduce && g.hasRecords() && g.machine.level() >= directLevel
+}
+
+// rolls implements replica.Config.Rolls.
+func (g *group) rolls(data []byte) bool { return g.hasRecords() && g.partition().state.Rolls(data) }

@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/coordinator"
+)
+
+// shardMachine is the state machine of a shard, which holds some of the consumer groups.
+type shardMachine struct {
+	group *group
+	shard *coordinator.Shard
+}
+
+func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
+	log := &shardLog{group: g}
+	log.shard = coordinator.New(state, log, clusterView{g.host}, g.host.cfg.MaxBatchBytes)
+	return &shardMachine{group: g, shard: log.shard}
+}
+
+// Apply implements replica.Machine.
+func (m *shardMachine) Apply(_ api.Index, data []byte, _ uint32) int32 {
+	tag, answer, count := m.shard.Apply(data)
+	if r := m.group.replica; r != nil {
+		r.DropBefore(m.LogStart())
+	}
+	m.group.finish(tag, answer)
+	return count
+}
+
+// Restore implements replica.Machine. The restored state gets a new coordinator.
+func (m *shardMachine) Restore(data []byte) error {
+	state := consumergroup.New(0, 0)
+	if err := state.Restore(data); err != nil {
+		return err
+	}
+	*m = *newShardMachine(m.group, state)
+	return nil
+}
+
+// Save implements replica.Machine.
+func (m *shardMachine) Save() []byte { return m.shard.State().Save() }
+
+// SegmentBytes implements replica.Machine.
+func (m *shardMachine) SegmentBytes() uint64 { return m.shard.State().SegmentBytes() }
+
+// LogStart implements replica.Machine.
+func (m *shardMachine) LogStart() api.Offset {
+	return m.shard.State().LogStart(m.group.host.limits.ShardCommands)
+}
+
+func (m *shardMachine) logEnd() api.Offset             { return m.shard.State().End() }
+func (m *shardMachine) level() api.Level               { return m.shard.State().Level() }
+func (m *shardMachine) lead()                          { m.shard.Lead() }
+func (m *shardMachine) stepDown()                      { m.shard.StepDown() }
+func (m *shardMachine) applied()                       { m.shard.Applied() }
+func (m *shardMachine) tick(*reconciler)               { m.shard.Tick() }
+func (m *shardMachine) backlog(note func(string, int)) { m.shard.Backlog(note) }
