@@ -158,7 +158,7 @@ func trust(ctx context.Context) {
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits
 // for unauthenticated senders if the client has a valid certificate, or the stream needs no login.
 func (n *Network) trustConnection(ctx context.Context, stream *tap.Info) (context.Context, error) {
-	if _, known := certificateOwner(ctx); known || !n.gate.requiresLogin(stream.FullMethodName) {
+	if _, known := certificateOwner(ctx); known || !n.requiresLogin(stream.FullMethodName) {
 		trust(ctx)
 	}
 	return ctx, nil

@@ -108,19 +108,19 @@ func TestSilentConnectionsEnd(t *testing.T) {
 // served. A stream stops counting when it ends or authenticates.
 func TestStrangePeersAreFew(t *testing.T) {
 	s := serveGuarded(t, Guard{PeerSecret: "secret"})
-	s.gate.peers.places = 1
+	s.gate.Peers.Limit = 1
 	first := s.exchange()
-	s.await("a stranger", func() bool { return s.gate.peers.present.Load() == 1 })
+	s.await("a stranger", func() bool { return s.gate.Peers.Present.Load() == 1 })
 	if _, err := s.exchange().Recv(); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a second stranger: %v", err)
 	}
 	s.checkRoundTrip()
 	first.CloseSend()
-	s.await("the stranger's end", func() bool { return s.gate.peers.present.Load() == 0 })
+	s.await("the stranger's end", func() bool { return s.gate.Peers.Present.Load() == 0 })
 	peer := serveGuarded(t, Guard{PeerSecret: "secret"})
 	peer.Send(s.address, batchFrom(1))
 	s.await("a peer's message", func() bool { return s.count() == 2 })
-	s.await("a place for the next", func() bool { return s.gate.peers.present.Load() == 0 })
+	s.await("a place for the next", func() bool { return s.gate.Peers.Present.Load() == 0 })
 }
 
 // When a node has as many connections as it may have, it reports that once. It accepts the next

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -30,79 +30,52 @@ var (
 // Call answers a single request; see service.proto.
 func (s *brokerService) Call(ctx context.Context, q *api.Request) (*api.Response, error) {
 	n := s.network
-	v := n.gate.accessOf(ctx)
-	c := caller{visitor: v, answered: make(chan *api.Response, 1)}
-	name, ok := n.addClient(c)
+	answered := make(chan *api.Response, 1) // buffered, so that answering never blocks
+	client := clientOf(ctx, func(r *api.Response) {
+		select {
+		case answered <- proto.CloneOf(r):
+		default: // answered already
+		}
+	})
+	client.Single = true
+	caller, ok := n.gate.Open(client)
 	if !ok {
 		return nil, errFull
 	}
-	defer n.removeClient(name)
-	seen := watch{observer: n.observer, client: name}
-	seen.begin(q)
-	if err := v.allow(q); err != nil {
-		r := &api.Response{Id: q.Id, Error: err}
-		seen.end(r)
-		return r, nil
-	}
-	if !n.inbox.Receive(name, requestMessage(q), weight(q)) {
+	defer caller.Close()
+	rejected, running := caller.Submit(q)
+	if !running {
 		return nil, errEnded
 	}
-	if !wantsAnswer(q) {
-		return &api.Response{Id: q.Id}, nil
+	if !session.WantsAnswer(q) {
+		return &api.Response{Id: q.Id, Error: rejected}, nil
 	}
 	select {
-	case r := <-c.answered:
-		seen.end(r)
+	case r := <-answered:
 		return r, nil
 	case <-n.closing:
 		select {
-		case r := <-c.answered:
-			seen.end(r)
+		case r := <-answered:
 			return r, nil
 		default:
 			return nil, errEnded
 		}
 	case <-ctx.Done():
-		n.inbox.Lost(name)
 		return nil, status.FromContextError(ctx.Err()).Err()
-	}
-}
-
-func requestMessage(q *api.Request) *api.Message {
-	return &api.Message{Body: &api.Message_Request{Request: q}}
-}
-
-// caller is a client that waits for the answer to one Call.
-type caller struct {
-	visitor  *clientAccess
-	answered chan *api.Response // buffered, so that sending the response never blocks
-}
-
-func (c caller) answer(r *api.Response) {
-	select {
-	case c.answered <- proto.CloneOf(c.visitor.filter(r)):
-	default: // answered already
 	}
 }
 
 // Link serves a client's stream; see service.proto. gRPC unblocks a pending read or write only when
 // this handler returns, so reading and writing each have a goroutine of their own.
 func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses]) error {
-	c := &session{network: s.network, visitor: s.network.gate.accessOf(stream.Context()), out: newOutbox()}
-	if !c.visitor.register() {
-		return errFull
-	}
-	defer c.visitor.unregister()
-	name, ok := s.network.addClient(c)
+	c, ok := s.network.acceptLink(stream.Context())
 	if !ok {
 		return errFull
 	}
-	c.name = name
-	c.watch = watch{observer: s.network.observer, client: name}
 	go c.read(stream)
 	go c.write(stream)
 	late := time.AfterFunc(handshakeTime, func() {
-		if c.visitor.isAnonymous() {
+		if c.session.IsAnonymous() {
 			c.out.abort()
 		}
 	})
@@ -119,24 +92,26 @@ func (s *brokerService) Link(stream grpc.BidiStreamingServer[Requests, Responses
 	return nil
 }
 
-// session is the node's side of a client's link.
-type session struct {
-	network  *Network
-	name     env.Endpoint
-	visitor  *clientAccess
+// clientLink is the node's side of a client's link.
+type clientLink struct {
+	session  *session.Session
 	out      *outbox
 	refusing bool         // the link will end soon
-	pending  atomic.Int64 // requests that the node has yet to answer; limited by maxPending
-	owed     atomic.Int64 // like pending, but decremented only once the response is queued
+	owed     atomic.Int64 // requests whose response is not queued yet
 	drains   atomic.Bool  // the client has said that it will send no further request
-	watch    watch
 }
 
-func (c *session) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
-	defer func() {
-		c.network.removeClient(c.name)
-		c.network.inbox.Lost(c.name)
-	}()
+// acceptLink opens the session of a stream. It returns false if the node takes no more clients.
+func (n *Network) acceptLink(ctx context.Context) (c *clientLink, ok bool) {
+	c = &clientLink{out: newOutbox()}
+	client := clientOf(ctx, c.answer)
+	client.CheckRoom = c.checkRoom
+	c.session, ok = n.gate.Open(client)
+	return c, ok
+}
+
+func (c *clientLink) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
+	defer c.session.Close()
 	for {
 		c.out.awaitRoom(pauseQueued)
 		batch, err := stream.Recv()
@@ -149,7 +124,7 @@ func (c *session) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
 			return
 		}
 		if batch.Sasl != nil {
-			c.say(c.visitor.authenticate(batch.Sasl))
+			c.authenticate(batch.Sasl)
 		}
 		for _, q := range batch.Requests {
 			if !c.take(q) {
@@ -162,7 +137,7 @@ func (c *session) read(stream grpc.BidiStreamingServer[Requests, Responses]) {
 
 // drain is called when the client has sent its last request. It keeps the link open until the
 // client has all its answers or is gone.
-func (c *session) drain(ctx context.Context) {
+func (c *clientLink) drain(ctx context.Context) {
 	c.drains.Store(true)
 	if c.owed.Load() == 0 {
 		c.out.finish()
@@ -174,60 +149,49 @@ func (c *session) drain(ctx context.Context) {
 	}
 }
 
-func (c *session) write(stream grpc.BidiStreamingServer[Requests, Responses]) {
+func (c *clientLink) write(stream grpc.BidiStreamingServer[Requests, Responses]) {
 	if c.out.pump(stream.SendMsg) != nil {
 		c.out.abort()
 	}
 }
 
 // take passes a request to the node. It returns false if the node has stopped.
-func (c *session) take(q *api.Request) bool {
-	c.watch.begin(q)
-	if wantsAnswer(q) {
+func (c *clientLink) take(q *api.Request) bool {
+	if session.WantsAnswer(q) {
 		c.owed.Add(1)
-		if c.pending.Add(1) > maxPending {
-			c.answer(&api.Response{Id: q.Id, Error: api.Errorf(api.Code_OVERLOADED,
-				"%d requests of this client wait for an answer; send fewer at a time", maxPending)})
-			return true
-		}
 	}
-	if err := c.visitor.allow(q); err != nil {
-		if wantsAnswer(q) {
-			c.answer(&api.Response{Id: q.Id, Error: err})
-		}
-		c.endIfRefused()
-		return true
-	}
-	return c.network.inbox.Receive(c.name, requestMessage(q), weight(q))
+	_, running := c.session.Submit(q)
+	c.endIfRefused()
+	return running
 }
 
 // endIfRefused ends the link if the client was rejected. It waits for refusalTime first, so that
 // the client gets the error.
-func (c *session) endIfRefused() {
-	if c.visitor.refused != nil && !c.refusing {
+func (c *clientLink) endIfRefused() {
+	if c.session.Refused() != nil && !c.refusing {
 		c.refusing = true
 		time.AfterFunc(refusalTime, c.out.finish)
 	}
 }
 
-func (c *session) say(m *Sasl) {
-	c.out.put(encode(&Responses{Sasl: m}))
+func (c *clientLink) authenticate(m *Sasl) {
+	data, err := c.session.Authenticate(m.Mechanism, m.Data)
+	c.out.put(encode(&Responses{Sasl: &Sasl{Data: data, Error: err}}))
 	c.endIfRefused()
 }
 
-func (c *session) answer(r *api.Response) {
-	c.pending.Add(-1)
-	if f := r.GetFetch(); f != nil {
-		if waiting := c.out.queued(); waiting+len(f.Batches) > maxQueued/2 {
-			// Fetched records may fill only half of the outbox, which leaves room for other
-			// answers. An overflow would end the link, so this fetch gets a retriable error
-			// instead.
-			r = &api.Response{Id: r.Id, Error: api.Errorf(api.Code_OVERLOADED,
-				"%d bytes of answers wait to be sent to this client, and there is no room for more of what it fetches; fetch less at a time, and retry after a pause", waiting)}
-		}
+// checkRoom lets fetched records fill only half of the outbox, which leaves room for other answers.
+// An overflow would end the link, so the fetch gets a retriable error instead.
+func (c *clientLink) checkRoom(bytes int) *api.Error {
+	if waiting := c.out.queued(); waiting+bytes > maxQueued/2 {
+		return api.Errorf(api.Code_OVERLOADED,
+			"%d bytes of answers wait to be sent to this client, and there is no room for more of what it fetches; fetch less at a time, and retry after a pause", waiting)
 	}
-	c.watch.end(r)
-	c.out.put(encode(&Responses{Responses: []*api.Response{c.visitor.filter(r)}}))
+	return nil
+}
+
+func (c *clientLink) answer(r *api.Response) {
+	c.out.put(encode(&Responses{Responses: []*api.Response{r}}))
 	if c.owed.Add(-1) == 0 && c.drains.Load() {
 		c.out.finish()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -64,7 +65,7 @@ func TestTooManyPending(t *testing.T) {
 	s := serve(t)
 	stream := s.link()
 	batch := &Requests{}
-	for i := range maxPending + over {
+	for i := range session.MaxPending + over {
 		batch.Requests = append(batch.Requests, produce(uint64(i), api.Acks_ALL))
 	}
 	stream.Send(batch)
@@ -74,31 +75,31 @@ func TestTooManyPending(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range answers.Responses {
-			if r.Error.GetCode() != api.Code_OVERLOADED || r.Id != uint64(maxPending+i) {
+			if r.Error.GetCode() != api.Code_OVERLOADED || r.Id != uint64(session.MaxPending+i) {
 				t.Fatalf("answer %d is %v", i, r)
 			}
 			i++
 		}
 	}
-	if s.count() != maxPending {
+	if s.count() != session.MaxPending {
 		t.Fatalf("the node received %d requests", s.count())
 	}
 	// Each answer makes room for another request.
 	s.Send(s.sender(0), answer(0))
 	stream.Send(&Requests{Requests: []*api.Request{produce(7777, api.Acks_ALL)}})
-	s.await("the request", func() bool { return s.count() == maxPending+1 })
+	s.await("the request", func() bool { return s.count() == session.MaxPending+1 })
 }
 
 func TestAcksNoneAreNotPending(t *testing.T) {
 	s := serve(t)
 	stream := s.link()
 	batch := &Requests{}
-	for i := range maxPending + 1 {
+	for i := range session.MaxPending + 1 {
 		batch.Requests = append(batch.Requests, produce(uint64(i), api.Acks_NONE))
 	}
 	batch.Requests = append(batch.Requests, produce(7777, api.Acks_ALL))
 	stream.Send(batch)
-	s.await("all requests", func() bool { return s.count() == maxPending+2 })
+	s.await("all requests", func() bool { return s.count() == session.MaxPending+2 })
 	s.Send(s.sender(0), answer(7777))
 	if answers, err := stream.Recv(); err != nil || answers.Responses[0].Id != 7777 {
 		t.Fatalf("the answer is %v, %v", answers, err)
@@ -206,11 +207,7 @@ func drainsInTime(t *testing.T) bool {
 	}
 	s.end()
 	stream.Send(&Requests{Requests: []*api.Request{produce(many, api.Acks_ALL)}})
-	s.await("the end of what is heard", func() bool {
-		s.Network.mu.Lock()
-		defer s.Network.mu.Unlock()
-		return len(s.clients) == 0
-	})
+	s.await("the end of what is heard", func() bool { return s.gate.Len() == 0 })
 	began := time.Now()
 	go s.Close()
 	for got := 0; got < many; {

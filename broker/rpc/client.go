@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
@@ -32,7 +33,7 @@ func NewClientNetwork(inbox Inbox, c Credentials) *ClientNetwork {
 // Send queues a request; see env.Network. It never waits.
 func (n *ClientNetwork) Send(to env.Endpoint, m *api.Message) {
 	q := m.GetRequest()
-	n.nodes.send(to, encode(&Requests{Requests: []*api.Request{q}}), !wantsAnswer(q))
+	n.nodes.send(to, encode(&Requests{Requests: []*api.Request{q}}), !session.WantsAnswer(q))
 }
 
 // Trouble says why the last link to a node broke or could not be made.
@@ -92,7 +93,7 @@ func (u unproven) SendMsg(message any) error {
 		return err
 	}
 	for _, q := range requests.Requests {
-		if !wantsAnswer(q) {
+		if !session.WantsAnswer(q) {
 			continue
 		}
 		select {

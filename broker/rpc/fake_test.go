@@ -141,3 +141,7 @@ func produce(id uint64, acks api.Acks) *api.Request {
 func answer(id uint64) *api.Message {
 	return &api.Message{Body: &api.Message_Response{Response: &api.Response{Id: id}}}
 }
+
+func requestMessage(q *api.Request) *api.Message {
+	return &api.Message{Body: &api.Message_Request{Request: q}}
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -15,7 +16,7 @@ func FuzzLink(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		inbox := &notes{}
-		c := &session{network: &Network{inbox: inbox}, visitor: &clientAccess{gate: &gate{}}, out: newOutbox()}
+		c, _ := (&Network{gate: session.NewGate(inbox)}).acceptLink(t.Context())
 		batch := &Requests{}
 		if proto.Unmarshal(b, batch) != nil {
 			return
@@ -23,12 +24,12 @@ func FuzzLink(f *testing.F) {
 		want := 0
 		for _, q := range batch.Requests {
 			c.take(q)
-			if wantsAnswer(q) {
+			if session.WantsAnswer(q) {
 				want++
 			}
 		}
-		if len(inbox.received) != len(batch.Requests) || int(c.pending.Load()) != want {
-			t.Fatalf("%d of %d requests came in, %d are pending", len(inbox.received), len(batch.Requests), c.pending.Load())
+		if len(inbox.received) != len(batch.Requests) || int(c.owed.Load()) != want {
+			t.Fatalf("%d of %d requests came in, %d are pending", len(inbox.received), len(batch.Requests), c.owed.Load())
 		}
 	})
 }

@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -229,7 +228,7 @@ func TestStrangersAreFew(t *testing.T) {
 	d := &doorkeeper{}
 	d.view.Store(&access.View{Version: 1, Users: users(t, "root"), Decoy: decoySecret})
 	s := serveGuarded(t, d.guard()).answerAll()
-	s.gate.strangers.places = 2
+	s.gate.Strangers.Limit = 2
 	clients := []*asker{s.asker(Password("root", "toor")), s.asker(Password("root", "toor")), s.asker(Password("root", "toor"))}
 	for _, a := range clients {
 		a.want("a client", read("t"), api.Code_OK)
@@ -237,14 +236,14 @@ func TestStrangersAreFew(t *testing.T) {
 	for range 2 {
 		s.link() // it sends nothing
 	}
-	s.await("two strangers", func() bool { return s.gate.strangers.present.Load() == 2 })
+	s.await("two strangers", func() bool { return s.gate.Strangers.Present.Load() == 2 })
 	if _, err := s.link().Recv(); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a third stranger: %v", err)
 	}
 	for _, a := range clients {
 		a.want("a client that was let in before", read("t"), api.Code_OK)
 	}
-	s.await("the strangers' end", func() bool { return s.gate.strangers.present.Load() == 0 })
+	s.await("the strangers' end", func() bool { return s.gate.Strangers.Present.Load() == 0 })
 	s.asker(Password("root", "toor")).want("a client after all that", read("t"), api.Code_OK)
 }
 
@@ -320,79 +319,6 @@ func TestNotReadyToAuthenticate(t *testing.T) {
 	}
 }
 
-// An outsider cannot tell whether a user exists. The challenge for an unknown name looks like any
-// other, and is always the same, on every node.
-func TestUnknownUsersLookKnown(t *testing.T) {
-	challenge := func(name string) string {
-		d := &doorkeeper{}
-		d.view.Store(&access.View{Version: 1, Users: users(t, "ann"), Decoy: decoySecret})
-		g, err := newGate(d.guard())
-		if err != nil {
-			t.Fatal(err)
-		}
-		client, _ := scramClient(name, "x")
-		first, _ := client.NewConversation().Step("")
-		answer := (&clientAccess{gate: g}).authenticate(&Sasl{Mechanism: Mechanism, Data: []byte(first)})
-		if answer.Error != nil {
-			t.Fatalf("%s: %v", name, answer.Error)
-		}
-		_, rest, _ := strings.Cut(string(answer.Data), ",") // without the nonce
-		return rest
-	}
-	known, unknown := challenge("ann"), challenge("bob")
-	if len(known) != len(unknown) || !strings.HasSuffix(unknown, known[strings.LastIndex(known, ","):]) {
-		t.Errorf("%q is known, %q is not", known, unknown)
-	}
-	if again := challenge("bob"); again != unknown {
-		t.Errorf("%q, and at another node %q", unknown, again)
-	}
-	if other := challenge("eve"); other == unknown {
-		t.Error("two users have the same salt")
-	}
-}
-
-// Checking a request costs no allocation if the same permission was already granted on this link.
-func TestAllowedForNothing(t *testing.T) {
-	v, requests := knownVisitor(t)
-	for what, q := range requests {
-		if err := v.allow(q); err != nil {
-			t.Fatal(err)
-		}
-		if n := testing.AllocsPerRun(100, func() { v.allow(q) }); n != 0 {
-			t.Errorf("%s: %v allocations", what, n)
-		}
-	}
-}
-
-// knownVisitor returns the authorization state of a client logged in as ann, and two requests that
-// she may send: a fetch and a produce. The ACLs for these two are among 2000 others.
-func knownVisitor(t testing.TB) (*clientAccess, map[string]*api.Request) {
-	rules := []access.Rule{allow("ann", api.Acl_READ, "mine"), allow("ann", api.Acl_WRITE, "mi")}
-	rules[1].Pattern = api.Acl_PREFIXED
-	for i := range 1000 {
-		rules = append(rules, allow("ann", api.Acl_READ, fmt.Sprint("topic", i)), allow(fmt.Sprint("u", i), api.Acl_READ, "mine"))
-	}
-	d := &doorkeeper{}
-	d.view.Store(&access.View{Version: 1, Users: users(t, "ann"), Rules: rules})
-	g, err := newGate(d.guard())
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := &clientAccess{gate: g}
-	v.who.Store(&identity{principal: access.Principal{Name: "User:ann"}, user: d.view.Load().Users[0]})
-	return v, map[string]*api.Request{"fetch": read("mine"), "produce": write("mine")}
-}
-
-func BenchmarkAllow(b *testing.B) {
-	v, requests := knownVisitor(b)
-	b.ReportAllocs()
-	for b.Loop() {
-		if v.allow(requests["produce"]) != nil {
-			b.Fatal("denied")
-		}
-	}
-}
-
 // A client whose login is rejected gets the reason (here NOT_READY) even for a 4 MiB request, which
 // is more than the node reads from an unauthenticated connection.
 func TestRefusedThoughLarge(t *testing.T) {
@@ -407,25 +333,5 @@ func TestRefusedThoughLarge(t *testing.T) {
 	q := large(0)
 	if err := a.ask(q); err.GetCode() != api.Code_NOT_READY {
 		t.Errorf("a large one: %v", err)
-	}
-}
-
-// A node that has just started knows no users yet. It still keeps a link open if the client has
-// shown a certificate. If it closed the link, the client would not know what happened to its
-// requests.
-func TestCertificatesWaitForTheNode(t *testing.T) {
-	d := &doorkeeper{} // knows no users yet, like a node that has just started
-	g, err := newGate(d.guard())
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := &clientAccess{gate: g}
-	v.who.Store(&identity{principal: access.Principal{Name: "User:CN=root"}, super: true})
-	if err := v.allow(read("t")); err.GetCode() != api.Code_NOT_READY || v.refused != nil {
-		t.Errorf("too early: %v, and for good %v", err, v.refused)
-	}
-	d.view.Store(&access.View{Version: 1})
-	if err := v.allow(read("t")); err != nil {
-		t.Errorf("once the node knows who may do what: %v", err)
 	}
 }

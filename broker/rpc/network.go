@@ -8,8 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/tap"
 )
@@ -20,31 +22,22 @@ type Network struct {
 	inbox   Inbox
 	server  *grpc.Server
 	peers   dialer
-	gate    *gate
+	gate    *session.Gate
+	secret  access.Credential // derived from Guard.PeerSecret
 	probes  *ownProbes
 	secure  bool // whether the server uses TLS
 	// places is the maximum number of open connections.
 	places int
 	// full is called once, when that limit is first reached.
 	full func()
-	// observer is called for every answered request; nil for none.
-	observer func(Answered)
 
 	mu      sync.Mutex
 	closed  bool
-	clients map[env.Endpoint]client    // at most maxClients
 	heard   map[env.Endpoint]*peerLink // the latest link of each peer that has one
-	last    uint64                     // counter for client names: "client/1", "client/2", ...
 	closing chan struct{}              // closed by Close
 }
 
 var _ env.Network = (*Network)(nil)
-
-// client receives the answers for one client.
-type client interface {
-	// answer receives a response, which it must not keep.
-	answer(r *api.Response)
-}
 
 // NewNetwork makes the network of a node. Others reach the node at address. Before Serve, the
 // network accepts nothing.
@@ -56,14 +49,13 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		probes:  newOwnProbes(),
 		places:  maxConnections,
 		full:    func() {},
-		clients: make(map[env.Endpoint]client),
+		gate:    session.NewGate(inbox),
 		heard:   make(map[env.Endpoint]*peerLink),
 		closing: make(chan struct{}),
 	}
 	n.server = grpc.NewServer(serverOptions(nodeCredentials{c.server(), n.report}, n.beginStream)...)
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
-	n.gate, _ = newGate(Guard{}) // an empty Guard cannot fail
 	RegisterBrokerServer(n.server, &brokerService{network: n})
 	RegisterPeerServer(n.server, &peerService{network: n})
 	return n
@@ -84,12 +76,6 @@ func (n *Network) DialBy(dial func(context.Context, string) (net.Conn, error)) {
 // a peer.
 func (n *Network) report(what, who, why string) { n.gate.Report(what, who, why) }
 
-// GuardBy configures authentication and authorization. Call it before Serve.
-func (n *Network) GuardBy(g Guard) (err error) {
-	n.gate, err = newGate(g)
-	return err
-}
-
 // LimitTo limits how many connections are open at the same time. Further connections wait until an
 // open one ends. full is called when the limit is first reached, and must not block. Call LimitTo
 // before Serve.
@@ -99,7 +85,7 @@ func (n *Network) LimitTo(connections int, full func()) {
 
 // ObserveBy sets a function to call for every answered request of a client. The function must not
 // block. Call ObserveBy before Serve.
-func (n *Network) ObserveBy(observer func(Answered)) { n.observer = observer }
+func (n *Network) ObserveBy(observer func(Answered)) { n.gate.Observer = observer }
 
 // Serve accepts connections until Close is called, and then returns nil. If the listener fails,
 // Serve returns its error.
@@ -137,14 +123,15 @@ func (n *Network) endStreams() {
 	defer n.mu.Unlock()
 	if !n.closed {
 		n.closed = true
+		n.gate.Close()
 		close(n.closing)
 	}
 }
 
 // Send queues a message; see env.Network. It never waits.
 func (n *Network) Send(to env.Endpoint, m *api.Message) {
-	if isClient(to) {
-		n.answer(to, m.GetResponse())
+	if session.IsClient(to) {
+		n.gate.Answer(to, m.GetResponse())
 		return
 	}
 	n.peers.send(to, encodeFrames(n.address, m), false)
@@ -153,37 +140,6 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 // Accepts reports whether something at an address accepted this node's latest connection, even if
 // the handshake then failed. It never waits.
 func (n *Network) Accepts(at env.Endpoint) bool { return n.peers.accepts(at) }
-
-func (n *Network) answer(to env.Endpoint, r *api.Response) {
-	n.mu.Lock()
-	c := n.clients[to]
-	n.mu.Unlock()
-	if c == nil {
-		n.inbox.Lost(to)
-		return
-	}
-	c.answer(r)
-}
-
-// addClient gives a client a name. It returns false if there are too many clients, or the node is
-// closing.
-func (n *Network) addClient(c client) (env.Endpoint, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.closed || len(n.clients) >= maxClients {
-		return "", false
-	}
-	n.last++
-	name := env.Endpoint(fmt.Sprintf("%s%d", clientPrefix, n.last))
-	n.clients[name] = c
-	return name, true
-}
-
-func (n *Network) removeClient(name env.Endpoint) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.clients, name)
-}
 
 // exchange is a stream to a peer. The peer sends no messages back on it.
 type exchange struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,11 +32,11 @@ var (
 // peer opens a new one. A blocked read ends only when Exchange returns, so reading has its own
 // goroutine.
 func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) error {
-	peers := &s.network.gate.peers
-	if !peers.enter() {
+	peers := &s.network.gate.Peers
+	if !peers.Enter() {
 		return errFull
 	}
-	settled := sync.OnceFunc(peers.leave)
+	settled := sync.OnceFunc(peers.Leave)
 	defer settled()
 	ended, admitted, heard := make(chan error, 1), make(chan struct{}), &peerLink{make(chan struct{})}
 	go func() { ended <- s.read(stream, heard, func() { close(admitted); settled() }) }()
@@ -62,13 +63,13 @@ func (s *peerService) Exchange(stream grpc.BidiStreamingServer[Frames, Sasl]) er
 // read authenticates a peer, calls admitted() on success, and then delivers the peer's frames to
 // the inbox until the stream ends.
 func (s *peerService) read(stream grpc.BidiStreamingServer[Frames, Sasl], heard *peerLink, admitted func()) error {
-	batch, err := s.network.gate.admitPeer(stream)
+	batch, err := s.network.admitPeer(stream)
 	if err != nil {
 		return err
 	}
 	admitted()
 	from := batch.From
-	if _, port, err := net.SplitHostPort(from); err != nil || port == "" || isClient(env.Endpoint(from)) {
+	if _, port, err := net.SplitHostPort(from); err != nil || port == "" || session.IsClient(env.Endpoint(from)) {
 		return errFrom
 	}
 	s.network.peers.noteReachable(env.Endpoint(from))
@@ -135,44 +136,44 @@ func (n *Network) removeLink(from env.Endpoint, h *peerLink) {
 }
 
 // admitPeer returns the first frames of a peer after it has authenticated.
-func (g *gate) admitPeer(stream grpc.BidiStreamingServer[Frames, Sasl]) (*Frames, error) {
+func (n *Network) admitPeer(stream grpc.BidiStreamingServer[Frames, Sasl]) (*Frames, error) {
 	batch, err := stream.Recv()
 	switch {
 	case err != nil:
 		return nil, err
-	case g.PeerSecret != "":
-		return g.authenticatePeer(stream, batch)
-	case g.Required && !g.showsSuperUser(stream.Context()):
-		g.Report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
+	case n.gate.PeerSecret != "":
+		return n.authenticatePeer(stream, batch)
+	case n.gate.Required && !n.showsSuperUser(stream.Context()):
+		n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
 		return nil, errStranger
 	case batch.Sasl != nil:
-		g.Report("a peer is not let in", remoteAddress(stream.Context()), "it shows a peer secret, and this node was given none: all nodes have it, or none")
+		n.report("a peer is not let in", remoteAddress(stream.Context()), "it shows a peer secret, and this node was given none: all nodes have it, or none")
 		return nil, errStranger
 	}
 	return batch, nil
 }
 
 // showsSuperUser reports whether the other side has shown the certificate of a super user.
-func (g *gate) showsSuperUser(ctx context.Context) bool {
+func (n *Network) showsSuperUser(ctx context.Context) bool {
 	owner, ok := certificateOwner(ctx)
-	return ok && g.isSuperUser(owner, remoteAddress(ctx))
+	return ok && n.gate.IsSuperUser(owner, remoteAddress(ctx))
 }
 
 // authenticatePeer makes a peer prove that it knows the peer secret.
-func (g *gate) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl], batch *Frames) (*Frames, error) {
-	login := converse(func(name string) (access.Credential, bool) { return g.secret, name == peerUser })
-	for first := true; ; first = false {
-		if batch.Sasl == nil || login.scram.Done() {
-			g.Report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
+func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl], batch *Frames) (*Frames, error) {
+	login := session.Converse(batch.Sasl.GetMechanism(), func(name string) (access.Credential, bool) { return n.secret, name == peerUser })
+	for {
+		if batch.Sasl == nil || login.Done() {
+			n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
 			return nil, errStranger
 		}
-		data, err := login.step(batch.Sasl, first)
+		data, err := login.Step(batch.Sasl.Data)
 		if err != nil {
-			time.Sleep(g.pause)
-			g.Report("a peer is not let in", remoteAddress(stream.Context()), "it shows another peer secret; all nodes of a cluster have the same")
+			time.Sleep(session.FailurePause)
+			n.report("a peer is not let in", remoteAddress(stream.Context()), "it shows another peer secret; all nodes of a cluster have the same")
 			return nil, errStranger
 		}
-		if login.proven() {
+		if login.Proven() {
 			trust(stream.Context())
 		}
 		if err := stream.Send(&Sasl{Data: data}); err != nil {
@@ -181,7 +182,7 @@ func (g *gate) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl], b
 		if batch, err = stream.Recv(); err != nil {
 			return nil, err
 		}
-		if login.proven() {
+		if login.Proven() {
 			return batch, nil
 		}
 	}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 )
 
 // Nodes with the same peer secret accept each other.
@@ -102,7 +102,7 @@ func TestImpostors(t *testing.T) {
 			return challengeOf(m, "i=4096")
 		},
 		"yes at once":   func(*Sasl) *Sasl { return &Sasl{} },
-		"a long answer": func(*Sasl) *Sasl { return &Sasl{Data: make([]byte, maxSasl+1)} },
+		"a long answer": func(*Sasl) *Sasl { return &Sasl{Data: make([]byte, session.MaxSasl+1)} },
 	}
 	for what, answer := range says {
 		var last *Sasl
@@ -118,30 +118,4 @@ func TestImpostors(t *testing.T) {
 func challengeOf(m *Sasl, iterations string) *Sasl {
 	_, nonce, _ := strings.Cut(string(m.Data), "r=")
 	return &Sasl{Data: []byte("r=" + nonce + "more,s=c2FsdHNhbHQ=," + iterations)}
-}
-
-// FuzzSasl sends two arbitrary authentication messages to a node, as a client. The login must not
-// succeed, and nothing may panic.
-func FuzzSasl(f *testing.F) {
-	d := &doorkeeper{}
-	d.view.Store(&access.View{Version: 1, Users: users(f, "ann"), Decoy: decoySecret})
-	g, err := newGate(d.guard())
-	if err != nil {
-		f.Fatal(err)
-	}
-	g.pause = 0
-	f.Add([]byte("n,,n=ann,r=nonce"), []byte("c=biws,r=nonce,p=AAAA"))
-	f.Add([]byte("n,a=root,n=ann,r=nonce"), []byte(""))
-	f.Add([]byte("p=tls-unique,,n=a=2Cb,r=\xff"), []byte("\x00"))
-	f.Fuzz(func(t *testing.T, first, second []byte) {
-		v := &clientAccess{gate: g}
-		answer := v.authenticate(&Sasl{Mechanism: Mechanism, Data: first})
-		if answer.Error == nil {
-			answer = v.authenticate(&Sasl{Data: second})
-		}
-		if v.who.Load() != nil || v.refused != nil && v.refused.Message == "" {
-			t.Fatalf("%q and %q let %v in: %v", first, second, v.who.Load(), v.refused)
-		}
-		mustEncode(proto.Marshal(answer))
-	})
 }

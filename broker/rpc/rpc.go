@@ -18,18 +18,17 @@
 package rpc
 
 import (
-	"strings"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/tap"
-	"google.golang.org/protobuf/proto"
 )
 
 // Limits on messages, queues, streams and connections.
@@ -46,14 +45,10 @@ const (
 	// If more than pauseQueued bytes of answers wait for a client, the node reads no further
 	// requests from it.
 	pauseQueued = 8 << 20
-	// maxPending limits the unanswered requests of a client. Further requests fail with OVERLOADED.
-	maxPending = 4096
-	// maxClients limits how many client streams and unary RPCs a node serves at once.
-	maxClients = 16384
 	// maxDialed limits the links that a process opens.
 	maxDialed = 1024
 	// maxConnections limits a node's connections from clients and peers.
-	maxConnections = maxClients + maxDialed
+	maxConnections = session.MaxSessions + maxDialed
 	// maxStreams limits the concurrent streams and unary RPCs on one connection. Further ones wait
 	// at the client.
 	maxStreams = 128
@@ -90,12 +85,6 @@ const (
 	windowSize = 16 << 20
 	bufferSize = 256 << 10
 )
-
-// clientPrefix begins the names that a node gives to its clients. These names have no port, so they
-// cannot be confused with addresses.
-const clientPrefix = "client/"
-
-func isClient(e env.Endpoint) bool { return strings.HasPrefix(string(e), clientPrefix) }
 
 // Inbox receives messages for a process; osenv.Driver implements it.
 type Inbox interface {
@@ -163,14 +152,10 @@ func dialOptions(c Credentials) []grpc.DialOption {
 	}
 }
 
-// wantsAnswer reports whether a request gets an answer.
-func wantsAnswer(q *api.Request) bool {
-	p := q.GetProduce()
-	return p == nil || p.Acks != api.Acks_NONE
-}
+// Answered describes an answered request of a client.
+type Answered = session.Answered
 
-// weight returns about how much memory a request takes, in bytes, including a constant overhead.
-func weight(q *api.Request) int {
-	const without = 256
-	return without + proto.Size(q)
-}
+// KindOf returns the kind of a request, such as "produce". It returns "" for a ping.
+//
+// Deprecated: Use api.Request.Kind.
+func KindOf(q *api.Request) string { return q.Kind() }

@@ -9,15 +9,13 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/session"
 	"github.com/xdg-go/scram"
 )
 
 // Mechanism is the SASL mechanism by which users and nodes prove that they know a password (RFC
 // 5802, RFC 7677). The password is never sent. The node also proves that it knows the user.
 const Mechanism = "SCRAM-SHA-256"
-
-// maxSasl limits the data of one authentication message, in bytes.
-const maxSasl = 1 << 10
 
 // Login returns the user and password for a new link.
 type Login func() (user, password string, err error)
@@ -105,7 +103,7 @@ func prove(user, password string, send func(*Sasl) error, receive func() (*Sasl,
 			return sendErr
 		case answer.GetError() != nil:
 			return refusalError{answer.Error}
-		case len(answer.GetData()) > maxSasl || tooSlow(string(answer.GetData())):
+		case len(answer.GetData()) > session.MaxSasl || tooSlow(string(answer.GetData())):
 			return errors.New("the node asks for a proof that no node of this version asks for")
 		}
 		said = string(answer.GetData())
@@ -122,52 +120,3 @@ func tooSlow(challenge string) bool {
 	}
 	return false
 }
-
-// conversation is an authentication, on the side that checks the password.
-type conversation struct {
-	scram *scram.ServerConversation
-	// user is the user that the other side claims to be. An unknown user has a decoy credential.
-	user access.User
-	// known is true if the user exists.
-	known bool
-}
-
-// converse starts the server side of a SCRAM authentication. lookup returns a user's credential and
-// whether the user exists. For an unknown user it must return a decoy credential, so that an
-// outsider cannot tell which users exist.
-func converse(lookup func(name string) (c access.Credential, known bool)) *conversation {
-	c := &conversation{}
-	server, err := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) {
-		c.user.Name = name
-		c.user.Credential, c.known = lookup(name)
-		return scram.StoredCredentials{
-			KeyFactors: scram.KeyFactors{Salt: c.user.Salt, Iters: c.user.Iterations},
-			StoredKey:  []byte(c.user.StoredKey), ServerKey: []byte(c.user.ServerKey),
-		}, nil
-	})
-	if err != nil {
-		panic("rpc: " + err.Error()) // the library never returns an error here
-	}
-	c.scram = server.NewConversation()
-	return c
-}
-
-// errProof is the error for every wrong proof. It is always the same, so that an attacker learns
-// nothing from it.
-var errProof = errors.New("the proof is wrong")
-
-// step handles a message from the other side, and returns the answer. To learn whether the
-// authentication has succeeded, call proven() afterwards.
-func (c *conversation) step(m *Sasl, first bool) ([]byte, error) {
-	if len(m.Data) > maxSasl || first && m.Mechanism != Mechanism {
-		return nil, errProof
-	}
-	reply, err := c.scram.Step(string(m.Data))
-	if err != nil || c.scram.AuthzID() != "" && c.scram.AuthzID() != c.user.Name {
-		return nil, errProof
-	}
-	return []byte(reply), nil
-}
-
-// proven reports whether the other side knows the password of an existing user.
-func (c *conversation) proven() bool { return c.scram.Valid() && c.known }

@@ -52,7 +52,7 @@ func TestTimes(t *testing.T) {
 		{of("core.Rebalance"), of("core.PollInterval"), "a rebalance ends before a member counts as stuck"},
 		{forgotten + again, of("core.closeTimeout"), "a consumer that closes commits, though its connection was forgotten"},
 		{keepalive + again + attempt, of("core.OperationTimeout"), "an operation outlives the worst loss of a link"},
-		{of("rpc.failurePause") + of("server.confirmTime"), dial, "whoever shows a wrong password hears so before the link is given up"},
+		{of("session.FailurePause") + of("server.confirmTime"), dial, "whoever shows a wrong password hears so before the link is given up"},
 		{of("rpc.refusalTime"), of("rpc.handshakeTime"), "a client that is not let in hears why, and its link ends before that of one that says nothing"},
 		{dial, of("rpc.handshakeTime"), "a node gives a connection no less time than the client does"},
 		{of("rpc.handshakeTime"), of("rpc.strangerTime"), "a connection has time for a handshake, and then to say who it is"},
@@ -74,7 +74,7 @@ func loadTimes(t *testing.T) func(name string) time.Duration {
 	t.Helper()
 	watch(t)
 	config := &packages.Config{Mode: packages.LoadSyntax, Dir: root}
-	loaded, err := packages.Load(config, "./broker", "./broker/bootstrap", "./broker/limits", "./broker/replica", "./broker/rpc", "./broker/client", "./broker/client/core", "./broker/server", "./cmd/reprise")
+	loaded, err := packages.Load(config, "./broker", "./broker/bootstrap", "./broker/limits", "./broker/replica", "./broker/rpc", "./broker/internal/session", "./broker/client", "./broker/client/core", "./broker/server", "./cmd/reprise")
 	if err != nil {
 		t.Fatal(err)
 	}

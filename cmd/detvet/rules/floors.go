@@ -69,7 +69,8 @@ var plan = map[string]int{
 	"broker/notices":              5,
 	"workloads/runner":            5,
 
-	"broker": 6,
+	"broker":                  6,
+	"broker/internal/session": 6,
 
 	"broker/rpc":             7,
 	"broker/osenv":           7,
@@ -137,7 +138,7 @@ var only = map[string][]string{
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},
-	"github.com/xdg-go/scram":             {"broker/rpc"},
+	"github.com/xdg-go/scram":             {"broker/rpc", "broker/internal/session"},
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine"},
 	"golang.org/x/sync":                   {"cmd/bench"},

@@ -1,4 +1,4 @@
-package rpc
+package session
 
 import (
 	"sync"
@@ -29,7 +29,7 @@ type watch struct {
 	client   env.Endpoint
 
 	mu    sync.Mutex
-	begun map[uint64]begun // by request id; at most maxPending
+	begun map[uint64]begun // by request id; at most MaxPending
 }
 
 type begun struct {
@@ -39,7 +39,7 @@ type begun struct {
 }
 
 func (w *watch) begin(q *api.Request) {
-	if w.observer == nil || !wantsAnswer(q) {
+	if w.observer == nil || !WantsAnswer(q) {
 		return
 	}
 	b := begun{at: time.Now(), kind: q.Kind(), patience: time.Duration(q.GetFetch().GetMaxWaitMs()) * time.Millisecond}
@@ -50,11 +50,6 @@ func (w *watch) begin(q *api.Request) {
 	}
 	w.begun[q.GetId()] = b
 }
-
-// KindOf returns the kind of a request, such as "produce". It returns "" for a ping.
-//
-// Deprecated: Use api.Request.Kind.
-func KindOf(q *api.Request) string { return q.Kind() }
 
 func (w *watch) end(r *api.Response) {
 	if w.observer == nil {

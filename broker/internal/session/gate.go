@@ -1,0 +1,217 @@
+package session
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Guard says which clients and peers a node accepts, and what they may do. The zero value allows
+// everything.
+type Guard struct {
+	// Required turns authentication on. A client then needs a password or a certificate, and ACLs
+	// say what it may do. A peer has to know PeerSecret or, if PeerSecret is empty, show the
+	// certificate of a super user.
+	Required bool
+	// SuperUsers are principals without restrictions, such as "User:admin".
+	SuperUsers []string
+	// PeerSecret is the secret shared by all nodes of the cluster.
+	PeerSecret string
+	// View returns the users and ACLs that the node has applied, or nil if it has none yet. The
+	// pointer stays the same until they change.
+	View func() *access.View
+	// Confirm waits until View has every change that was committed before the call. If that is not
+	// possible, it returns the reason.
+	Confirm func() *api.Error
+	// Report is called for each rejected client or peer; it must not block.
+	Report func(what, who, why string)
+}
+
+const (
+	// MaxSessions limits how many sessions are open at once.
+	MaxSessions = 16384
+	// MaxPending limits the unanswered requests of a session. Further requests fail with OVERLOADED.
+	MaxPending = 4096
+	// FailurePause delays the answer to a wrong password, as in Kafka. It slows down guessing.
+	FailurePause = 100 * time.Millisecond
+	// maxStrangers limits the links that are not authenticated, so that there is always room for
+	// authenticated links. Links of clients and links of peers are counted separately.
+	maxStrangers = 1024
+	// maxGranted limits the cached permissions of a session.
+	maxGranted = 1024
+)
+
+// Node receives the requests of sessions; see rpc.Inbox.
+type Node interface {
+	Receive(from env.Endpoint, m *api.Message, size int) bool
+	Lost(peer env.Endpoint)
+}
+
+// Gate holds the sessions of a node, and enforces a Guard on them.
+type Gate struct {
+	Guard
+	// Observer, if not nil, is called for every answered request. Set it before the first Open.
+	Observer func(Answered)
+	// Strangers counts the unauthenticated links of clients. Peers counts those of other nodes.
+	Strangers, Peers Count
+
+	node     Node
+	pause    time.Duration // delays the answer to a failed login; normally FailurePause
+	current  atomic.Pointer[indexed]
+	indexing sync.Mutex // held while current is rebuilt
+
+	mu       sync.Mutex
+	closed   bool
+	sessions map[env.Endpoint]*Session // at most MaxSessions
+	last     uint64                    // counter for names: "client/1", "client/2", ...
+}
+
+// NewGate returns a gate that allows everything.
+func NewGate(node Node) *Gate {
+	g := &Gate{node: node, pause: FailurePause, sessions: make(map[env.Endpoint]*Session)}
+	g.Strangers.Limit, g.Peers.Limit = maxStrangers, maxStrangers
+	g.GuardBy(Guard{})
+	return g
+}
+
+// GuardBy sets the guard. Call it before the first Open.
+func (g *Gate) GuardBy(guard Guard) {
+	g.Guard = guard
+	if g.View == nil {
+		g.View = func() *access.View { return nil }
+	}
+	if g.Report == nil {
+		g.Report = func(string, string, string) {}
+	}
+}
+
+// Answer passes a response of the node to a session. If that is closed, the node is told so.
+func (g *Gate) Answer(to env.Endpoint, r *api.Response) {
+	g.mu.Lock()
+	s := g.sessions[to]
+	g.mu.Unlock()
+	if s == nil {
+		g.node.Lost(to)
+		return
+	}
+	s.answer(r)
+}
+
+// Len returns the number of open sessions.
+func (g *Gate) Len() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.sessions)
+}
+
+// Close makes every later Open fail. Open sessions stay.
+func (g *Gate) Close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+}
+
+// add gives a session its name. It returns false if there are too many, or the gate is closed.
+func (g *Gate) add(s *Session) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed || len(g.sessions) >= MaxSessions {
+		return false
+	}
+	g.last++
+	s.name = env.Endpoint(fmt.Sprintf("%s%d", clientPrefix, g.last))
+	s.watch = watch{observer: g.Observer, client: s.name}
+	g.sessions[s.name] = s
+	return true
+}
+
+func (g *Gate) remove(s *Session) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.sessions, s.name)
+}
+
+// clientPrefix begins the names that a node gives to its clients. These names have no port, so they
+// cannot be confused with addresses.
+const clientPrefix = "client/"
+
+// IsClient reports whether an endpoint is the name of a session.
+func IsClient(e env.Endpoint) bool { return strings.HasPrefix(string(e), clientPrefix) }
+
+// indexed is a view of the users and ACLs, with an index of the ACLs.
+type indexed struct {
+	view  *access.View
+	index *access.Index
+}
+
+// currentView returns the users and ACLs that the node has applied, or nil if it has none yet.
+func (g *Gate) currentView() *indexed {
+	view := g.View()
+	if view == nil {
+		return nil
+	}
+	if at := g.current.Load(); at != nil && at.view == view {
+		return at
+	}
+	g.indexing.Lock()
+	defer g.indexing.Unlock()
+	if at := g.current.Load(); at != nil && at.view == view {
+		return at
+	}
+	at := &indexed{view, access.NewIndex(view.Rules)}
+	g.current.Store(at)
+	return at
+}
+
+// user returns a user's credential. For an unknown user it returns false and a fake credential, so
+// that a login does not reveal which users exist.
+func (at *indexed) user(name string) (access.Credential, bool) {
+	users := at.view.Users
+	i, there := slices.BinarySearchFunc(users, name, func(u access.User, name string) int { return strings.Compare(u.Name, name) })
+	if !there {
+		return access.Decoy(at.view.Decoy, name), false
+	}
+	return users[i].Credential, true
+}
+
+// IsSuperUser reports whether a principal is listed in SuperUsers. A certificate's owner also
+// matches by a former name, which earlier releases used; such a match logs a warning.
+func (g *Gate) IsSuperUser(p access.Principal, from string) bool {
+	name := p.Among(g.SuperUsers)
+	if name != "" && name != p.Name {
+		g.reportFormerName(p, from, "--super-users")
+	}
+	return name != ""
+}
+
+// reportFormerName warns that an option or ACL still names a certificate's owner by a name that
+// an earlier release used.
+func (g *Gate) reportFormerName(p access.Principal, from, where string) {
+	g.Report("a certificate is let in by the name that an earlier release gave it", from,
+		fmt.Sprintf("it was known as %q; its principal is %q: name that in %s too", p.Former, p.Name, where))
+}
+
+// Count is a count with a limit.
+type Count struct {
+	Present atomic.Int64
+	Limit   int64
+}
+
+// Enter adds one to the count. It returns false if the limit is already reached.
+func (c *Count) Enter() bool {
+	if c.Present.Add(1) > c.Limit {
+		c.Leave()
+		return false
+	}
+	return true
+}
+
+// Leave subtracts one from the count.
+func (c *Count) Leave() { c.Present.Add(-1) }

@@ -1,0 +1,104 @@
+package session
+
+import (
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// allow returns an error if the client may not make a request. It uses the ACLs that this node has
+// applied. If the node lags behind, these ACLs are old:
+//
+//   - The node may briefly allow what was just forbidden.
+//   - It does not deny what was just allowed, because clients do not retry a denied request. Before
+//     it denies anything, it waits for the latest ACLs.
+//
+// An allowed request costs no allocation.
+func (s *Session) allow(q *api.Request) *api.Error {
+	switch {
+	case s.refused != nil:
+		return s.refused
+	case !s.gate.Required:
+		return nil
+	}
+	if err := s.refresh(); err != nil {
+		return err
+	}
+	who := s.who.Load()
+	if who.super {
+		return nil
+	}
+	if _, ok := access.Check(q, s.isAllowed); ok {
+		return nil
+	}
+	if err := s.gate.Confirm(); err != nil {
+		return err
+	}
+	if err := s.refresh(); err != nil {
+		return err
+	}
+	if missing, ok := access.Check(q, s.isAllowed); !ok {
+		return missing.Error(who.principal.Name)
+	}
+	return nil
+}
+
+// refresh switches to the users and ACLs that the node has applied by now. It returns an error if
+// they no longer let the client in.
+func (s *Session) refresh() *api.Error {
+	now, who := s.gate.currentView(), s.who.Load()
+	switch {
+	case who == nil:
+		s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
+			"this node asks who you are: give a user and a password (--user and --password-file), or a certificate that it accepts")
+	case now == nil:
+		// The node has no users or ACLs yet, so fail only this request. Setting s.refused would end
+		// the link, and leave the client unsure whether its requests in flight were executed.
+		return noViewError()
+	case now == s.at:
+	default:
+		s.at = now
+		clear(s.granted)
+		if c, there := now.user(who.user.Name); who.user.Name != "" && (!there || c != who.user.Credential) {
+			s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
+				"user %+q was deleted, or has another password by now; authenticate again", who.user.Name)
+		}
+	}
+	return s.refused
+}
+
+func noViewError() *api.Error {
+	return api.Errorf(api.Code_NOT_READY, "the node is still recovering or joining, and knows no users yet; retry after a pause")
+}
+
+func (s *Session) isAllowed(n access.Need) bool {
+	if _, ok := s.granted[n]; ok {
+		return true
+	}
+	who := s.who.Load().principal
+	if !s.at.index.AllowsOwner(who, n) {
+		return false
+	}
+	if len(who.Former) > 0 && !s.told && !s.at.index.Allows(who.Name, n) {
+		s.told = true
+		s.gate.reportFormerName(who, s.client.Address, "its ACLs")
+	}
+	if s.granted == nil {
+		s.granted = make(map[access.Need]struct{})
+	}
+	if len(s.granted) < maxGranted {
+		s.granted[n] = struct{}{}
+	}
+	return true
+}
+
+// filter removes from an answer the parts that the client may not see.
+func (s *Session) filter(r *api.Response) *api.Response {
+	if !s.gate.Required {
+		return r
+	}
+	who, now := s.who.Load(), s.gate.currentView()
+	if who == nil || who.super || now == nil {
+		return r
+	}
+	return access.Filter(r, func(n access.Need) bool { return now.index.AllowsOwner(who.principal, n) })
+}

@@ -1,0 +1,153 @@
+// Package session stands between a real node and its clients, whatever protocol they speak. A
+// session knows who its client is, checks each request against the ACLs, passes it to the node, and
+// brings the answer back without what the client may not see.
+//
+// The package never reads or writes a socket. A transport opens a session for each link, calls
+// Authenticate and Submit as messages arrive, and then Close.
+package session
+
+import (
+	"sync/atomic"
+
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"google.golang.org/protobuf/proto"
+)
+
+// Client is what a transport knows of the other end of a link.
+type Client struct {
+	// Address is the remote address.
+	Address string
+	// Owner is the owner of the client's verified certificate. Its Name is empty if there is none.
+	Owner access.Principal
+	// Single: the link carries one request. The node hears of its end only if that is unanswered.
+	Single bool
+	// Trust is called when the client has proven a password, so that the transport can lift its
+	// limits for unauthenticated connections.
+	Trust func()
+	// Answer receives each response, from the node's goroutine or from within Submit. It must not
+	// block, and must not keep the response.
+	Answer func(*api.Response)
+	// CheckRoom, if not nil, is asked whether the link can take so many bytes of fetched records.
+	// Its error replaces the fetch's answer.
+	CheckRoom func(bytes int) *api.Error
+}
+
+// Session is the node's side of a client's link. Only one goroutine at a time may call its methods,
+// except IsAnonymous.
+type Session struct {
+	gate   *Gate
+	client Client
+	name   env.Endpoint
+	watch  watch
+	// pending counts the unanswered requests; at most MaxPending of them reach the node.
+	pending atomic.Int64
+	// who is the authenticated client, nil before authentication.
+	who atomic.Pointer[identity]
+	// waiting: the session is counted in Gate.Strangers.
+	waiting bool
+	// refused is the error with which authentication has failed for good.
+	refused *api.Error
+	login   *Conversation
+	// at is the snapshot of users and ACLs from which the cached permissions were derived.
+	at *indexed
+	// granted caches the client's permissions.
+	granted map[access.Need]struct{} // at most maxGranted
+	// told is set once the node has warned that an ACL matches this client only by the legacy name
+	// of its certificate (access.Principal.Former).
+	told bool
+}
+
+// identity says who is at the other end of an authenticated link.
+type identity struct {
+	principal access.Principal
+	super     bool
+	// user is the user that has proven a password; empty after authentication by certificate.
+	user access.User
+}
+
+// Open begins a session. It returns false if the gate is closed, or has too many sessions or too
+// many unauthenticated ones.
+func (g *Gate) Open(c Client) (*Session, bool) {
+	s := &Session{gate: g, client: c}
+	if c.Owner.Name != "" {
+		s.who.Store(&identity{principal: c.Owner, super: g.Required && g.IsSuperUser(c.Owner, c.Address)})
+	}
+	s.waiting = s.IsAnonymous() && !c.Single
+	if s.waiting && !g.Strangers.Enter() {
+		return nil, false
+	}
+	if !g.add(s) {
+		s.unregister()
+		return nil, false
+	}
+	return s, true
+}
+
+// Submit passes a request to the node, or rejects it. Either way Client.Answer gets one response,
+// if the request wants one. running is false if the node has stopped; no response comes then.
+//
+// Submit blocks while the node's inbox is full, and while it confirms a denial.
+func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
+	s.watch.begin(q)
+	if WantsAnswer(q) && s.pending.Add(1) > MaxPending {
+		rejected = api.Errorf(api.Code_OVERLOADED, "%d requests of this client wait for an answer; send fewer at a time", MaxPending)
+	} else {
+		rejected = s.allow(q)
+	}
+	if rejected == nil {
+		return nil, s.gate.node.Receive(s.name, &api.Message{Body: &api.Message_Request{Request: q}}, weight(q))
+	}
+	if WantsAnswer(q) {
+		s.answer(&api.Response{Id: q.Id, Error: rejected})
+	}
+	return rejected, true
+}
+
+// IsAnonymous reports whether the client has yet to authenticate.
+func (s *Session) IsAnonymous() bool { return s.gate.Required && s.who.Load() == nil }
+
+// Refused returns the error with which authentication has failed for good, or nil. Every further
+// request gets this error, so the transport should end the link once the client has been told.
+func (s *Session) Refused() *api.Error { return s.refused }
+
+// Close ends the session, and tells the node. An answer that is already on its way may still arrive.
+func (s *Session) Close() {
+	s.unregister()
+	s.gate.remove(s)
+	if !s.client.Single || s.pending.Load() > 0 {
+		s.gate.node.Lost(s.name)
+	}
+}
+
+// unregister removes the session from Gate.Strangers.
+func (s *Session) unregister() {
+	if s.waiting {
+		s.waiting = false
+		s.gate.Strangers.Leave()
+	}
+}
+
+func (s *Session) answer(r *api.Response) {
+	s.pending.Add(-1)
+	if f := r.GetFetch(); f != nil && s.client.CheckRoom != nil {
+		if err := s.client.CheckRoom(len(f.Batches)); err != nil {
+			r = &api.Response{Id: r.Id, Error: err}
+		}
+	}
+	s.watch.end(r)
+	s.client.Answer(s.filter(r))
+}
+
+// WantsAnswer reports whether a request gets an answer.
+func WantsAnswer(q *api.Request) bool {
+	p := q.GetProduce()
+	return p == nil || p.Acks != api.Acks_NONE
+}
+
+// weight returns about how much memory a request takes, in bytes, including a constant overhead.
+func weight(q *api.Request) int {
+	const without = 256
+	return without + proto.Size(q)
+}
