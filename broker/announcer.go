@@ -66,11 +66,7 @@ func (a *announcer) watch() {
 // still exists (see noteStranger).
 func (a *announcer) announce() {
 	a.proposeAddress(a.request())
-	for _, node := range a.meta.state.Nodes() {
-		if node.ID != a.identity.Node {
-			a.outbox.batchFor(node.ID)
-		}
-	}
+	a.outbox.greetAll()
 	for _, to := range a.targets() {
 		a.announceTo(to)
 	}

@@ -15,6 +15,9 @@ import (
 type Config struct {
 	// Address at which clients and other nodes reach this node.
 	Address env.Endpoint
+	// ExtraAddresses are the addresses of the node's listeners after the first, for clients in other
+	// networks. All nodes list them in the same order. Nodes do not use them among themselves.
+	ExtraAddresses []string
 	// Init founds a new cluster if the disk is empty. If Join is set, too, the node first asks those
 	// nodes, and founds a cluster only if none of them has one.
 	Init bool

@@ -19,6 +19,7 @@ type handlers struct {
 	local     *localGroups
 	meta      *metaGroup
 	reader    *fetch.Reader
+	roster    *roster
 	shutdown  *shutdown
 	space     *diskSpace
 	stall     *diskStall
@@ -26,6 +27,7 @@ type handlers struct {
 }
 
 func (h *handlers) reply(c caller, response *api.Response) {
+	response = h.roster.forListener(c.listener, response)
 	response.Id = c.id
 	if c.anyCluster && response.Error == nil {
 		response.ClusterId = h.identity.Cluster
@@ -89,6 +91,12 @@ type caller struct {
 	// anyCluster: the request does not name the cluster that it is for. So the response names the
 	// cluster that has answered.
 	anyCluster bool
+	// listener is the number of the listener by which the request came.
+	listener uint32
+}
+
+func callerOf(from env.Endpoint, q *api.Request) caller {
+	return caller{endpoint: from, id: q.GetId(), anyCluster: q.GetClusterId() == "", listener: q.GetListener()}
 }
 
 // handle passes a request to its handler.

@@ -97,7 +97,7 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 		out.MetaLeader = uint64(leader)
 	}
 	for _, node := range state.Nodes() {
-		out.Nodes = append(out.Nodes, &api.NodeInfo{Id: uint64(node.ID), Address: string(h.directory.locationOf(node).at), MetaVoter: node.Voter, Removing: node.Removing})
+		out.Nodes = append(out.Nodes, h.roster.describe(node))
 	}
 	for _, t := range topics {
 		out.Topics = append(out.Topics, h.topicInfo(t))

@@ -37,6 +37,7 @@ type Node struct {
 	quiescence *quiescence
 	reader     *fetch.Reader
 	reconciler *reconciler
+	roster     *roster
 	shutdown   *shutdown
 	space      *diskSpace
 	stall      *diskStall
@@ -73,6 +74,8 @@ func assemble(me *self, world World) *Node {
 	n.stall = &diskStall{self: me, local: local}
 	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, others: make(map[api.NodeID]bool)}
 	n.outbox = &outbox{self: me, network: world.Network, directory: directory, meta: meta, space: n.space}
+	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string)}
+	n.outbox.roster = n.roster
 	n.quiescence = &quiescence{self: me, directory: directory, local: local, outbox: n.outbox, stall: n.stall}
 	n.quiescence.sessions = liveness.New(n.host.nonce, n.quiescence.sessionEnded)
 	n.outbox.sessions, n.host.quiescence = n.quiescence.sessions, n.quiescence
@@ -93,7 +96,7 @@ func assemble(me *self, world World) *Node {
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
 		self: me, network: world.Network, announcer: n.announcer, directory: directory, local: local, meta: meta,
-		reader: n.reader, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
+		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
 	return n
 }
@@ -145,7 +148,7 @@ func (n *Node) Listed(t env.Ticket, entries []env.FileInfo, err error) {
 func (n *Node) Receive(from env.Endpoint, m *api.Message) {
 	switch body := m.GetBody().(type) {
 	case *api.Message_Request:
-		n.handlers.handle(caller{from, body.Request.GetId(), body.Request.GetClusterId() == ""}, body.Request)
+		n.handlers.handle(callerOf(from, body.Request), body.Request)
 	case *api.Message_Response:
 		n.calls.answered(body.Response)
 	case *api.Message_Peer:
@@ -191,6 +194,7 @@ func (n *Node) tick() {
 	}
 	n.stall.watch()
 	n.space.watch()
+	n.roster.watch()
 	n.quiescence.watch()
 	for _, g := range n.local.order {
 		if (n.clock.ticks+uint64(g.id))%tickEvery != 0 || g.replica == nil || n.stall.frozen[g.id] {

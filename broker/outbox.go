@@ -17,6 +17,7 @@ type outbox struct {
 	network   env.Network
 	directory *directory
 	meta      *metaGroup
+	roster    *roster
 	space     *diskSpace
 	sessions  *liveness.Sessions
 	// batches holds one batch per destination node, sorted by node id.
@@ -36,8 +37,18 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.begun = true
 		out.batch.ClusterId, out.batch.From, out.batch.To = o.identity.Cluster, uint64(o.identity.Node), uint64(to)
 		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
+		o.roster.tell(&out.batch)
 	}
 	return out
+}
+
+// greetAll makes sure that every other node gets a batch, if only an empty one.
+func (o *outbox) greetAll() {
+	for _, node := range o.meta.state.Nodes() {
+		if node.ID != o.identity.Node {
+			o.batchFor(node.ID)
+		}
+	}
 }
 
 // sendAll sends all batches.

@@ -37,6 +37,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	n.quiescence.sessions.Heard(sender, liveness.Number(in.GetSession()))
+	n.roster.heard(sender, in)
 	for _, hint := range in.GetLeaders() {
 		n.directory.noteHint(hint)
 	}

@@ -687,6 +687,9 @@ type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the sender, unique on its connection; the response repeats it.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The listener by which the request came, counted from 0. The answer has the nodes' addresses
+	// for that listener. The receiving node sets this field, whatever a client sends.
+	Listener uint32 `protobuf:"varint,150,opt,name=listener,proto3" json:"listener,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Request_Metadata
@@ -769,6 +772,13 @@ func (*Request) Descriptor() ([]byte, []int) {
 func (x *Request) GetId() uint64 {
 	if x != nil {
 		return x.Id
+	}
+	return 0
+}
+
+func (x *Request) GetListener() uint32 {
+	if x != nil {
+		return x.Listener
 	}
 	return 0
 }
@@ -2208,7 +2218,10 @@ type NodeInfo struct {
 	// Whether the node has a vote in the meta group.
 	MetaVoter bool `protobuf:"varint,3,opt,name=meta_voter,json=metaVoter,proto3" json:"meta_voter,omitempty"`
 	// The node is being removed, and gets no replica.
-	Removing      bool `protobuf:"varint,80,opt,name=removing,proto3" json:"removing,omitempty"`
+	Removing bool `protobuf:"varint,80,opt,name=removing,proto3" json:"removing,omitempty"`
+	// Clients should not expect an answer at the address. Either the node has been silent for a
+	// while, or it has no known address for the request's listener. Older nodes do not say it.
+	Down          bool `protobuf:"varint,150,opt,name=down,proto3" json:"down,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2267,6 +2280,13 @@ func (x *NodeInfo) GetMetaVoter() bool {
 func (x *NodeInfo) GetRemoving() bool {
 	if x != nil {
 		return x.Removing
+	}
+	return false
+}
+
+func (x *NodeInfo) GetDown() bool {
+	if x != nil {
+		return x.Down
 	}
 	return false
 }
@@ -7095,7 +7115,11 @@ type PeerBatch struct {
 	Session uint64 `protobuf:"fixed64,10,opt,name=session,proto3" json:"session,omitempty"`
 	// The groups that the sender leads and lets quiesce. Each has a heartbeat in this
 	// batch, and its next one comes late.
-	Quiescent     []uint64 `protobuf:"varint,11,rep,packed,name=quiescent,proto3" json:"quiescent,omitempty"`
+	Quiescent []uint64 `protobuf:"varint,11,rep,packed,name=quiescent,proto3" json:"quiescent,omitempty"`
+	// The addresses of the sender's listeners after the first.
+	ExtraAddresses []string `protobuf:"bytes,150,rep,name=extra_addresses,json=extraAddresses,proto3" json:"extra_addresses,omitempty"`
+	// From the leader of the meta group: the nodes that it has not heard lately.
+	Down          []uint64 `protobuf:"varint,151,rep,packed,name=down,proto3" json:"down,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7203,6 +7227,20 @@ func (x *PeerBatch) GetSession() uint64 {
 func (x *PeerBatch) GetQuiescent() []uint64 {
 	if x != nil {
 		return x.Quiescent
+	}
+	return nil
+}
+
+func (x *PeerBatch) GetExtraAddresses() []string {
+	if x != nil {
+		return x.ExtraAddresses
+	}
+	return nil
+}
+
+func (x *PeerBatch) GetDown() []uint64 {
+	if x != nil {
+		return x.Down
 	}
 	return nil
 }
@@ -7330,9 +7368,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xe7\x13\n" +
+	"\x04body\"\x84\x14\n" +
 	"\aRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
+	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1f.reprise.api.v1.MetadataRequestH\x00R\bmetadata\x12G\n" +
 	"\fcreate_topic\x18\x03 \x01(\v2\".reprise.api.v1.CreateTopicRequestH\x00R\vcreateTopic\x12G\n" +
 	"\fdelete_topic\x18\x04 \x01(\v2\".reprise.api.v1.DeleteTopicRequestH\x00R\vdeleteTopic\x12:\n" +
@@ -7452,13 +7491,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x06topics\x18\x04 \x03(\v2\x19.reprise.api.v1.TopicInfoR\x06topics\x12\x1f\n" +
 	"\vmeta_leader\x18\x05 \x01(\x04R\n" +
 	"metaLeader\x12\x14\n" +
-	"\x05level\x18\x06 \x01(\x04R\x05level\"o\n" +
+	"\x05level\x18\x06 \x01(\x04R\x05level\"\x84\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
 	"meta_voter\x18\x03 \x01(\bR\tmetaVoter\x12\x1a\n" +
-	"\bremoving\x18P \x01(\bR\bremoving\"\xca\x01\n" +
+	"\bremoving\x18P \x01(\bR\bremoving\x12\x13\n" +
+	"\x04down\x18\x96\x01 \x01(\bR\x04down\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -7825,7 +7865,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xed\x02\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xac\x03\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -7841,7 +7881,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05level\x18\t \x01(\x04R\x05level\x12\x18\n" +
 	"\asession\x18\n" +
 	" \x01(\x06R\asession\x12\x1c\n" +
-	"\tquiescent\x18\v \x03(\x04R\tquiescent\"=\n" +
+	"\tquiescent\x18\v \x03(\x04R\tquiescent\x12(\n" +
+	"\x0fextra_addresses\x18\x96\x01 \x03(\tR\x0eextraAddresses\x12\x13\n" +
+	"\x04down\x18\x97\x01 \x03(\x04R\x04down\"=\n" +
 	"\vRaftMessage\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\"J\n" +

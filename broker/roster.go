@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"google.golang.org/protobuf/proto"
+)
+
+// roster knows what clients are told about the nodes, beyond the metadata: which nodes are down, and
+// the addresses of their extra listeners. Both travel in the header of every PeerBatch and are never
+// stored, because they matter only while their sender runs.
+type roster struct {
+	*self
+	directory *directory
+	meta      *metaGroup
+	outbox    *outbox
+	// down lists the nodes that the leader of the meta group has not heard lately. Only that node
+	// can tell, because it is the only one to which all nodes send messages.
+	down []uint64
+	// extra has the Config.ExtraAddresses of the other nodes.
+	extra map[api.NodeID][]string
+}
+
+// greetEvery is the interval, in ticks, at which a node with extra listeners sends every node a batch.
+const greetEvery = 10
+
+// watch is called at every tick.
+func (r *roster) watch() {
+	if r.meta.group.leads {
+		r.findDown()
+	}
+	if len(r.cfg.ExtraAddresses) > 0 && r.clock.ticks%greetEvery == 0 {
+		r.outbox.greetAll()
+	}
+}
+
+// findDown lists the nodes that are down. A new leader knows no silent nodes at first, so it keeps
+// those of its predecessor until it hears them.
+func (r *roster) findDown() {
+	var down []uint64
+	silent := r.directory.silentNodes()
+	for _, node := range r.meta.state.Nodes() {
+		if r.isDown(node.ID) || slices.Contains(silent, node.ID) {
+			down = append(down, uint64(node.ID))
+		}
+	}
+	r.down = down
+}
+
+// isDown reports whether neither the leader of the meta group nor this node has heard a node lately.
+func (r *roster) isDown(id api.NodeID) bool {
+	if id == r.identity.Node || !slices.Contains(r.down, uint64(id)) {
+		return false
+	}
+	last, seen := r.directory.sightings[id]
+	return !seen || r.clock.ticks-last.tick >= silentTicks
+}
+
+// tell fills in the roster's part of a batch for another node.
+func (r *roster) tell(out *api.PeerBatch) {
+	out.ExtraAddresses, out.Down = r.cfg.ExtraAddresses, nil
+	if r.meta.group.leads {
+		out.Down = r.down
+	}
+}
+
+// heard takes the roster's part of a batch from another node.
+func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
+	r.extra[from] = in.GetExtraAddresses()
+	if slices.Equal(r.down, in.GetDown()) {
+		return
+	}
+	if leader, ok := r.directory.leaderOf(api.MetaGroup); ok && leader == from {
+		r.down = in.GetDown()
+	}
+}
+
+// describe returns a node's entry in the metadata, with the address of its first listener.
+func (r *roster) describe(node *meta.Node) *api.NodeInfo {
+	return &api.NodeInfo{
+		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at),
+		MetaVoter: node.Voter, Removing: node.Removing, Down: r.isDown(node.ID),
+	}
+}
+
+// forListener returns a response in which the nodes have their addresses for the given listener. It
+// leaves the original unchanged, because several callers may share it.
+func (r *roster) forListener(listener uint32, response *api.Response) *api.Response {
+	if listener == 0 || response.GetMetadata() == nil && response.GetError().GetLeaderAddress() == "" {
+		return response
+	}
+	response = proto.CloneOf(response)
+	if e := response.GetError(); e != nil {
+		e.LeaderAddress = r.extraAddress(api.NodeID(e.LeaderId), listener)
+	}
+	for _, node := range response.GetMetadata().GetNodes() {
+		if at := r.extraAddress(api.NodeID(node.Id), listener); at != "" {
+			node.Address = at
+		} else {
+			node.Down = true
+		}
+	}
+	return response
+}
+
+// extraAddress returns a node's address for a listener above 0, or "" if none is known.
+func (r *roster) extraAddress(id api.NodeID, listener uint32) string {
+	list := r.extra[id]
+	if id == r.identity.Node {
+		list = r.cfg.ExtraAddresses
+	}
+	if listener > uint32(len(list)) {
+		return ""
+	}
+	return list[listener-1]
+}
