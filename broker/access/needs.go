@@ -97,16 +97,18 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_JoinGroup:
-		r := body.JoinGroup
-		if n := group(api.Acl_READ, r.GetGroup()); !may(n) {
-			return n, false
-		}
-		for _, name := range r.GetTopics() {
-			if n := topic(api.Acl_DESCRIBE, name); !may(n) {
-				return n, false
-			}
-		}
-		return Need{}, true
+		return checkSubscription(body.JoinGroup.GetGroup(), body.JoinGroup.GetTopics(), may)
+	case *api.Request_ConsumerBeat:
+		r := body.ConsumerBeat
+		return checkSubscription(r.GetGroup(), slices.Concat(r.GetNames().GetTopics(), r.GetPattern().GetTopics()), may)
+	case *api.Request_ClassicJoin:
+		return checkNeed(group(api.Acl_READ, body.ClassicJoin.GetGroup()), may)
+	case *api.Request_ClassicSync:
+		return checkNeed(group(api.Acl_READ, body.ClassicSync.GetGroup()), may)
+	case *api.Request_ClassicBeat:
+		return checkNeed(group(api.Acl_READ, body.ClassicBeat.GetGroup()), may)
+	case *api.Request_RemoveMembers:
+		return checkNeed(group(api.Acl_READ, body.RemoveMembers.GetGroup()), may)
 	case *api.Request_Beat:
 		return checkNeed(group(api.Acl_READ, body.Beat.GetGroup()), may)
 	case *api.Request_LeaveGroup:
@@ -116,15 +118,11 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_ResetOffsets:
 		return checkOffsets(body.ResetOffsets.GetGroup(), body.ResetOffsets.GetOffsets(), may)
 	case *api.Request_FetchOffsets:
-		if n := group(api.Acl_DESCRIBE, body.FetchOffsets.GetGroup()); !may(n) {
-			return n, false
-		}
-		for _, p := range body.FetchOffsets.GetPartitions() {
-			if n := topic(api.Acl_DESCRIBE, p.GetTopic()); !may(n) {
-				return n, false
-			}
-		}
-		return Need{}, true
+		r := body.FetchOffsets
+		return checkPartitions(group(api.Acl_DESCRIBE, r.GetGroup()), api.Acl_DESCRIBE, r.GetPartitions(), may)
+	case *api.Request_DeleteOffsets:
+		r := body.DeleteOffsets
+		return checkPartitions(group(api.Acl_DELETE, r.GetGroup()), api.Acl_READ, r.GetPartitions(), may)
 	case *api.Request_DeleteGroup:
 		return checkNeed(group(api.Acl_DELETE, body.DeleteGroup.GetGroup()), may)
 	case *api.Request_DescribeGroup:
@@ -157,6 +155,32 @@ func checkMetadata(q *api.MetadataRequest, may func(Need) bool) (Need, bool) {
 // configs sees the topic, too, as in Kafka.
 func canSeeTopic(name string, may func(Need) bool) bool {
 	return name == api.GroupsTopic || may(topic(api.Acl_DESCRIBE, name)) || may(topic(api.Acl_ALTER_CONFIGS, name))
+}
+
+// checkSubscription checks a request by which a member of a group subscribes to topics.
+func checkSubscription(name string, topics []string, may func(Need) bool) (Need, bool) {
+	if n := group(api.Acl_READ, name); !may(n) {
+		return n, false
+	}
+	for _, name := range topics {
+		if n := topic(api.Acl_DESCRIBE, name); !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
+}
+
+// checkPartitions checks a permission on a group, and an operation on the topics of partitions.
+func checkPartitions(onGroup Need, o api.Acl_Operation, list []*api.GroupPartition, may func(Need) bool) (Need, bool) {
+	if !may(onGroup) {
+		return onGroup, false
+	}
+	for _, p := range list {
+		if n := topic(o, p.GetTopic()); !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
 }
 
 // checkOffsets checks a request that sets offsets: it needs READ on the group and on the topics.

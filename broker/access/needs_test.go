@@ -36,6 +36,12 @@ var wanted = map[string]string{
 	"join_group":         "READ GROUP g, DESCRIBE TOPIC t, DESCRIBE TOPIC u",
 	"beat":               "READ GROUP g",
 	"leave_group":        "READ GROUP g",
+	"classic_join":       "READ GROUP g",
+	"classic_sync":       "READ GROUP g",
+	"classic_beat":       "READ GROUP g",
+	"consumer_beat":      "READ GROUP g, DESCRIBE TOPIC t, DESCRIBE TOPIC u",
+	"remove_members":     "READ GROUP g",
+	"delete_offsets":     "DELETE GROUP g, READ TOPIC t",
 	"commit_offsets":     "READ GROUP g, READ TOPIC t, READ TOPIC u",
 	"fetch_offsets":      "DESCRIBE GROUP g, DESCRIBE TOPIC t",
 	"reset_offsets":      "READ GROUP g, READ TOPIC t",
@@ -62,6 +68,12 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 		return api.NewRequest(&api.CreateTopicRequest{Name: "t"})
 	case "join_group":
 		return api.NewRequest(&api.JoinGroupRequest{Group: "g", Topics: []string{"t", "u"}})
+	case "consumer_beat":
+		return api.NewRequest(&api.ConsumerBeatRequest{
+			Group: "g", Names: &api.ConsumerBeatRequest_Names{Topics: []string{"t"}}, Pattern: &api.ConsumerBeatRequest_Pattern{Topics: []string{"u"}},
+		})
+	case "delete_offsets":
+		return api.NewRequest(&api.DeleteOffsetsRequest{Group: "g", Partitions: []*api.GroupPartition{{TopicId: 1, Topic: "t"}}})
 	case "commit_offsets":
 		return api.NewRequest(&api.CommitOffsetsRequest{Group: "g", Offsets: []*api.GroupOffset{offset("t"), offset("u")}})
 	case "fetch_offsets":

@@ -69,6 +69,12 @@ const (
 	Code_FENCED_INSTANCE              Code = 46
 	Code_STALE_COMMIT                 Code = 47
 	Code_GROUPS_FULL                  Code = 48
+	Code_ILLEGAL_GENERATION           Code = 110
+	Code_REBALANCE_IN_PROGRESS        Code = 111
+	Code_INCONSISTENT_PROTOCOL        Code = 112
+	Code_MEMBER_ID_REQUIRED           Code = 113
+	Code_INVALID_SESSION_TIMEOUT      Code = 114
+	Code_UNRELEASED_INSTANCE          Code = 115
 	Code_POLL_OVERDUE                 Code = 49
 	Code_NO_LIVE_MAJORITY             Code = 50
 	Code_INVALID_CONFIG               Code = 60
@@ -83,54 +89,60 @@ const (
 // Enum value maps for Code.
 var (
 	Code_name = map[int32]string{
-		0:  "OK",
-		1:  "NOT_LEADER",
-		2:  "OVERLOADED",
-		3:  "NOT_READY",
-		4:  "SHUTTING_DOWN",
-		5:  "META_UNAVAILABLE",
-		6:  "STORAGE_FULL",
-		7:  "LEADERSHIP_LOST",
-		8:  "TIMED_OUT",
-		9:  "DISCONNECTED",
-		20: "UNKNOWN_TOPIC_OR_PARTITION",
-		21: "TOPIC_ALREADY_EXISTS",
-		22: "INVALID_TOPIC_NAME",
-		23: "INVALID_PARTITIONS",
-		24: "INVALID_REPLICATION_FACTOR",
-		25: "INVALID_REQUEST",
-		26: "CORRUPT_BATCH",
-		27: "BATCH_TOO_LARGE",
-		28: "UNSUPPORTED_COMPRESSION",
-		29: "OFFSET_OUT_OF_RANGE",
-		30: "OUT_OF_ORDER_SEQUENCE",
-		31: "UNKNOWN_PRODUCER",
-		32: "PRODUCER_FENCED",
-		33: "DUPLICATE_SEQUENCE",
-		34: "UNKNOWN_NODE",
-		35: "NODE_HAS_REPLICAS",
-		36: "NODE_IS_REPLICA",
-		37: "WRONG_CLUSTER",
-		38: "SEGMENT_GONE",
-		39: "MOVE_IN_PROGRESS",
-		40: "LAST_NODE",
-		41: "LOG_DAMAGED",
-		42: "UNKNOWN_MEMBER",
-		43: "MEMBER_FENCED",
-		44: "UNKNOWN_GROUP",
-		45: "GROUP_NOT_EMPTY",
-		46: "FENCED_INSTANCE",
-		47: "STALE_COMMIT",
-		48: "GROUPS_FULL",
-		49: "POLL_OVERDUE",
-		50: "NO_LIVE_MAJORITY",
-		60: "INVALID_CONFIG",
-		70: "SASL_AUTHENTICATION_FAILED",
-		71: "TOPIC_AUTHORIZATION_FAILED",
-		72: "GROUP_AUTHORIZATION_FAILED",
-		73: "CLUSTER_AUTHORIZATION_FAILED",
-		74: "UNKNOWN_USER",
-		75: "USER_ALREADY_EXISTS",
+		0:   "OK",
+		1:   "NOT_LEADER",
+		2:   "OVERLOADED",
+		3:   "NOT_READY",
+		4:   "SHUTTING_DOWN",
+		5:   "META_UNAVAILABLE",
+		6:   "STORAGE_FULL",
+		7:   "LEADERSHIP_LOST",
+		8:   "TIMED_OUT",
+		9:   "DISCONNECTED",
+		20:  "UNKNOWN_TOPIC_OR_PARTITION",
+		21:  "TOPIC_ALREADY_EXISTS",
+		22:  "INVALID_TOPIC_NAME",
+		23:  "INVALID_PARTITIONS",
+		24:  "INVALID_REPLICATION_FACTOR",
+		25:  "INVALID_REQUEST",
+		26:  "CORRUPT_BATCH",
+		27:  "BATCH_TOO_LARGE",
+		28:  "UNSUPPORTED_COMPRESSION",
+		29:  "OFFSET_OUT_OF_RANGE",
+		30:  "OUT_OF_ORDER_SEQUENCE",
+		31:  "UNKNOWN_PRODUCER",
+		32:  "PRODUCER_FENCED",
+		33:  "DUPLICATE_SEQUENCE",
+		34:  "UNKNOWN_NODE",
+		35:  "NODE_HAS_REPLICAS",
+		36:  "NODE_IS_REPLICA",
+		37:  "WRONG_CLUSTER",
+		38:  "SEGMENT_GONE",
+		39:  "MOVE_IN_PROGRESS",
+		40:  "LAST_NODE",
+		41:  "LOG_DAMAGED",
+		42:  "UNKNOWN_MEMBER",
+		43:  "MEMBER_FENCED",
+		44:  "UNKNOWN_GROUP",
+		45:  "GROUP_NOT_EMPTY",
+		46:  "FENCED_INSTANCE",
+		47:  "STALE_COMMIT",
+		48:  "GROUPS_FULL",
+		110: "ILLEGAL_GENERATION",
+		111: "REBALANCE_IN_PROGRESS",
+		112: "INCONSISTENT_PROTOCOL",
+		113: "MEMBER_ID_REQUIRED",
+		114: "INVALID_SESSION_TIMEOUT",
+		115: "UNRELEASED_INSTANCE",
+		49:  "POLL_OVERDUE",
+		50:  "NO_LIVE_MAJORITY",
+		60:  "INVALID_CONFIG",
+		70:  "SASL_AUTHENTICATION_FAILED",
+		71:  "TOPIC_AUTHORIZATION_FAILED",
+		72:  "GROUP_AUTHORIZATION_FAILED",
+		73:  "CLUSTER_AUTHORIZATION_FAILED",
+		74:  "UNKNOWN_USER",
+		75:  "USER_ALREADY_EXISTS",
 	}
 	Code_value = map[string]int32{
 		"OK":                           0,
@@ -172,6 +184,12 @@ var (
 		"FENCED_INSTANCE":              46,
 		"STALE_COMMIT":                 47,
 		"GROUPS_FULL":                  48,
+		"ILLEGAL_GENERATION":           110,
+		"REBALANCE_IN_PROGRESS":        111,
+		"INCONSISTENT_PROTOCOL":        112,
+		"MEMBER_ID_REQUIRED":           113,
+		"INVALID_SESSION_TIMEOUT":      114,
+		"UNRELEASED_INSTANCE":          115,
 		"POLL_OVERDUE":                 49,
 		"NO_LIVE_MAJORITY":             50,
 		"INVALID_CONFIG":               60,
@@ -359,6 +377,58 @@ func (Assignor) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{3}
 }
 
+type ClassicJoinRequest_Admission int32
+
+const (
+	// The member id is that of a member, or was reserved.
+	ClassicJoinRequest_KNOWN ClassicJoinRequest_Admission = 0
+	// The id is new. The group reserves it, and answers MEMBER_ID_REQUIRED.
+	ClassicJoinRequest_RESERVE ClassicJoinRequest_Admission = 1
+	// The id is new, and joins at once. It replaces the member that has the same instance name.
+	ClassicJoinRequest_NEW ClassicJoinRequest_Admission = 2
+)
+
+// Enum value maps for ClassicJoinRequest_Admission.
+var (
+	ClassicJoinRequest_Admission_name = map[int32]string{
+		0: "KNOWN",
+		1: "RESERVE",
+		2: "NEW",
+	}
+	ClassicJoinRequest_Admission_value = map[string]int32{
+		"KNOWN":   0,
+		"RESERVE": 1,
+		"NEW":     2,
+	}
+)
+
+func (x ClassicJoinRequest_Admission) Enum() *ClassicJoinRequest_Admission {
+	p := new(ClassicJoinRequest_Admission)
+	*p = x
+	return p
+}
+
+func (x ClassicJoinRequest_Admission) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[4].Descriptor()
+}
+
+func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[4]
+}
+
+func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
+func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76, 0}
+}
+
 type Acl_Operation int32
 
 const (
@@ -414,11 +484,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[4].Descriptor()
+	return file_broker_api_api_proto_enumTypes[5].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[4]
+	return &file_broker_api_api_proto_enumTypes[5]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -427,7 +497,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 0}
 }
 
 type Acl_Resource int32
@@ -466,11 +536,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[5].Descriptor()
+	return file_broker_api_api_proto_enumTypes[6].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[5]
+	return &file_broker_api_api_proto_enumTypes[6]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -479,7 +549,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 1}
 }
 
 type Acl_Pattern int32
@@ -517,11 +587,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+	return file_broker_api_api_proto_enumTypes[7].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[6]
+	return &file_broker_api_api_proto_enumTypes[7]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -530,7 +600,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 2}
 }
 
 type Acl_Permission int32
@@ -566,11 +636,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[7].Descriptor()
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[7]
+	return &file_broker_api_api_proto_enumTypes[8]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -579,7 +649,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -715,6 +785,12 @@ type Request struct {
 	//	*Request_FetchOffsets
 	//	*Request_ResetOffsets
 	//	*Request_DeleteGroup
+	//	*Request_ClassicJoin
+	//	*Request_ClassicSync
+	//	*Request_ClassicBeat
+	//	*Request_ConsumerBeat
+	//	*Request_RemoveMembers
+	//	*Request_DeleteOffsets
 	//	*Request_DescribeGroup
 	//	*Request_ListGroups
 	//	*Request_AlterTopic
@@ -997,6 +1073,60 @@ func (x *Request) GetDeleteGroup() *DeleteGroupRequest {
 	return nil
 }
 
+func (x *Request) GetClassicJoin() *ClassicJoinRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_ClassicJoin); ok {
+			return x.ClassicJoin
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetClassicSync() *ClassicSyncRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_ClassicSync); ok {
+			return x.ClassicSync
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetClassicBeat() *ClassicBeatRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_ClassicBeat); ok {
+			return x.ClassicBeat
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetConsumerBeat() *ConsumerBeatRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_ConsumerBeat); ok {
+			return x.ConsumerBeat
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetRemoveMembers() *RemoveMembersRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_RemoveMembers); ok {
+			return x.RemoveMembers
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDeleteOffsets() *DeleteOffsetsRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DeleteOffsets); ok {
+			return x.DeleteOffsets
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetDescribeGroup() *DescribeGroupRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_DescribeGroup); ok {
@@ -1206,6 +1336,30 @@ type Request_DeleteGroup struct {
 	DeleteGroup *DeleteGroupRequest `protobuf:"bytes,24,opt,name=delete_group,json=deleteGroup,proto3,oneof"`
 }
 
+type Request_ClassicJoin struct {
+	ClassicJoin *ClassicJoinRequest `protobuf:"bytes,110,opt,name=classic_join,json=classicJoin,proto3,oneof"`
+}
+
+type Request_ClassicSync struct {
+	ClassicSync *ClassicSyncRequest `protobuf:"bytes,111,opt,name=classic_sync,json=classicSync,proto3,oneof"`
+}
+
+type Request_ClassicBeat struct {
+	ClassicBeat *ClassicBeatRequest `protobuf:"bytes,112,opt,name=classic_beat,json=classicBeat,proto3,oneof"`
+}
+
+type Request_ConsumerBeat struct {
+	ConsumerBeat *ConsumerBeatRequest `protobuf:"bytes,113,opt,name=consumer_beat,json=consumerBeat,proto3,oneof"`
+}
+
+type Request_RemoveMembers struct {
+	RemoveMembers *RemoveMembersRequest `protobuf:"bytes,114,opt,name=remove_members,json=removeMembers,proto3,oneof"`
+}
+
+type Request_DeleteOffsets struct {
+	DeleteOffsets *DeleteOffsetsRequest `protobuf:"bytes,115,opt,name=delete_offsets,json=deleteOffsets,proto3,oneof"`
+}
+
 type Request_DescribeGroup struct {
 	DescribeGroup *DescribeGroupRequest `protobuf:"bytes,25,opt,name=describe_group,json=describeGroup,proto3,oneof"`
 }
@@ -1296,6 +1450,18 @@ func (*Request_ResetOffsets) isRequest_Body() {}
 
 func (*Request_DeleteGroup) isRequest_Body() {}
 
+func (*Request_ClassicJoin) isRequest_Body() {}
+
+func (*Request_ClassicSync) isRequest_Body() {}
+
+func (*Request_ClassicBeat) isRequest_Body() {}
+
+func (*Request_ConsumerBeat) isRequest_Body() {}
+
+func (*Request_RemoveMembers) isRequest_Body() {}
+
+func (*Request_DeleteOffsets) isRequest_Body() {}
+
 func (*Request_DescribeGroup) isRequest_Body() {}
 
 func (*Request_ListGroups) isRequest_Body() {}
@@ -1348,6 +1514,12 @@ type Response struct {
 	//	*Response_FetchOffsets
 	//	*Response_ResetOffsets
 	//	*Response_DeleteGroup
+	//	*Response_ClassicJoin
+	//	*Response_ClassicSync
+	//	*Response_ClassicBeat
+	//	*Response_ConsumerBeat
+	//	*Response_RemoveMembers
+	//	*Response_DeleteOffsets
 	//	*Response_DescribeGroup
 	//	*Response_ListGroups
 	//	*Response_AlterTopic
@@ -1623,6 +1795,60 @@ func (x *Response) GetDeleteGroup() *DeleteGroupResponse {
 	return nil
 }
 
+func (x *Response) GetClassicJoin() *ClassicJoinResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_ClassicJoin); ok {
+			return x.ClassicJoin
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetClassicSync() *ClassicSyncResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_ClassicSync); ok {
+			return x.ClassicSync
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetClassicBeat() *ClassicBeatResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_ClassicBeat); ok {
+			return x.ClassicBeat
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetConsumerBeat() *ConsumerBeatResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_ConsumerBeat); ok {
+			return x.ConsumerBeat
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetRemoveMembers() *RemoveMembersResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_RemoveMembers); ok {
+			return x.RemoveMembers
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDeleteOffsets() *DeleteOffsetsResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DeleteOffsets); ok {
+			return x.DeleteOffsets
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetDescribeGroup() *DescribeGroupResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_DescribeGroup); ok {
@@ -1835,6 +2061,30 @@ type Response_DeleteGroup struct {
 	DeleteGroup *DeleteGroupResponse `protobuf:"bytes,24,opt,name=delete_group,json=deleteGroup,proto3,oneof"`
 }
 
+type Response_ClassicJoin struct {
+	ClassicJoin *ClassicJoinResponse `protobuf:"bytes,110,opt,name=classic_join,json=classicJoin,proto3,oneof"`
+}
+
+type Response_ClassicSync struct {
+	ClassicSync *ClassicSyncResponse `protobuf:"bytes,111,opt,name=classic_sync,json=classicSync,proto3,oneof"`
+}
+
+type Response_ClassicBeat struct {
+	ClassicBeat *ClassicBeatResponse `protobuf:"bytes,112,opt,name=classic_beat,json=classicBeat,proto3,oneof"`
+}
+
+type Response_ConsumerBeat struct {
+	ConsumerBeat *ConsumerBeatResponse `protobuf:"bytes,113,opt,name=consumer_beat,json=consumerBeat,proto3,oneof"`
+}
+
+type Response_RemoveMembers struct {
+	RemoveMembers *RemoveMembersResponse `protobuf:"bytes,114,opt,name=remove_members,json=removeMembers,proto3,oneof"`
+}
+
+type Response_DeleteOffsets struct {
+	DeleteOffsets *DeleteOffsetsResponse `protobuf:"bytes,115,opt,name=delete_offsets,json=deleteOffsets,proto3,oneof"`
+}
+
 type Response_DescribeGroup struct {
 	DescribeGroup *DescribeGroupResponse `protobuf:"bytes,25,opt,name=describe_group,json=describeGroup,proto3,oneof"`
 }
@@ -1922,6 +2172,18 @@ func (*Response_FetchOffsets) isResponse_Body() {}
 func (*Response_ResetOffsets) isResponse_Body() {}
 
 func (*Response_DeleteGroup) isResponse_Body() {}
+
+func (*Response_ClassicJoin) isResponse_Body() {}
+
+func (*Response_ClassicSync) isResponse_Body() {}
+
+func (*Response_ClassicBeat) isResponse_Body() {}
+
+func (*Response_ConsumerBeat) isResponse_Body() {}
+
+func (*Response_RemoveMembers) isResponse_Body() {}
+
+func (*Response_DeleteOffsets) isResponse_Body() {}
 
 func (*Response_DescribeGroup) isResponse_Body() {}
 
@@ -5376,8 +5638,10 @@ type GroupOffset struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Partition *GroupPartition        `protobuf:"bytes,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Of the next record to read; -1: none is committed, or, in a reset, forget it.
-	Offset        int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Metadata      string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Offset   int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Metadata string `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// The leader epoch that a Kafka client has committed with the offset.
+	LeaderEpoch   *int32 `protobuf:"varint,110,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5433,6 +5697,13 @@ func (x *GroupOffset) GetMetadata() string {
 	return ""
 }
 
+func (x *GroupOffset) GetLeaderEpoch() int32 {
+	if x != nil && x.LeaderEpoch != nil {
+		return *x.LeaderEpoch
+	}
+	return 0
+}
+
 // CommitOffsetsRequest commits all of its offsets, or none. Member 0 is nobody: that is
 // fine while the group has no members.
 type CommitOffsetsRequest struct {
@@ -5449,7 +5720,10 @@ type CommitOffsetsRequest struct {
 	// comes.
 	Sequence uint64 `protobuf:"varint,30,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The instance of a static member, as in BeatRequest.
-	Instance      string `protobuf:"bytes,31,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instance string `protobuf:"bytes,31,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The sender, if it is a Kafka client. It replaces member, epoch, sequence and instance, and
+	// Kafka's rules decide. A negative generation is nobody. Needs cluster level 4.
+	Kafka         *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5533,6 +5807,13 @@ func (x *CommitOffsetsRequest) GetInstance() string {
 	return ""
 }
 
+func (x *CommitOffsetsRequest) GetKafka() *KafkaMember {
+	if x != nil {
+		return x.Kafka
+	}
+	return nil
+}
+
 type CommitOffsetsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -5574,7 +5855,9 @@ type FetchOffsetsRequest struct {
 	Shard *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
 	Group string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	// Empty: all that the group has committed. 100,000 at most.
-	Partitions    []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The sender, if it is a member by KIP-848. A former member is refused.
+	Kafka         *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5626,6 +5909,13 @@ func (x *FetchOffsetsRequest) GetGroup() string {
 func (x *FetchOffsetsRequest) GetPartitions() []*GroupPartition {
 	if x != nil {
 		return x.Partitions
+	}
+	return nil
+}
+
+func (x *FetchOffsetsRequest) GetKafka() *KafkaMember {
+	if x != nil {
+		return x.Kafka
 	}
 	return nil
 }
@@ -5860,11 +6150,12 @@ func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
 }
 
 type DescribeGroupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Shard          *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group          string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	WithoutOffsets bool                   `protobuf:"varint,110,opt,name=without_offsets,json=withoutOffsets,proto3" json:"without_offsets,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeGroupRequest) Reset() {
@@ -5911,12 +6202,20 @@ func (x *DescribeGroupRequest) GetGroup() string {
 	return ""
 }
 
+func (x *DescribeGroupRequest) GetWithoutOffsets() bool {
+	if x != nil {
+		return x.WithoutOffsets
+	}
+	return false
+}
+
 type DescribeGroupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
 	Assignor      Assignor               `protobuf:"varint,2,opt,name=assignor,proto3,enum=reprise.api.v1.Assignor" json:"assignor,omitempty"`
 	Members       []*GroupMember         `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	Offsets       []*GroupOffset         `protobuf:"bytes,4,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	Mode          *GroupMode             `protobuf:"bytes,110,opt,name=mode,proto3" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5979,16 +6278,27 @@ func (x *DescribeGroupResponse) GetOffsets() []*GroupOffset {
 	return nil
 }
 
+func (x *DescribeGroupResponse) GetMode() *GroupMode {
+	if x != nil {
+		return x.Mode
+	}
+	return nil
+}
+
 type GroupMember struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Member   uint64                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
 	// Where its client was last heard from.
-	Client        string            `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
-	Epoch         uint64            `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Topics        []string          `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
-	Keeps         []*GroupPartition `protobuf:"bytes,6,rep,name=keeps,proto3" json:"keeps,omitempty"`
-	Gives         []*GroupPartition `protobuf:"bytes,7,rep,name=gives,proto3" json:"gives,omitempty"`
+	Client string            `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	Epoch  uint64            `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Topics []string          `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
+	Keeps  []*GroupPartition `protobuf:"bytes,6,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Gives  []*GroupPartition `protobuf:"bytes,7,rep,name=gives,proto3" json:"gives,omitempty"`
+	// What the coordinator has assigned to it. Other members may still own some of it.
+	Target []*GroupPartition `protobuf:"bytes,110,rep,name=target,proto3" json:"target,omitempty"`
+	// Set if the member is a Kafka client.
+	Kafka         *KafkaMemberInfo `protobuf:"bytes,111,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6068,6 +6378,20 @@ func (x *GroupMember) GetKeeps() []*GroupPartition {
 func (x *GroupMember) GetGives() []*GroupPartition {
 	if x != nil {
 		return x.Gives
+	}
+	return nil
+}
+
+func (x *GroupMember) GetTarget() []*GroupPartition {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *GroupMember) GetKafka() *KafkaMemberInfo {
+	if x != nil {
+		return x.Kafka
 	}
 	return nil
 }
@@ -6174,6 +6498,7 @@ type GroupSummary struct {
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Members       int32                  `protobuf:"varint,2,opt,name=members,proto3" json:"members,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Mode          *GroupMode             `protobuf:"bytes,110,opt,name=mode,proto3" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6229,6 +6554,1177 @@ func (x *GroupSummary) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *GroupSummary) GetMode() *GroupMode {
+	if x != nil {
+		return x.Mode
+	}
+	return nil
+}
+
+// GroupMode says how a group assigns its partitions, and how far it is with that.
+type GroupMode struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A member assigns, by Kafka's classic protocol. Otherwise the coordinator does.
+	Classic bool `protobuf:"varint,1,opt,name=classic,proto3" json:"classic,omitempty"`
+	// Such as "consumer" or "connect". Empty in a classic group that never had a member.
+	ProtocolType string `protobuf:"bytes,2,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	// What the members of a classic group have agreed on, such as "range".
+	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// As Kafka names it: Empty or Stable; in a classic group PreparingRebalance or
+	// CompletingRebalance; in others Assigning or Reconciling.
+	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupMode) Reset() {
+	*x = GroupMode{}
+	mi := &file_broker_api_api_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupMode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupMode) ProtoMessage() {}
+
+func (x *GroupMode) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
+func (*GroupMode) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *GroupMode) GetClassic() bool {
+	if x != nil {
+		return x.Classic
+	}
+	return false
+}
+
+func (x *GroupMode) GetProtocolType() string {
+	if x != nil {
+		return x.ProtocolType
+	}
+	return ""
+}
+
+func (x *GroupMode) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *GroupMode) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+// KafkaMember is how a Kafka client identifies itself to its group.
+type KafkaMember struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Of a static member.
+	Instance string `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The generation in a classic group, otherwise the member's epoch.
+	Generation    int32 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KafkaMember) Reset() {
+	*x = KafkaMember{}
+	mi := &file_broker_api_api_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KafkaMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KafkaMember) ProtoMessage() {}
+
+func (x *KafkaMember) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
+func (*KafkaMember) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *KafkaMember) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KafkaMember) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *KafkaMember) GetGeneration() int32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// KafkaClient tells operators who a member is.
+type KafkaClient struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Rack          string                 `protobuf:"bytes,3,opt,name=rack,proto3" json:"rack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KafkaClient) Reset() {
+	*x = KafkaClient{}
+	mi := &file_broker_api_api_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KafkaClient) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KafkaClient) ProtoMessage() {}
+
+func (x *KafkaClient) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
+func (*KafkaClient) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *KafkaClient) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *KafkaClient) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *KafkaClient) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
+type KafkaMemberInfo struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Member *KafkaMember           `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Client *KafkaClient           `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
+	// In a classic group: its metadata for the group's protocol, and what the leader has assigned.
+	Metadata   []byte `protobuf:"bytes,3,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Assignment []byte `protobuf:"bytes,4,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	// In other groups: the topics that it subscribes to by name, and its pattern.
+	Topics        []string `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
+	Pattern       string   `protobuf:"bytes,6,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KafkaMemberInfo) Reset() {
+	*x = KafkaMemberInfo{}
+	mi := &file_broker_api_api_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KafkaMemberInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KafkaMemberInfo) ProtoMessage() {}
+
+func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
+func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *KafkaMemberInfo) GetMember() *KafkaMember {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *KafkaMemberInfo) GetClient() *KafkaClient {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *KafkaMemberInfo) GetMetadata() []byte {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *KafkaMemberInfo) GetAssignment() []byte {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+func (x *KafkaMemberInfo) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *KafkaMemberInfo) GetPattern() string {
+	if x != nil {
+		return x.Pattern
+	}
+	return ""
+}
+
+// NamedBytes is a protocol with its metadata, or a member id with its assignment.
+type NamedBytes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedBytes) Reset() {
+	*x = NamedBytes{}
+	mi := &file_broker_api_api_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedBytes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedBytes) ProtoMessage() {}
+
+func (x *NamedBytes) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
+func (*NamedBytes) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *NamedBytes) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedBytes) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// ClassicJoinRequest is Kafka's JoinGroup. The answer waits until all members have joined.
+type ClassicJoinRequest struct {
+	state        protoimpl.MessageState       `protogen:"open.v1"`
+	Shard        *TopicRef                    `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group        string                       `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Member       *KafkaMember                 `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	Admission    ClassicJoinRequest_Admission `protobuf:"varint,4,opt,name=admission,proto3,enum=reprise.api.v1.ClassicJoinRequest_Admission" json:"admission,omitempty"`
+	Client       *KafkaClient                 `protobuf:"bytes,5,opt,name=client,proto3" json:"client,omitempty"`
+	SessionMs    int32                        `protobuf:"varint,6,opt,name=session_ms,json=sessionMs,proto3" json:"session_ms,omitempty"`
+	RebalanceMs  int32                        `protobuf:"varint,7,opt,name=rebalance_ms,json=rebalanceMs,proto3" json:"rebalance_ms,omitempty"`
+	ProtocolType string                       `protobuf:"bytes,8,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	// The preferred one first.
+	Protocols     []*NamedBytes `protobuf:"bytes,9,rep,name=protocols,proto3" json:"protocols,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicJoinRequest) Reset() {
+	*x = ClassicJoinRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicJoinRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicJoinRequest) ProtoMessage() {}
+
+func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
+func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *ClassicJoinRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *ClassicJoinRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ClassicJoinRequest) GetMember() *KafkaMember {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *ClassicJoinRequest) GetAdmission() ClassicJoinRequest_Admission {
+	if x != nil {
+		return x.Admission
+	}
+	return ClassicJoinRequest_KNOWN
+}
+
+func (x *ClassicJoinRequest) GetClient() *KafkaClient {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *ClassicJoinRequest) GetSessionMs() int32 {
+	if x != nil {
+		return x.SessionMs
+	}
+	return 0
+}
+
+func (x *ClassicJoinRequest) GetRebalanceMs() int32 {
+	if x != nil {
+		return x.RebalanceMs
+	}
+	return 0
+}
+
+func (x *ClassicJoinRequest) GetProtocolType() string {
+	if x != nil {
+		return x.ProtocolType
+	}
+	return ""
+}
+
+func (x *ClassicJoinRequest) GetProtocols() []*NamedBytes {
+	if x != nil {
+		return x.Protocols
+	}
+	return nil
+}
+
+type ClassicJoinResponse struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Generation int32                  `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	Protocol   string                 `protobuf:"bytes,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Leader     string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	// Only for the leader: all members, with their metadata.
+	Members []*KafkaMemberInfo `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	// The id that the leader had before, if it is a static member that has returned to a stable
+	// group. It must not assign then.
+	FormerLeader  string `protobuf:"bytes,5,opt,name=former_leader,json=formerLeader,proto3" json:"former_leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicJoinResponse) Reset() {
+	*x = ClassicJoinResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicJoinResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicJoinResponse) ProtoMessage() {}
+
+func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
+func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *ClassicJoinResponse) GetGeneration() int32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ClassicJoinResponse) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *ClassicJoinResponse) GetLeader() string {
+	if x != nil {
+		return x.Leader
+	}
+	return ""
+}
+
+func (x *ClassicJoinResponse) GetMembers() []*KafkaMemberInfo {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *ClassicJoinResponse) GetFormerLeader() string {
+	if x != nil {
+		return x.FormerLeader
+	}
+	return ""
+}
+
+// ClassicSyncRequest is Kafka's SyncGroup. The answer waits for the leader's assignments.
+type ClassicSyncRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Shard  *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group  string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Member *KafkaMember           `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// Each must be the group's, or empty.
+	ProtocolType  string        `protobuf:"bytes,4,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	Protocol      string        `protobuf:"bytes,5,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Assignments   []*NamedBytes `protobuf:"bytes,6,rep,name=assignments,proto3" json:"assignments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicSyncRequest) Reset() {
+	*x = ClassicSyncRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicSyncRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicSyncRequest) ProtoMessage() {}
+
+func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
+func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *ClassicSyncRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *ClassicSyncRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ClassicSyncRequest) GetMember() *KafkaMember {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *ClassicSyncRequest) GetProtocolType() string {
+	if x != nil {
+		return x.ProtocolType
+	}
+	return ""
+}
+
+func (x *ClassicSyncRequest) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *ClassicSyncRequest) GetAssignments() []*NamedBytes {
+	if x != nil {
+		return x.Assignments
+	}
+	return nil
+}
+
+type ClassicSyncResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolType  string                 `protobuf:"bytes,1,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
+	Protocol      string                 `protobuf:"bytes,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Assignment    []byte                 `protobuf:"bytes,3,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicSyncResponse) Reset() {
+	*x = ClassicSyncResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicSyncResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicSyncResponse) ProtoMessage() {}
+
+func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
+func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *ClassicSyncResponse) GetProtocolType() string {
+	if x != nil {
+		return x.ProtocolType
+	}
+	return ""
+}
+
+func (x *ClassicSyncResponse) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *ClassicSyncResponse) GetAssignment() []byte {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+// ClassicBeatRequest is Kafka's Heartbeat.
+type ClassicBeatRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Member        *KafkaMember           `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicBeatRequest) Reset() {
+	*x = ClassicBeatRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicBeatRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicBeatRequest) ProtoMessage() {}
+
+func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
+func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *ClassicBeatRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *ClassicBeatRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ClassicBeatRequest) GetMember() *KafkaMember {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+type ClassicBeatResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClassicBeatResponse) Reset() {
+	*x = ClassicBeatResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClassicBeatResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClassicBeatResponse) ProtoMessage() {}
+
+func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
+func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+}
+
+// ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
+type ConsumerBeatRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// Epoch 0 joins, and -1 leaves. With -2 a static member leaves its partitions to its next client.
+	Member *KafkaMember `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// Counts only in a join.
+	Client        *KafkaClient                 `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
+	RebalanceMs   int32                        `protobuf:"varint,5,opt,name=rebalance_ms,json=rebalanceMs,proto3" json:"rebalance_ms,omitempty"`
+	Assignor      *Assignor                    `protobuf:"varint,6,opt,name=assignor,proto3,enum=reprise.api.v1.Assignor,oneof" json:"assignor,omitempty"`
+	Names         *ConsumerBeatRequest_Names   `protobuf:"bytes,7,opt,name=names,proto3" json:"names,omitempty"`
+	Pattern       *ConsumerBeatRequest_Pattern `protobuf:"bytes,8,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	Owned         *ConsumerBeatRequest_Owned   `protobuf:"bytes,9,opt,name=owned,proto3" json:"owned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerBeatRequest) Reset() {
+	*x = ConsumerBeatRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerBeatRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerBeatRequest) ProtoMessage() {}
+
+func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
+func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *ConsumerBeatRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *ConsumerBeatRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ConsumerBeatRequest) GetMember() *KafkaMember {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *ConsumerBeatRequest) GetClient() *KafkaClient {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *ConsumerBeatRequest) GetRebalanceMs() int32 {
+	if x != nil {
+		return x.RebalanceMs
+	}
+	return 0
+}
+
+func (x *ConsumerBeatRequest) GetAssignor() Assignor {
+	if x != nil && x.Assignor != nil {
+		return *x.Assignor
+	}
+	return Assignor_STICKY
+}
+
+func (x *ConsumerBeatRequest) GetNames() *ConsumerBeatRequest_Names {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ConsumerBeatRequest) GetPattern() *ConsumerBeatRequest_Pattern {
+	if x != nil {
+		return x.Pattern
+	}
+	return nil
+}
+
+func (x *ConsumerBeatRequest) GetOwned() *ConsumerBeatRequest_Owned {
+	if x != nil {
+		return x.Owned
+	}
+	return nil
+}
+
+type ConsumerBeatResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Epoch int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// What the member may read.
+	Keeps []*GroupPartition `protobuf:"bytes,2,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	// It has other partitions to give up.
+	Revoking bool `protobuf:"varint,3,opt,name=revoking,proto3" json:"revoking,omitempty"`
+	// The member's pattern, if the sender should match it again and send the result.
+	Rematch       string `protobuf:"bytes,4,opt,name=rematch,proto3" json:"rematch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerBeatResponse) Reset() {
+	*x = ConsumerBeatResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerBeatResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerBeatResponse) ProtoMessage() {}
+
+func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
+func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *ConsumerBeatResponse) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ConsumerBeatResponse) GetKeeps() []*GroupPartition {
+	if x != nil {
+		return x.Keeps
+	}
+	return nil
+}
+
+func (x *ConsumerBeatResponse) GetRevoking() bool {
+	if x != nil {
+		return x.Revoking
+	}
+	return false
+}
+
+func (x *ConsumerBeatResponse) GetRematch() string {
+	if x != nil {
+		return x.Rematch
+	}
+	return ""
+}
+
+// RemoveMembersRequest is Kafka's LeaveGroup. An instance name is enough to name a member.
+type RemoveMembersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Members       []*KafkaMember         `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveMembersRequest) Reset() {
+	*x = RemoveMembersRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveMembersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveMembersRequest) ProtoMessage() {}
+
+func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
+func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *RemoveMembersRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *RemoveMembersRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *RemoveMembersRequest) GetMembers() []*KafkaMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+type RemoveMembersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each member of the request.
+	Codes         []Code `protobuf:"varint,1,rep,packed,name=codes,proto3,enum=reprise.api.v1.Code" json:"codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveMembersResponse) Reset() {
+	*x = RemoveMembersResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveMembersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveMembersResponse) ProtoMessage() {}
+
+func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
+func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *RemoveMembersResponse) GetCodes() []Code {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
+// DeleteOffsetsRequest forgets committed offsets, except in topics that a member subscribes to.
+type DeleteOffsetsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Group string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// With the names of their topics.
+	Partitions    []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteOffsetsRequest) Reset() {
+	*x = DeleteOffsetsRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteOffsetsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteOffsetsRequest) ProtoMessage() {}
+
+func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
+func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *DeleteOffsetsRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DeleteOffsetsRequest) GetPartitions() []*GroupPartition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type DeleteOffsetsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ids of the topics whose offsets stay, ascending.
+	Subscribed    []uint64 `protobuf:"varint,1,rep,packed,name=subscribed,proto3" json:"subscribed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteOffsetsResponse) Reset() {
+	*x = DeleteOffsetsResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteOffsetsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteOffsetsResponse) ProtoMessage() {}
+
+func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
+func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
+	if x != nil {
+		return x.Subscribed
+	}
+	return nil
+}
+
 // CopySegmentRequest asks a replica for a range of a segment file.
 type CopySegmentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6243,7 +7739,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +7751,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +7764,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -6308,7 +7804,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +7816,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +7829,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -6359,7 +7855,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6371,7 +7867,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6384,7 +7880,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -6432,7 +7928,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +7940,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +7953,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -6496,7 +7992,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +8004,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +8017,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 type DeleteUserRequest struct {
@@ -6533,7 +8029,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6545,7 +8041,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6558,7 +8054,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -6576,7 +8072,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +8084,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +8097,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 type DescribeUsersRequest struct {
@@ -6612,7 +8108,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +8120,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +8133,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 type DescribeUsersResponse struct {
@@ -6650,7 +8146,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6662,7 +8158,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +8171,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -6695,7 +8191,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +8203,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +8216,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UserInfo) GetName() string {
@@ -6756,7 +8252,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6768,7 +8264,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6781,7 +8277,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -6836,7 +8332,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6848,7 +8344,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6861,7 +8357,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -6879,7 +8375,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6891,7 +8387,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6904,7 +8400,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -6917,7 +8413,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +8425,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +8438,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -6961,7 +8457,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +8469,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +8482,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -7005,7 +8501,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7017,7 +8513,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7030,7 +8526,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -7049,7 +8545,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7061,7 +8557,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7074,7 +8570,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -7126,7 +8622,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7138,7 +8634,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7151,7 +8647,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -7256,7 +8752,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7268,7 +8764,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7281,7 +8777,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -7310,7 +8806,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7322,7 +8818,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7335,7 +8831,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -7359,6 +8855,148 @@ func (x *LeaderHint) GetNode() uint64 {
 	return 0
 }
 
+type ConsumerBeatRequest_Names struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerBeatRequest_Names) Reset() {
+	*x = ConsumerBeatRequest_Names{}
+	mi := &file_broker_api_api_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerBeatRequest_Names) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerBeatRequest_Names) ProtoMessage() {}
+
+func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
+func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 0}
+}
+
+func (x *ConsumerBeatRequest_Names) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type ConsumerBeatRequest_Pattern struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: none.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The topics that match, of those that the client may describe.
+	Topics        []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerBeatRequest_Pattern) Reset() {
+	*x = ConsumerBeatRequest_Pattern{}
+	mi := &file_broker_api_api_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerBeatRequest_Pattern) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
+
+func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
+func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 1}
+}
+
+func (x *ConsumerBeatRequest_Pattern) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *ConsumerBeatRequest_Pattern) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type ConsumerBeatRequest_Owned struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partitions    []*GroupPartition      `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumerBeatRequest_Owned) Reset() {
+	*x = ConsumerBeatRequest_Owned{}
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumerBeatRequest_Owned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
+
+func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
+func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 2}
+}
+
+func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 var File_broker_api_api_proto protoreflect.FileDescriptor
 
 const file_broker_api_api_proto_rawDesc = "" +
@@ -7368,7 +9006,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\x84\x14\n" +
+	"\x04body\"\xc9\x17\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -7399,7 +9037,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0ecommit_offsets\x18\x15 \x01(\v2$.reprise.api.v1.CommitOffsetsRequestH\x00R\rcommitOffsets\x12J\n" +
 	"\rfetch_offsets\x18\x16 \x01(\v2#.reprise.api.v1.FetchOffsetsRequestH\x00R\ffetchOffsets\x12J\n" +
 	"\rreset_offsets\x18\x17 \x01(\v2#.reprise.api.v1.ResetOffsetsRequestH\x00R\fresetOffsets\x12G\n" +
-	"\fdelete_group\x18\x18 \x01(\v2\".reprise.api.v1.DeleteGroupRequestH\x00R\vdeleteGroup\x12M\n" +
+	"\fdelete_group\x18\x18 \x01(\v2\".reprise.api.v1.DeleteGroupRequestH\x00R\vdeleteGroup\x12G\n" +
+	"\fclassic_join\x18n \x01(\v2\".reprise.api.v1.ClassicJoinRequestH\x00R\vclassicJoin\x12G\n" +
+	"\fclassic_sync\x18o \x01(\v2\".reprise.api.v1.ClassicSyncRequestH\x00R\vclassicSync\x12G\n" +
+	"\fclassic_beat\x18p \x01(\v2\".reprise.api.v1.ClassicBeatRequestH\x00R\vclassicBeat\x12J\n" +
+	"\rconsumer_beat\x18q \x01(\v2#.reprise.api.v1.ConsumerBeatRequestH\x00R\fconsumerBeat\x12M\n" +
+	"\x0eremove_members\x18r \x01(\v2$.reprise.api.v1.RemoveMembersRequestH\x00R\rremoveMembers\x12M\n" +
+	"\x0edelete_offsets\x18s \x01(\v2$.reprise.api.v1.DeleteOffsetsRequestH\x00R\rdeleteOffsets\x12M\n" +
 	"\x0edescribe_group\x18\x19 \x01(\v2$.reprise.api.v1.DescribeGroupRequestH\x00R\rdescribeGroup\x12D\n" +
 	"\vlist_groups\x18\x1a \x01(\v2!.reprise.api.v1.ListGroupsRequestH\x00R\n" +
 	"listGroups\x12D\n" +
@@ -7419,7 +9063,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
 	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyTokenB\x06\n" +
-	"\x04body\"\x8a\x14\n" +
+	"\x04body\"\xd5\x17\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -7450,7 +9094,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0ecommit_offsets\x18\x15 \x01(\v2%.reprise.api.v1.CommitOffsetsResponseH\x00R\rcommitOffsets\x12K\n" +
 	"\rfetch_offsets\x18\x16 \x01(\v2$.reprise.api.v1.FetchOffsetsResponseH\x00R\ffetchOffsets\x12K\n" +
 	"\rreset_offsets\x18\x17 \x01(\v2$.reprise.api.v1.ResetOffsetsResponseH\x00R\fresetOffsets\x12H\n" +
-	"\fdelete_group\x18\x18 \x01(\v2#.reprise.api.v1.DeleteGroupResponseH\x00R\vdeleteGroup\x12N\n" +
+	"\fdelete_group\x18\x18 \x01(\v2#.reprise.api.v1.DeleteGroupResponseH\x00R\vdeleteGroup\x12H\n" +
+	"\fclassic_join\x18n \x01(\v2#.reprise.api.v1.ClassicJoinResponseH\x00R\vclassicJoin\x12H\n" +
+	"\fclassic_sync\x18o \x01(\v2#.reprise.api.v1.ClassicSyncResponseH\x00R\vclassicSync\x12H\n" +
+	"\fclassic_beat\x18p \x01(\v2#.reprise.api.v1.ClassicBeatResponseH\x00R\vclassicBeat\x12K\n" +
+	"\rconsumer_beat\x18q \x01(\v2$.reprise.api.v1.ConsumerBeatResponseH\x00R\fconsumerBeat\x12N\n" +
+	"\x0eremove_members\x18r \x01(\v2%.reprise.api.v1.RemoveMembersResponseH\x00R\rremoveMembers\x12N\n" +
+	"\x0edelete_offsets\x18s \x01(\v2%.reprise.api.v1.DeleteOffsetsResponseH\x00R\rdeleteOffsets\x12N\n" +
 	"\x0edescribe_group\x18\x19 \x01(\v2%.reprise.api.v1.DescribeGroupResponseH\x00R\rdescribeGroup\x12E\n" +
 	"\vlist_groups\x18\x1a \x01(\v2\".reprise.api.v1.ListGroupsResponseH\x00R\n" +
 	"listGroups\x12E\n" +
@@ -7724,11 +9374,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
 	"\x06member\x18\x03 \x01(\x04R\x06member\"\x14\n" +
-	"\x12LeaveGroupResponse\"\x7f\n" +
+	"\x12LeaveGroupResponse\"\xb8\x01\n" +
 	"\vGroupOffset\x12<\n" +
 	"\tpartition\x18\x01 \x01(\v2\x1e.reprise.api.v1.GroupPartitionR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
-	"\bmetadata\x18\x03 \x01(\tR\bmetadata\"\xf9\x01\n" +
+	"\bmetadata\x18\x03 \x01(\tR\bmetadata\x12&\n" +
+	"\fleader_epoch\x18n \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01B\x0f\n" +
+	"\r_leader_epoch\"\xac\x02\n" +
 	"\x14CommitOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
@@ -7736,14 +9388,16 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x125\n" +
 	"\aoffsets\x18\x05 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x12\x1a\n" +
 	"\bsequence\x18\x1e \x01(\x04R\bsequence\x12\x1a\n" +
-	"\binstance\x18\x1f \x01(\tR\binstance\"\x17\n" +
-	"\x15CommitOffsetsResponse\"\x9b\x01\n" +
+	"\binstance\x18\x1f \x01(\tR\binstance\x121\n" +
+	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\"\x17\n" +
+	"\x15CommitOffsetsResponse\"\xce\x01\n" +
 	"\x13FetchOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
-	"partitions\"M\n" +
+	"partitions\x121\n" +
+	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\"M\n" +
 	"\x14FetchOffsetsResponse\x125\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\"\x92\x01\n" +
 	"\x13ResetOffsetsRequest\x12.\n" +
@@ -7754,17 +9408,19 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12DeleteGroupRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\"\x15\n" +
-	"\x13DeleteGroupResponse\"\\\n" +
+	"\x13DeleteGroupResponse\"\x85\x01\n" +
 	"\x14DescribeGroupRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
-	"\x05group\x18\x02 \x01(\tR\x05group\"\xdb\x01\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12'\n" +
+	"\x0fwithout_offsets\x18n \x01(\bR\x0ewithoutOffsets\"\x8a\x02\n" +
 	"\x15DescribeGroupResponse\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x124\n" +
 	"\bassignor\x18\x02 \x01(\x0e2\x18.reprise.api.v1.AssignorR\bassignor\x125\n" +
 	"\amembers\x18\x03 \x03(\v2\x1b.reprise.api.v1.GroupMemberR\amembers\x125\n" +
-	"\aoffsets\x18\x04 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\"\xf3\x01\n" +
+	"\aoffsets\x18\x04 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x12-\n" +
+	"\x04mode\x18n \x01(\v2\x19.reprise.api.v1.GroupModeR\x04mode\"\xe2\x02\n" +
 	"\vGroupMember\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x04R\x06member\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
@@ -7772,18 +9428,131 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06topics\x18\x05 \x03(\tR\x06topics\x124\n" +
 	"\x05keeps\x18\x06 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x05keeps\x124\n" +
-	"\x05gives\x18\a \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x05gives\"a\n" +
+	"\x05gives\x18\a \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x05gives\x126\n" +
+	"\x06target\x18n \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x06target\x125\n" +
+	"\x05kafka\x18o \x01(\v2\x1f.reprise.api.v1.KafkaMemberInfoR\x05kafka\"a\n" +
 	"\x11ListGroupsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\"J\n" +
 	"\x12ListGroupsResponse\x124\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1c.reprise.api.v1.GroupSummaryR\x06groups\"^\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1c.reprise.api.v1.GroupSummaryR\x06groups\"\x8d\x01\n" +
 	"\fGroupSummary\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x05R\amembers\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"x\n" +
+	"generation\x12-\n" +
+	"\x04mode\x18n \x01(\v2\x19.reprise.api.v1.GroupModeR\x04mode\"|\n" +
+	"\tGroupMode\x12\x18\n" +
+	"\aclassic\x18\x01 \x01(\bR\aclassic\x12#\n" +
+	"\rprotocol_type\x18\x02 \x01(\tR\fprotocolType\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\"Y\n" +
+	"\vKafkaMember\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x05R\n" +
+	"generation\"E\n" +
+	"\vKafkaClient\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04rack\x18\x03 \x01(\tR\x04rack\"\xe9\x01\n" +
+	"\x0fKafkaMemberInfo\x123\n" +
+	"\x06member\x18\x01 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\x123\n" +
+	"\x06client\x18\x02 \x01(\v2\x1b.reprise.api.v1.KafkaClientR\x06client\x12\x1a\n" +
+	"\bmetadata\x18\x03 \x01(\fR\bmetadata\x12\x1e\n" +
+	"\n" +
+	"assignment\x18\x04 \x01(\fR\n" +
+	"assignment\x12\x16\n" +
+	"\x06topics\x18\x05 \x03(\tR\x06topics\x12\x18\n" +
+	"\apattern\x18\x06 \x01(\tR\apattern\"4\n" +
+	"\n" +
+	"NamedBytes\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xdf\x03\n" +
+	"\x12ClassicJoinRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\x12J\n" +
+	"\tadmission\x18\x04 \x01(\x0e2,.reprise.api.v1.ClassicJoinRequest.AdmissionR\tadmission\x123\n" +
+	"\x06client\x18\x05 \x01(\v2\x1b.reprise.api.v1.KafkaClientR\x06client\x12\x1d\n" +
+	"\n" +
+	"session_ms\x18\x06 \x01(\x05R\tsessionMs\x12!\n" +
+	"\frebalance_ms\x18\a \x01(\x05R\vrebalanceMs\x12#\n" +
+	"\rprotocol_type\x18\b \x01(\tR\fprotocolType\x128\n" +
+	"\tprotocols\x18\t \x03(\v2\x1a.reprise.api.v1.NamedBytesR\tprotocols\",\n" +
+	"\tAdmission\x12\t\n" +
+	"\x05KNOWN\x10\x00\x12\v\n" +
+	"\aRESERVE\x10\x01\x12\a\n" +
+	"\x03NEW\x10\x02\"\xc9\x01\n" +
+	"\x13ClassicJoinResponse\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x05R\n" +
+	"generation\x12\x1a\n" +
+	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x16\n" +
+	"\x06leader\x18\x03 \x01(\tR\x06leader\x129\n" +
+	"\amembers\x18\x04 \x03(\v2\x1f.reprise.api.v1.KafkaMemberInfoR\amembers\x12#\n" +
+	"\rformer_leader\x18\x05 \x01(\tR\fformerLeader\"\x8e\x02\n" +
+	"\x12ClassicSyncRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\x12#\n" +
+	"\rprotocol_type\x18\x04 \x01(\tR\fprotocolType\x12\x1a\n" +
+	"\bprotocol\x18\x05 \x01(\tR\bprotocol\x12<\n" +
+	"\vassignments\x18\x06 \x03(\v2\x1a.reprise.api.v1.NamedBytesR\vassignments\"v\n" +
+	"\x13ClassicSyncResponse\x12#\n" +
+	"\rprotocol_type\x18\x01 \x01(\tR\fprotocolType\x12\x1a\n" +
+	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x1e\n" +
+	"\n" +
+	"assignment\x18\x03 \x01(\fR\n" +
+	"assignment\"\x8f\x01\n" +
+	"\x12ClassicBeatRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\"\x15\n" +
+	"\x13ClassicBeatResponse\"\x9a\x05\n" +
+	"\x13ConsumerBeatRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x123\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x06member\x123\n" +
+	"\x06client\x18\x04 \x01(\v2\x1b.reprise.api.v1.KafkaClientR\x06client\x12!\n" +
+	"\frebalance_ms\x18\x05 \x01(\x05R\vrebalanceMs\x129\n" +
+	"\bassignor\x18\x06 \x01(\x0e2\x18.reprise.api.v1.AssignorH\x00R\bassignor\x88\x01\x01\x12?\n" +
+	"\x05names\x18\a \x01(\v2).reprise.api.v1.ConsumerBeatRequest.NamesR\x05names\x12E\n" +
+	"\apattern\x18\b \x01(\v2+.reprise.api.v1.ConsumerBeatRequest.PatternR\apattern\x12?\n" +
+	"\x05owned\x18\t \x01(\v2).reprise.api.v1.ConsumerBeatRequest.OwnedR\x05owned\x1a\x1f\n" +
+	"\x05Names\x12\x16\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\x1a5\n" +
+	"\aPattern\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x1aG\n" +
+	"\x05Owned\x12>\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
+	"partitionsB\v\n" +
+	"\t_assignor\"\x98\x01\n" +
+	"\x14ConsumerBeatResponse\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x124\n" +
+	"\x05keeps\x18\x02 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x05keeps\x12\x1a\n" +
+	"\brevoking\x18\x03 \x01(\bR\brevoking\x12\x18\n" +
+	"\arematch\x18\x04 \x01(\tR\arematch\"\x93\x01\n" +
+	"\x14RemoveMembersRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x125\n" +
+	"\amembers\x18\x03 \x03(\v2\x1b.reprise.api.v1.KafkaMemberR\amembers\"C\n" +
+	"\x15RemoveMembersResponse\x12*\n" +
+	"\x05codes\x18\x01 \x03(\x0e2\x14.reprise.api.v1.CodeR\x05codes\"\x9c\x01\n" +
+	"\x14DeleteOffsetsRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
+	"\n" +
+	"partitions\x18\x03 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
+	"partitions\"7\n" +
+	"\x15DeleteOffsetsResponse\x12\x1e\n" +
+	"\n" +
+	"subscribed\x18\x01 \x03(\x04R\n" +
+	"subscribed\"x\n" +
 	"\x12CopySegmentRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x04R\asegment\x12\x1a\n" +
@@ -7891,7 +9660,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"LeaderHint\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\x04R\x04node*\x92\b\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node*\xae\t\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -7933,7 +9702,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fGROUP_NOT_EMPTY\x10-\x12\x13\n" +
 	"\x0fFENCED_INSTANCE\x10.\x12\x10\n" +
 	"\fSTALE_COMMIT\x10/\x12\x0f\n" +
-	"\vGROUPS_FULL\x100\x12\x10\n" +
+	"\vGROUPS_FULL\x100\x12\x16\n" +
+	"\x12ILLEGAL_GENERATION\x10n\x12\x19\n" +
+	"\x15REBALANCE_IN_PROGRESS\x10o\x12\x19\n" +
+	"\x15INCONSISTENT_PROTOCOL\x10p\x12\x16\n" +
+	"\x12MEMBER_ID_REQUIRED\x10q\x12\x1b\n" +
+	"\x17INVALID_SESSION_TIMEOUT\x10r\x12\x17\n" +
+	"\x13UNRELEASED_INSTANCE\x10s\x12\x10\n" +
 	"\fPOLL_OVERDUE\x101\x12\x14\n" +
 	"\x10NO_LIVE_MAJORITY\x102\x12\x12\n" +
 	"\x0eINVALID_CONFIG\x10<\x12\x1e\n" +
@@ -7970,249 +9745,315 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 111)
 var file_broker_api_api_proto_goTypes = []any{
-	(Code)(0),                         // 0: reprise.api.v1.Code
-	(Acks)(0),                         // 1: reprise.api.v1.Acks
-	(OffsetSpec)(0),                   // 2: reprise.api.v1.OffsetSpec
-	(Assignor)(0),                     // 3: reprise.api.v1.Assignor
-	(Acl_Operation)(0),                // 4: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                 // 5: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                  // 6: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),               // 7: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                   // 8: reprise.api.v1.Message
-	(*Request)(nil),                   // 9: reprise.api.v1.Request
-	(*Response)(nil),                  // 10: reprise.api.v1.Response
-	(*Error)(nil),                     // 11: reprise.api.v1.Error
-	(*TopicRef)(nil),                  // 12: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),           // 13: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),          // 14: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                  // 15: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                 // 16: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),               // 17: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),             // 18: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),               // 19: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),        // 20: reprise.api.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),       // 21: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),        // 22: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),       // 23: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),         // 24: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),        // 25: reprise.api.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),      // 26: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),     // 27: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),            // 28: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),           // 29: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),              // 30: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),             // 31: reprise.api.v1.FetchResponse
-	(*ListOffsetsRequest)(nil),        // 32: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),       // 33: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),      // 34: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),     // 35: reprise.api.v1.DeleteRecordsResponse
-	(*DescribeProducersRequest)(nil),  // 36: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil), // 37: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),             // 38: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),       // 39: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),      // 40: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),               // 41: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),              // 42: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),         // 43: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),        // 44: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),               // 45: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),        // 46: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),       // 47: reprise.api.v1.MoveReplicaResponse
-	(*ElectLeaderRequest)(nil),        // 48: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),       // 49: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),         // 50: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),        // 51: reprise.api.v1.RemoveNodeResponse
-	(*DescribeNodeRequest)(nil),       // 52: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),      // 53: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),               // 54: reprise.api.v1.GroupStatus
-	(*PeerProgress)(nil),              // 55: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),     // 56: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),    // 57: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),            // 58: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),          // 59: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),               // 60: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),        // 61: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),         // 62: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),        // 63: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),               // 64: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),      // 65: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),     // 66: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),       // 67: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),      // 68: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),       // 69: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),      // 70: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),        // 71: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),       // 72: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),      // 73: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),     // 74: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),               // 75: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),         // 76: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),        // 77: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),              // 78: reprise.api.v1.GroupSummary
-	(*CopySegmentRequest)(nil),        // 79: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),       // 80: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),           // 81: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),            // 82: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),           // 83: reprise.api.v1.PutUserResponse
-	(*DeleteUserRequest)(nil),         // 84: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),        // 85: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),      // 86: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),     // 87: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                  // 88: reprise.api.v1.UserInfo
-	(*Acl)(nil),                       // 89: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),         // 90: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),        // 91: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),         // 92: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),        // 93: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),       // 94: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),      // 95: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                 // 96: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),               // 97: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                // 98: reprise.api.v1.LeaderHint
+	(Code)(0),                           // 0: reprise.api.v1.Code
+	(Acks)(0),                           // 1: reprise.api.v1.Acks
+	(OffsetSpec)(0),                     // 2: reprise.api.v1.OffsetSpec
+	(Assignor)(0),                       // 3: reprise.api.v1.Assignor
+	(ClassicJoinRequest_Admission)(0),   // 4: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                  // 5: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                   // 6: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                    // 7: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                 // 8: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                     // 9: reprise.api.v1.Message
+	(*Request)(nil),                     // 10: reprise.api.v1.Request
+	(*Response)(nil),                    // 11: reprise.api.v1.Response
+	(*Error)(nil),                       // 12: reprise.api.v1.Error
+	(*TopicRef)(nil),                    // 13: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),             // 14: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),            // 15: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                    // 16: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                   // 17: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                 // 18: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),               // 19: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                 // 20: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),          // 21: reprise.api.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),         // 22: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),          // 23: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),         // 24: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),           // 25: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),          // 26: reprise.api.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),        // 27: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),       // 28: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),              // 29: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),             // 30: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                // 31: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),               // 32: reprise.api.v1.FetchResponse
+	(*ListOffsetsRequest)(nil),          // 33: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),         // 34: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),        // 35: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),       // 36: reprise.api.v1.DeleteRecordsResponse
+	(*DescribeProducersRequest)(nil),    // 37: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),   // 38: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),               // 39: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),         // 40: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),        // 41: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                 // 42: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                // 43: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),           // 44: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 45: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                 // 46: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),          // 47: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),         // 48: reprise.api.v1.MoveReplicaResponse
+	(*ElectLeaderRequest)(nil),          // 49: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),         // 50: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),           // 51: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 52: reprise.api.v1.RemoveNodeResponse
+	(*DescribeNodeRequest)(nil),         // 53: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),        // 54: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                 // 55: reprise.api.v1.GroupStatus
+	(*PeerProgress)(nil),                // 56: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),       // 57: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),      // 58: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),              // 59: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),            // 60: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                 // 61: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),          // 62: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),           // 63: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),          // 64: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                 // 65: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),        // 66: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),       // 67: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),         // 68: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),        // 69: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),         // 70: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),        // 71: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),          // 72: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),         // 73: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),        // 74: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),       // 75: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                 // 76: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),           // 77: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),          // 78: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                // 79: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                   // 80: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                 // 81: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                 // 82: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),             // 83: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                  // 84: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),          // 85: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),         // 86: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),          // 87: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),         // 88: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),          // 89: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),         // 90: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),         // 91: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),        // 92: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),        // 93: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),       // 94: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),        // 95: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),       // 96: reprise.api.v1.DeleteOffsetsResponse
+	(*CopySegmentRequest)(nil),          // 97: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),         // 98: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),             // 99: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),              // 100: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),             // 101: reprise.api.v1.PutUserResponse
+	(*DeleteUserRequest)(nil),           // 102: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 103: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),        // 104: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),       // 105: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                    // 106: reprise.api.v1.UserInfo
+	(*Acl)(nil),                         // 107: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),           // 108: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),          // 109: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),           // 110: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),          // 111: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),         // 112: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),        // 113: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                   // 114: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                 // 115: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                  // 116: reprise.api.v1.LeaderHint
+	(*ConsumerBeatRequest_Names)(nil),   // 117: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil), // 118: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),   // 119: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	9,   // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	10,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	96,  // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	13,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	20,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	22,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	28,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	30,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	32,  // 8: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	34,  // 9: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	39,  // 10: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	41,  // 11: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	46,  // 12: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	48,  // 13: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	50,  // 14: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	52,  // 15: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	79,  // 16: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	56,  // 17: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	43,  // 18: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	59,  // 19: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	60,  // 20: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	62,  // 21: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	65,  // 22: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	67,  // 23: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	69,  // 24: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	71,  // 25: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	73,  // 26: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	76,  // 27: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	24,  // 28: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	26,  // 29: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	82,  // 30: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	84,  // 31: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	86,  // 32: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	90,  // 33: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	92,  // 34: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	94,  // 35: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	36,  // 36: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	11,  // 37: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	14,  // 38: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	21,  // 39: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	23,  // 40: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	29,  // 41: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	31,  // 42: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	33,  // 43: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	35,  // 44: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	40,  // 45: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	42,  // 46: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	47,  // 47: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	49,  // 48: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	51,  // 49: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	53,  // 50: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	80,  // 51: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	57,  // 52: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	44,  // 53: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	61,  // 54: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	63,  // 55: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	66,  // 56: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	68,  // 57: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	70,  // 58: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	72,  // 59: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	74,  // 60: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	77,  // 61: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	25,  // 62: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	27,  // 63: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	83,  // 64: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	85,  // 65: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	87,  // 66: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	91,  // 67: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	93,  // 68: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	95,  // 69: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	37,  // 70: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	0,   // 71: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	12,  // 72: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	15,  // 73: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	16,  // 74: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	18,  // 75: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	17,  // 76: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	19,  // 77: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	17,  // 78: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	12,  // 79: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	12,  // 80: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	17,  // 81: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	12,  // 82: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	12,  // 83: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 84: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	12,  // 85: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	12,  // 86: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	2,   // 87: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	12,  // 88: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	12,  // 89: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	38,  // 90: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	45,  // 91: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	12,  // 92: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	12,  // 93: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	54,  // 94: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	45,  // 95: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	55,  // 96: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	12,  // 97: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 98: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	12,  // 99: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 100: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	58,  // 101: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	58,  // 102: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	12,  // 103: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 104: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	12,  // 105: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 106: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 107: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	58,  // 108: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	64,  // 109: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 110: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 111: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	12,  // 112: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	12,  // 113: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 114: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	75,  // 115: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	64,  // 116: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	58,  // 117: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	58,  // 118: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	12,  // 119: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	78,  // 120: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	81,  // 121: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	88,  // 122: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	4,   // 123: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	5,   // 124: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 125: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	7,   // 126: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	89,  // 127: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	89,  // 128: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	89,  // 129: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	89,  // 130: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	89,  // 131: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	97,  // 132: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	98,  // 133: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	10,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	11,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	114, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	14,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	21,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	23,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	29,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	31,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	33,  // 8: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	35,  // 9: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	40,  // 10: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	42,  // 11: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	47,  // 12: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	49,  // 13: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	51,  // 14: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	53,  // 15: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	97,  // 16: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	57,  // 17: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	44,  // 18: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	60,  // 19: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	61,  // 20: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	63,  // 21: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	66,  // 22: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	68,  // 23: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	70,  // 24: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	72,  // 25: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	85,  // 26: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	87,  // 27: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	89,  // 28: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	91,  // 29: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	93,  // 30: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	95,  // 31: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	74,  // 32: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	77,  // 33: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	25,  // 34: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	27,  // 35: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	100, // 36: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	102, // 37: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	104, // 38: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	108, // 39: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	110, // 40: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	112, // 41: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	37,  // 42: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	12,  // 43: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	15,  // 44: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	22,  // 45: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	24,  // 46: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	30,  // 47: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	32,  // 48: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	34,  // 49: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	36,  // 50: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	41,  // 51: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	43,  // 52: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	48,  // 53: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	50,  // 54: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	52,  // 55: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	54,  // 56: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	98,  // 57: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	58,  // 58: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	45,  // 59: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	62,  // 60: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	64,  // 61: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	67,  // 62: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	69,  // 63: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	71,  // 64: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	73,  // 65: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	86,  // 66: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	88,  // 67: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	90,  // 68: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	92,  // 69: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	94,  // 70: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	96,  // 71: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	75,  // 72: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	78,  // 73: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	26,  // 74: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	28,  // 75: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	101, // 76: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	103, // 77: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	105, // 78: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	109, // 79: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	111, // 80: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	113, // 81: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	38,  // 82: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	0,   // 83: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	13,  // 84: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	16,  // 85: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	17,  // 86: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	19,  // 87: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	18,  // 88: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	20,  // 89: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	18,  // 90: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	13,  // 91: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 92: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	18,  // 93: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	13,  // 94: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 95: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 96: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	13,  // 97: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 98: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	2,   // 99: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	13,  // 100: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 101: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	39,  // 102: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	46,  // 103: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	13,  // 104: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 105: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	55,  // 106: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	46,  // 107: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	56,  // 108: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	13,  // 109: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 110: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	13,  // 111: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	59,  // 112: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	59,  // 113: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	59,  // 114: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	13,  // 115: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	59,  // 116: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	13,  // 117: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	65,  // 118: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	81,  // 119: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	13,  // 120: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	59,  // 121: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	81,  // 122: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	65,  // 123: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 124: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	65,  // 125: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 126: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	13,  // 127: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 128: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	76,  // 129: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	65,  // 130: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	80,  // 131: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	59,  // 132: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	59,  // 133: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	59,  // 134: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	83,  // 135: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 136: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	79,  // 137: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	80,  // 138: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	81,  // 139: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	82,  // 140: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	13,  // 141: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 142: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	4,   // 143: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	82,  // 144: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	84,  // 145: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	83,  // 146: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 147: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 148: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	84,  // 149: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	13,  // 150: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 151: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	13,  // 152: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 153: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	82,  // 154: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	3,   // 155: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	117, // 156: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	118, // 157: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	119, // 158: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	59,  // 159: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	13,  // 160: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 161: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 162: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	13,  // 163: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	59,  // 164: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	99,  // 165: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	106, // 166: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	5,   // 167: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	6,   // 168: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 169: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	8,   // 170: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	107, // 171: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	107, // 172: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	107, // 173: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	107, // 174: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	107, // 175: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	115, // 176: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	116, // 177: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	59,  // 178: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	179, // [179:179] is the sub-list for method output_type
+	179, // [179:179] is the sub-list for method input_type
+	179, // [179:179] is the sub-list for extension type_name
+	179, // [179:179] is the sub-list for extension extendee
+	0,   // [0:179] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -8249,6 +10090,12 @@ func file_broker_api_api_proto_init() {
 		(*Request_FetchOffsets)(nil),
 		(*Request_ResetOffsets)(nil),
 		(*Request_DeleteGroup)(nil),
+		(*Request_ClassicJoin)(nil),
+		(*Request_ClassicSync)(nil),
+		(*Request_ClassicBeat)(nil),
+		(*Request_ConsumerBeat)(nil),
+		(*Request_RemoveMembers)(nil),
+		(*Request_DeleteOffsets)(nil),
 		(*Request_DescribeGroup)(nil),
 		(*Request_ListGroups)(nil),
 		(*Request_AlterTopic)(nil),
@@ -8284,6 +10131,12 @@ func file_broker_api_api_proto_init() {
 		(*Response_FetchOffsets)(nil),
 		(*Response_ResetOffsets)(nil),
 		(*Response_DeleteGroup)(nil),
+		(*Response_ClassicJoin)(nil),
+		(*Response_ClassicSync)(nil),
+		(*Response_ClassicBeat)(nil),
+		(*Response_ConsumerBeat)(nil),
+		(*Response_RemoveMembers)(nil),
+		(*Response_DeleteOffsets)(nil),
 		(*Response_DescribeGroup)(nil),
 		(*Response_ListGroups)(nil),
 		(*Response_AlterTopic)(nil),
@@ -8296,13 +10149,15 @@ func file_broker_api_api_proto_init() {
 		(*Response_DescribeAcls)(nil),
 		(*Response_DescribeProducers)(nil),
 	}
+	file_broker_api_api_proto_msgTypes[56].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[82].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      8,
-			NumMessages:   91,
+			NumEnums:      9,
+			NumMessages:   111,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,12 @@ func (x *CommitOffsetsRequest) inRequest() isRequest_Body     { return &Request_
 func (x *FetchOffsetsRequest) inRequest() isRequest_Body      { return &Request_FetchOffsets{x} }
 func (x *ResetOffsetsRequest) inRequest() isRequest_Body      { return &Request_ResetOffsets{x} }
 func (x *DeleteGroupRequest) inRequest() isRequest_Body       { return &Request_DeleteGroup{x} }
+func (x *ClassicJoinRequest) inRequest() isRequest_Body       { return &Request_ClassicJoin{x} }
+func (x *ClassicSyncRequest) inRequest() isRequest_Body       { return &Request_ClassicSync{x} }
+func (x *ClassicBeatRequest) inRequest() isRequest_Body       { return &Request_ClassicBeat{x} }
+func (x *ConsumerBeatRequest) inRequest() isRequest_Body      { return &Request_ConsumerBeat{x} }
+func (x *RemoveMembersRequest) inRequest() isRequest_Body     { return &Request_RemoveMembers{x} }
+func (x *DeleteOffsetsRequest) inRequest() isRequest_Body     { return &Request_DeleteOffsets{x} }
 func (x *DescribeGroupRequest) inRequest() isRequest_Body     { return &Request_DescribeGroup{x} }
 func (x *ListGroupsRequest) inRequest() isRequest_Body        { return &Request_ListGroups{x} }
 func (x *AlterTopicRequest) inRequest() isRequest_Body        { return &Request_AlterTopic{x} }
@@ -69,6 +75,12 @@ func (x *CommitOffsetsResponse) inResponse() isResponse_Body  { return &Response
 func (x *FetchOffsetsResponse) inResponse() isResponse_Body   { return &Response_FetchOffsets{x} }
 func (x *ResetOffsetsResponse) inResponse() isResponse_Body   { return &Response_ResetOffsets{x} }
 func (x *DeleteGroupResponse) inResponse() isResponse_Body    { return &Response_DeleteGroup{x} }
+func (x *ClassicJoinResponse) inResponse() isResponse_Body    { return &Response_ClassicJoin{x} }
+func (x *ClassicSyncResponse) inResponse() isResponse_Body    { return &Response_ClassicSync{x} }
+func (x *ClassicBeatResponse) inResponse() isResponse_Body    { return &Response_ClassicBeat{x} }
+func (x *ConsumerBeatResponse) inResponse() isResponse_Body   { return &Response_ConsumerBeat{x} }
+func (x *RemoveMembersResponse) inResponse() isResponse_Body  { return &Response_RemoveMembers{x} }
+func (x *DeleteOffsetsResponse) inResponse() isResponse_Body  { return &Response_DeleteOffsets{x} }
 func (x *DescribeGroupResponse) inResponse() isResponse_Body  { return &Response_DescribeGroup{x} }
 func (x *ListGroupsResponse) inResponse() isResponse_Body     { return &Response_ListGroups{x} }
 func (x *AlterTopicResponse) inResponse() isResponse_Body     { return &Response_AlterTopic{x} }
