@@ -47,6 +47,10 @@ func (h *handlers) checkJoinLevel(q *api.JoinRequest) *api.Error {
 
 // changeMeta proposes a request to the meta group, unless it repeats one that meta has answered.
 func (h *handlers) changeMeta(c caller, q *api.Request) {
+	if h.relays(q) {
+		h.relay(c, q)
+		return
+	}
 	if first := h.meta.state.Answer(q); first != nil {
 		h.reply(c, first)
 		return

@@ -112,6 +112,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.produce(c, body.Produce)
 	case *api.Request_Fetch:
 		h.fetch(c, body.Fetch)
+	case *api.Request_AwaitRecords:
+		h.awaitRecords(c, body.AwaitRecords)
 	case *api.Request_ListOffsets:
 		h.listOffsets(c, body.ListOffsets)
 	case *api.Request_DeleteRecords:
@@ -127,7 +129,7 @@ func (h *handlers) handle(c caller, q *api.Request) {
 	case *api.Request_UpdateNode:
 		h.updateNode(c, q)
 	case *api.Request_AlterTopic:
-		if body.AlterTopic.GetValidateOnly() {
+		if body.AlterTopic.GetValidateOnly() && !h.relays(q) {
 			h.rollCall(c, q, func([]api.NodeID) { h.validateAlter(c, body.AlterTopic) })
 			return
 		}

@@ -77,7 +77,7 @@ func (h *handlers) metadata(c caller, q *api.MetadataRequest) {
 func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 	state := h.meta.state
 	topics := state.Topics()
-	if len(q.GetTopics()) > 0 {
+	if len(q.GetTopics()) > 0 || q.GetOnlyNamed() {
 		topics = nil
 		// Skip repeated topics, or a small request could produce a huge response.
 		named := make(map[api.TopicID]bool)

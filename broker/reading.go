@@ -13,6 +13,7 @@ type partitionLog struct{ group *group }
 
 func (r partitionLog) Confirm(done func(*api.Error)) { r.group.confirm(done) }
 func (r partitionLog) Serves() bool                  { return r.group.replica.Serves() }
+func (r partitionLog) Term() api.Term                { return r.group.replica.Role().Term }
 func (r partitionLog) State() *partition.State       { return r.group.partition().state }
 func (r partitionLog) Store() *segment.Store         { return r.group.replica.Store() }
 
@@ -32,6 +33,19 @@ func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
 		p.Fetch(c.endpoint, q, answer)
 	})
+}
+
+// awaitRecords waits for records in any of several partitions.
+func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
+	h.reader.Await(c.endpoint, q, h.readersOf, func(response *api.Response) { h.reply(c, response) })
+}
+
+// readersOf returns the readers of a partition, or nil if this node would refuse a fetch from it.
+func (h *handlers) readersOf(topic *api.TopicRef, partition int32) (readers *fetch.Partition) {
+	if p, e := h.meta.state.Resolve(topic, partition); e == nil && p.Topic.Name != api.GroupsTopic {
+		h.withLeader(p, func(*api.Error) {}, func(g *group) { readers = g.partition().readers })
+	}
+	return readers
 }
 
 // listOffsets passes a request for an offset to its partition, if this node leads it.

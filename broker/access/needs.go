@@ -63,6 +63,8 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		return checkNeed(topic(api.Acl_WRITE, body.Produce.GetTopic().GetName()), may)
 	case *api.Request_Fetch:
 		return checkNeed(topic(api.Acl_READ, body.Fetch.GetTopic().GetName()), may)
+	case *api.Request_AwaitRecords:
+		return checkPositions(body.AwaitRecords, may)
 	case *api.Request_DescribeProducers:
 		return checkNeed(topic(api.Acl_READ, body.DescribeProducers.GetTopic().GetName()), may)
 	case *api.Request_ListOffsets:
@@ -135,6 +137,15 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 }
 
 func checkNeed(n Need, may func(Need) bool) (Need, bool) { return n, may(n) }
+
+func checkPositions(q *api.AwaitRecordsRequest, may func(Need) bool) (Need, bool) {
+	for _, p := range q.GetPositions() {
+		if n := topic(api.Acl_READ, p.GetTopic().GetName()); !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
+}
 
 // checkMetadata checks a request for metadata. A principal that may move replicas sees all topics:
 // to drain a node, it must find every replica on that node.

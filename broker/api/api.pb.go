@@ -284,19 +284,23 @@ const (
 	OffsetSpec_EARLIEST OffsetSpec = 1
 	// The first record whose time stamp is not before a time.
 	OffsetSpec_AT_TIME OffsetSpec = 2
+	// Like AT_TIME, for the highest timestamp of the log.
+	OffsetSpec_HIGHEST_TIME OffsetSpec = 100
 )
 
 // Enum value maps for OffsetSpec.
 var (
 	OffsetSpec_name = map[int32]string{
-		0: "LATEST",
-		1: "EARLIEST",
-		2: "AT_TIME",
+		0:   "LATEST",
+		1:   "EARLIEST",
+		2:   "AT_TIME",
+		100: "HIGHEST_TIME",
 	}
 	OffsetSpec_value = map[string]int32{
-		"LATEST":   0,
-		"EARLIEST": 1,
-		"AT_TIME":  2,
+		"LATEST":       0,
+		"EARLIEST":     1,
+		"AT_TIME":      2,
+		"HIGHEST_TIME": 100,
 	}
 )
 
@@ -426,7 +430,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78, 0}
 }
 
 type Acl_Operation int32
@@ -497,7 +501,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100, 0}
 }
 
 type Acl_Resource int32
@@ -549,7 +553,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100, 1}
 }
 
 type Acl_Pattern int32
@@ -600,7 +604,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100, 2}
 }
 
 type Acl_Permission int32
@@ -649,7 +653,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -767,6 +771,7 @@ type Request struct {
 	//	*Request_DeleteTopic
 	//	*Request_Produce
 	//	*Request_Fetch
+	//	*Request_AwaitRecords
 	//	*Request_ListOffsets
 	//	*Request_DeleteRecords
 	//	*Request_InitProducer
@@ -811,8 +816,11 @@ type Request struct {
 	// no effect, and gets the answer to that one. Send it only to a cluster that has reported
 	// level 3 or higher: older releases ignore it. Other requests ignore it.
 	IdempotencyToken []byte `protobuf:"bytes,92,opt,name=idempotency_token,json=idempotencyToken,proto3" json:"idempotency_token,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// For a request that needs the leader of the meta group: another node passes it on, instead of
+	// answering NOT_LEADER. From cluster level 4 on.
+	Relay         bool `protobuf:"varint,101,opt,name=relay,proto3" json:"relay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -906,6 +914,15 @@ func (x *Request) GetFetch() *FetchRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_Fetch); ok {
 			return x.Fetch
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAwaitRecords() *AwaitRecordsRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AwaitRecords); ok {
+			return x.AwaitRecords
 		}
 	}
 	return nil
@@ -1240,6 +1257,13 @@ func (x *Request) GetIdempotencyToken() []byte {
 	return nil
 }
 
+func (x *Request) GetRelay() bool {
+	if x != nil {
+		return x.Relay
+	}
+	return false
+}
+
 type isRequest_Body interface {
 	isRequest_Body()
 }
@@ -1262,6 +1286,10 @@ type Request_Produce struct {
 
 type Request_Fetch struct {
 	Fetch *FetchRequest `protobuf:"bytes,6,opt,name=fetch,proto3,oneof"`
+}
+
+type Request_AwaitRecords struct {
+	AwaitRecords *AwaitRecordsRequest `protobuf:"bytes,100,opt,name=await_records,json=awaitRecords,proto3,oneof"`
 }
 
 type Request_ListOffsets struct {
@@ -1414,6 +1442,8 @@ func (*Request_Produce) isRequest_Body() {}
 
 func (*Request_Fetch) isRequest_Body() {}
 
+func (*Request_AwaitRecords) isRequest_Body() {}
+
 func (*Request_ListOffsets) isRequest_Body() {}
 
 func (*Request_DeleteRecords) isRequest_Body() {}
@@ -1497,6 +1527,7 @@ type Response struct {
 	//	*Response_DeleteTopic
 	//	*Response_Produce
 	//	*Response_Fetch
+	//	*Response_AwaitRecords
 	//	*Response_ListOffsets
 	//	*Response_DeleteRecords
 	//	*Response_InitProducer
@@ -1637,6 +1668,15 @@ func (x *Response) GetFetch() *FetchResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_Fetch); ok {
 			return x.Fetch
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAwaitRecords() *AwaitRecordsResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AwaitRecords); ok {
+			return x.AwaitRecords
 		}
 	}
 	return nil
@@ -1993,6 +2033,10 @@ type Response_Fetch struct {
 	Fetch *FetchResponse `protobuf:"bytes,7,opt,name=fetch,proto3,oneof"`
 }
 
+type Response_AwaitRecords struct {
+	AwaitRecords *AwaitRecordsResponse `protobuf:"bytes,100,opt,name=await_records,json=awaitRecords,proto3,oneof"`
+}
+
 type Response_ListOffsets struct {
 	ListOffsets *ListOffsetsResponse `protobuf:"bytes,8,opt,name=list_offsets,json=listOffsets,proto3,oneof"`
 }
@@ -2138,6 +2182,8 @@ func (*Response_DeleteTopic) isResponse_Body() {}
 func (*Response_Produce) isResponse_Body() {}
 
 func (*Response_Fetch) isResponse_Body() {}
+
+func (*Response_AwaitRecords) isResponse_Body() {}
 
 func (*Response_ListOffsets) isResponse_Body() {}
 
@@ -2337,7 +2383,9 @@ type MetadataRequest struct {
 	Topics []*TopicRef `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Answer from a state at least as new as this request (costs a round trip
 	// to the leader of the meta group); otherwise from what the node knows.
-	Linearizable  bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	Linearizable bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	// An empty list of topics means none: the answer has only the nodes.
+	OnlyNamed     bool `protobuf:"varint,100,opt,name=only_named,json=onlyNamed,proto3" json:"only_named,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2382,6 +2430,13 @@ func (x *MetadataRequest) GetTopics() []*TopicRef {
 func (x *MetadataRequest) GetLinearizable() bool {
 	if x != nil {
 		return x.Linearizable
+	}
+	return false
+}
+
+func (x *MetadataRequest) GetOnlyNamed() bool {
+	if x != nil {
+		return x.OnlyNamed
 	}
 	return false
 }
@@ -3381,8 +3436,11 @@ type FetchRequest struct {
 	// if it is larger. 0: the node's own bound, 8 MiB, which is the most in any case.
 	MaxBytes int32 `protobuf:"varint,4,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// Wait until this many bytes are there, or max_wait_ms has passed. 0 is 1.
-	MinBytes      int32 `protobuf:"varint,5,opt,name=min_bytes,json=minBytes,proto3" json:"min_bytes,omitempty"`
-	MaxWaitMs     int32 `protobuf:"varint,6,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	MinBytes  int32 `protobuf:"varint,5,opt,name=min_bytes,json=minBytes,proto3" json:"min_bytes,omitempty"`
+	MaxWaitMs int32 `protobuf:"varint,6,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	// The answer has the leader's term, and each batch the term in which it was appended, as its
+	// partition leader epoch.
+	WithTerms     bool `protobuf:"varint,100,opt,name=with_terms,json=withTerms,proto3" json:"with_terms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3459,6 +3517,13 @@ func (x *FetchRequest) GetMaxWaitMs() int32 {
 	return 0
 }
 
+func (x *FetchRequest) GetWithTerms() bool {
+	if x != nil {
+		return x.WithTerms
+	}
+	return false
+}
+
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whole record batches, ascending; the first may begin below the offset
@@ -3467,6 +3532,8 @@ type FetchResponse struct {
 	// One past the last committed offset.
 	HighWatermark int64 `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	LogStart      int64 `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	// If with_terms was asked for.
+	LeaderTerm    uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3522,20 +3589,128 @@ func (x *FetchResponse) GetLogStart() int64 {
 	return 0
 }
 
+func (x *FetchResponse) GetLeaderTerm() uint64 {
+	if x != nil {
+		return x.LeaderTerm
+	}
+	return 0
+}
+
+// AwaitRecordsRequest waits until a fetch at one of several positions has more to say than that
+// there are no records. No quorum confirms the answer, so idle partitions cost no messages.
+type AwaitRecordsRequest struct {
+	state         protoimpl.MessageState          `protogen:"open.v1"`
+	Positions     []*AwaitRecordsRequest_Position `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
+	MaxWaitMs     int32                           `protobuf:"varint,2,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitRecordsRequest) Reset() {
+	*x = AwaitRecordsRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitRecordsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitRecordsRequest) ProtoMessage() {}
+
+func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
+func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+func (x *AwaitRecordsRequest) GetMaxWaitMs() int32 {
+	if x != nil {
+		return x.MaxWaitMs
+	}
+	return 0
+}
+
+type AwaitRecordsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each position.
+	Logs          []*AwaitRecordsResponse_Log `protobuf:"bytes,1,rep,name=logs,proto3" json:"logs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitRecordsResponse) Reset() {
+	*x = AwaitRecordsResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitRecordsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitRecordsResponse) ProtoMessage() {}
+
+func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
+func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
 type ListOffsetsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Spec      OffsetSpec             `protobuf:"varint,3,opt,name=spec,proto3,enum=reprise.api.v1.OffsetSpec" json:"spec,omitempty"`
 	// With AT_TIME: milliseconds since 1970.
-	Time          int64 `protobuf:"varint,60,opt,name=time,proto3" json:"time,omitempty"`
+	Time int64 `protobuf:"varint,60,opt,name=time,proto3" json:"time,omitempty"`
+	// The answer has the leader's term.
+	WithTerm      bool `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[24]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3547,7 +3722,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[24]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3560,7 +3735,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{24}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -3591,22 +3766,31 @@ func (x *ListOffsetsRequest) GetTime() int64 {
 	return 0
 }
 
+func (x *ListOffsetsRequest) GetWithTerm() bool {
+	if x != nil {
+		return x.WithTerm
+	}
+	return false
+}
+
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With AT_TIME and no such record: the end of the log, before which there is none.
 	Offset int64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// With AT_TIME: whether there is such a record, its time stamp, and the log start,
 	// below which none was looked for.
-	Found         bool  `protobuf:"varint,60,opt,name=found,proto3" json:"found,omitempty"`
-	Time          int64 `protobuf:"varint,61,opt,name=time,proto3" json:"time,omitempty"`
-	LogStart      int64 `protobuf:"varint,62,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	Found    bool  `protobuf:"varint,60,opt,name=found,proto3" json:"found,omitempty"`
+	Time     int64 `protobuf:"varint,61,opt,name=time,proto3" json:"time,omitempty"`
+	LogStart int64 `protobuf:"varint,62,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	// If with_term was asked for.
+	LeaderTerm    uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3802,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3815,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -3662,6 +3846,13 @@ func (x *ListOffsetsResponse) GetLogStart() int64 {
 	return 0
 }
 
+func (x *ListOffsetsResponse) GetLeaderTerm() uint64 {
+	if x != nil {
+		return x.LeaderTerm
+	}
+	return 0
+}
+
 type DeleteRecordsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -3674,7 +3865,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +3877,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +3890,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -3732,7 +3923,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3744,7 +3935,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3757,7 +3948,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -3781,7 +3972,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3793,7 +3984,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3806,7 +3997,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -3842,7 +4033,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +4045,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +4058,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -3901,7 +4092,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3913,7 +4104,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3926,7 +4117,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -3976,7 +4167,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4179,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4192,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -4028,7 +4219,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4040,7 +4231,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4053,7 +4244,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -4084,7 +4275,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4287,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4300,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -4145,7 +4336,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4348,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4361,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -4208,7 +4399,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4220,7 +4411,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4233,7 +4424,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -4274,7 +4465,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4477,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4490,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -4321,7 +4512,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4524,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4537,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -4388,7 +4579,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4591,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4604,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -4452,7 +4643,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4655,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4668,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
 }
 
 type ElectLeaderRequest struct {
@@ -4495,7 +4686,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4698,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4711,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -4559,7 +4750,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4571,7 +4762,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4584,7 +4775,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
 }
 
 type RemoveNodeRequest struct {
@@ -4596,7 +4787,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4799,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4812,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -4639,7 +4830,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4842,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4855,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
 }
 
 type DescribeNodeRequest struct {
@@ -4677,7 +4868,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4880,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4893,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -4735,7 +4926,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4938,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +4951,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -4854,7 +5045,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4866,7 +5057,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4879,7 +5070,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -5005,7 +5196,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5208,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5221,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -5072,7 +5263,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +5275,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +5288,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -5143,7 +5334,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5346,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5359,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -5187,7 +5378,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5390,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5403,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -5271,7 +5462,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5474,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5487,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -5388,7 +5579,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5591,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5604,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -5474,7 +5665,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5677,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5690,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -5548,7 +5739,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5560,7 +5751,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5573,7 +5764,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -5605,7 +5796,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5617,7 +5808,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5630,7 +5821,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -5648,7 +5839,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5851,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5864,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -5730,7 +5921,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5742,7 +5933,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5755,7 +5946,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -5822,7 +6013,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +6025,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +6038,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 type FetchOffsetsRequest struct {
@@ -5864,7 +6055,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5876,7 +6067,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5889,7 +6080,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -5929,7 +6120,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5941,7 +6132,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5954,7 +6145,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -5976,7 +6167,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5988,7 +6179,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6001,7 +6192,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -6033,7 +6224,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +6236,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +6249,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 type DeleteGroupRequest struct {
@@ -6071,7 +6262,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6274,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6287,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -6121,7 +6312,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +6324,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +6337,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 type DescribeGroupRequest struct {
@@ -6160,7 +6351,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6363,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6376,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -6222,7 +6413,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6425,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6438,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -6305,7 +6496,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6508,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6521,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -6407,7 +6598,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6610,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6623,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -6458,7 +6649,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6470,7 +6661,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6483,7 +6674,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -6505,7 +6696,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6517,7 +6708,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6530,7 +6721,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -6579,7 +6770,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6591,7 +6782,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6604,7 +6795,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -6649,7 +6840,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6661,7 +6852,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6674,7 +6865,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -6710,7 +6901,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6722,7 +6913,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6735,7 +6926,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -6775,7 +6966,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6787,7 +6978,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6800,7 +6991,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -6856,7 +7047,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6868,7 +7059,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +7072,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -6917,7 +7108,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7120,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7133,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -7024,7 +7215,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7036,7 +7227,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7049,7 +7240,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -7103,7 +7294,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7115,7 +7306,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7128,7 +7319,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -7184,7 +7375,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7196,7 +7387,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7209,7 +7400,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -7245,7 +7436,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7448,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7461,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -7302,7 +7493,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7314,7 +7505,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7327,7 +7518,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -7350,7 +7541,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7362,7 +7553,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7375,7 +7566,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -7456,7 +7647,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7468,7 +7659,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7481,7 +7672,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -7524,7 +7715,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7727,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7740,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -7583,7 +7774,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7595,7 +7786,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7608,7 +7799,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -7631,7 +7822,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7643,7 +7834,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7656,7 +7847,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -7690,7 +7881,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7702,7 +7893,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7715,7 +7906,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -7739,7 +7930,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7751,7 +7942,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7764,7 +7955,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -7804,7 +7995,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +8007,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +8020,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -7855,7 +8046,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +8058,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +8071,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -7928,7 +8119,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7940,7 +8131,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7953,7 +8144,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -7992,7 +8183,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8004,7 +8195,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8017,7 +8208,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 type DeleteUserRequest struct {
@@ -8029,7 +8220,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8041,7 +8232,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8054,7 +8245,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -8072,7 +8263,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8275,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8097,7 +8288,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 type DescribeUsersRequest struct {
@@ -8108,7 +8299,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8311,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8324,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 type DescribeUsersResponse struct {
@@ -8146,7 +8337,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8349,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8362,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -8191,7 +8382,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8203,7 +8394,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8216,7 +8407,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UserInfo) GetName() string {
@@ -8252,7 +8443,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8264,7 +8455,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8277,7 +8468,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -8332,7 +8523,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8344,7 +8535,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8357,7 +8548,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -8375,7 +8566,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8387,7 +8578,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8400,7 +8591,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -8413,7 +8604,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8425,7 +8616,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8438,7 +8629,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -8457,7 +8648,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8469,7 +8660,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8482,7 +8673,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -8501,7 +8692,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +8704,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +8717,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -8545,7 +8736,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8557,7 +8748,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8570,7 +8761,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -8622,7 +8813,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8825,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8838,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -8752,7 +8943,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8764,7 +8955,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8777,7 +8968,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -8806,7 +8997,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8818,7 +9009,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8831,7 +9022,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -8855,6 +9046,138 @@ func (x *LeaderHint) GetNode() uint64 {
 	return 0
 }
 
+type AwaitRecordsRequest_Position struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset    int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The leader's term as the sender knows it, if it does. Another term ends the wait.
+	LeaderTerm    *uint64 `protobuf:"varint,4,opt,name=leader_term,json=leaderTerm,proto3,oneof" json:"leader_term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitRecordsRequest_Position) Reset() {
+	*x = AwaitRecordsRequest_Position{}
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitRecordsRequest_Position) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitRecordsRequest_Position) ProtoMessage() {}
+
+func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
+func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{24, 0}
+}
+
+func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *AwaitRecordsRequest_Position) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AwaitRecordsRequest_Position) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *AwaitRecordsRequest_Position) GetLeaderTerm() uint64 {
+	if x != nil && x.LeaderTerm != nil {
+		return *x.LeaderTerm
+	}
+	return 0
+}
+
+type AwaitRecordsResponse_Log struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position is the end of the log. Otherwise a fetch gets records, or an error.
+	AtEnd bool `protobuf:"varint,1,opt,name=at_end,json=atEnd,proto3" json:"at_end,omitempty"`
+	// As in FetchResponse; -1 if the node does not lead the partition, or has yet to reach the
+	// position.
+	HighWatermark int64 `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
+	LogStart      int64 `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitRecordsResponse_Log) Reset() {
+	*x = AwaitRecordsResponse_Log{}
+	mi := &file_broker_api_api_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitRecordsResponse_Log) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitRecordsResponse_Log) ProtoMessage() {}
+
+func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
+func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{25, 0}
+}
+
+func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
+	if x != nil {
+		return x.AtEnd
+	}
+	return false
+}
+
+func (x *AwaitRecordsResponse_Log) GetHighWatermark() int64 {
+	if x != nil {
+		return x.HighWatermark
+	}
+	return 0
+}
+
+func (x *AwaitRecordsResponse_Log) GetLogStart() int64 {
+	if x != nil {
+		return x.LogStart
+	}
+	return 0
+}
+
 type ConsumerBeatRequest_Names struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
@@ -8864,7 +9187,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +9199,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +9212,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -8911,7 +9234,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8923,7 +9246,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8936,7 +9259,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -8962,7 +9285,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8974,7 +9297,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8987,7 +9310,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -9006,7 +9329,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xc9\x17\n" +
+	"\x04body\"\xab\x18\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -9014,7 +9337,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fcreate_topic\x18\x03 \x01(\v2\".reprise.api.v1.CreateTopicRequestH\x00R\vcreateTopic\x12G\n" +
 	"\fdelete_topic\x18\x04 \x01(\v2\".reprise.api.v1.DeleteTopicRequestH\x00R\vdeleteTopic\x12:\n" +
 	"\aproduce\x18\x05 \x01(\v2\x1e.reprise.api.v1.ProduceRequestH\x00R\aproduce\x124\n" +
-	"\x05fetch\x18\x06 \x01(\v2\x1c.reprise.api.v1.FetchRequestH\x00R\x05fetch\x12G\n" +
+	"\x05fetch\x18\x06 \x01(\v2\x1c.reprise.api.v1.FetchRequestH\x00R\x05fetch\x12J\n" +
+	"\rawait_records\x18d \x01(\v2#.reprise.api.v1.AwaitRecordsRequestH\x00R\fawaitRecords\x12G\n" +
 	"\flist_offsets\x18\a \x01(\v2\".reprise.api.v1.ListOffsetsRequestH\x00R\vlistOffsets\x12M\n" +
 	"\x0edelete_records\x18\b \x01(\v2$.reprise.api.v1.DeleteRecordsRequestH\x00R\rdeleteRecords\x12J\n" +
 	"\rinit_producer\x18\t \x01(\v2#.reprise.api.v1.InitProducerRequestH\x00R\finitProducer\x121\n" +
@@ -9062,8 +9386,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x12describe_producers\x18Z \x01(\v2(.reprise.api.v1.DescribeProducersRequestH\x00R\x11describeProducers\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
-	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyTokenB\x06\n" +
-	"\x04body\"\xd5\x17\n" +
+	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyToken\x12\x14\n" +
+	"\x05relay\x18e \x01(\bR\x05relayB\x06\n" +
+	"\x04body\"\xa2\x18\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -9071,7 +9396,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\fcreate_topic\x18\x04 \x01(\v2#.reprise.api.v1.CreateTopicResponseH\x00R\vcreateTopic\x12H\n" +
 	"\fdelete_topic\x18\x05 \x01(\v2#.reprise.api.v1.DeleteTopicResponseH\x00R\vdeleteTopic\x12;\n" +
 	"\aproduce\x18\x06 \x01(\v2\x1f.reprise.api.v1.ProduceResponseH\x00R\aproduce\x125\n" +
-	"\x05fetch\x18\a \x01(\v2\x1d.reprise.api.v1.FetchResponseH\x00R\x05fetch\x12H\n" +
+	"\x05fetch\x18\a \x01(\v2\x1d.reprise.api.v1.FetchResponseH\x00R\x05fetch\x12K\n" +
+	"\rawait_records\x18d \x01(\v2$.reprise.api.v1.AwaitRecordsResponseH\x00R\fawaitRecords\x12H\n" +
 	"\flist_offsets\x18\b \x01(\v2#.reprise.api.v1.ListOffsetsResponseH\x00R\vlistOffsets\x12N\n" +
 	"\x0edelete_records\x18\t \x01(\v2%.reprise.api.v1.DeleteRecordsResponseH\x00R\rdeleteRecords\x12K\n" +
 	"\rinit_producer\x18\n" +
@@ -9129,10 +9455,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\".\n" +
 	"\bTopicRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"g\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\x86\x01\n" +
 	"\x0fMetadataRequest\x120\n" +
 	"\x06topics\x18\x01 \x03(\v2\x18.reprise.api.v1.TopicRefR\x06topics\x12\"\n" +
-	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"\xe4\x01\n" +
+	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x1d\n" +
+	"\n" +
+	"only_named\x18d \x01(\bR\tonlyNamed\"\xe4\x01\n" +
 	"\x10MetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -9208,28 +9536,51 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xce\x01\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xed\x01\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\x05R\bmaxBytes\x12\x1b\n" +
 	"\tmin_bytes\x18\x05 \x01(\x05R\bminBytes\x12\x1e\n" +
-	"\vmax_wait_ms\x18\x06 \x01(\x05R\tmaxWaitMs\"m\n" +
+	"\vmax_wait_ms\x18\x06 \x01(\x05R\tmaxWaitMs\x12\x1d\n" +
+	"\n" +
+	"with_terms\x18d \x01(\bR\twithTerms\"\x8e\x01\n" +
 	"\rFetchResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
-	"\tlog_start\x18\x03 \x01(\x03R\blogStart\"\xa6\x01\n" +
+	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12\x1f\n" +
+	"\vleader_term\x18d \x01(\x04R\n" +
+	"leaderTerm\"\xaa\x02\n" +
+	"\x13AwaitRecordsRequest\x12J\n" +
+	"\tpositions\x18\x01 \x03(\v2,.reprise.api.v1.AwaitRecordsRequest.PositionR\tpositions\x12\x1e\n" +
+	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x1a\xa6\x01\n" +
+	"\bPosition\x12.\n" +
+	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12$\n" +
+	"\vleader_term\x18\x04 \x01(\x04H\x00R\n" +
+	"leaderTerm\x88\x01\x01B\x0e\n" +
+	"\f_leader_term\"\xb6\x01\n" +
+	"\x14AwaitRecordsResponse\x12<\n" +
+	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a`\n" +
+	"\x03Log\x12\x15\n" +
+	"\x06at_end\x18\x01 \x01(\bR\x05atEnd\x12%\n" +
+	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
+	"\tlog_start\x18\x03 \x01(\x03R\blogStart\"\xc3\x01\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12.\n" +
 	"\x04spec\x18\x03 \x01(\x0e2\x1a.reprise.api.v1.OffsetSpecR\x04spec\x12\x12\n" +
-	"\x04time\x18< \x01(\x03R\x04time\"t\n" +
+	"\x04time\x18< \x01(\x03R\x04time\x12\x1b\n" +
+	"\twith_term\x18d \x01(\bR\bwithTerm\"\x95\x01\n" +
 	"\x13ListOffsetsResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05found\x18< \x01(\bR\x05found\x12\x12\n" +
 	"\x04time\x18= \x01(\x03R\x04time\x12\x1b\n" +
-	"\tlog_start\x18> \x01(\x03R\blogStart\"|\n" +
+	"\tlog_start\x18> \x01(\x03R\blogStart\x12\x1f\n" +
+	"\vleader_term\x18d \x01(\x04R\n" +
+	"leaderTerm\"|\n" +
 	"\x14DeleteRecordsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -9720,13 +10071,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13USER_ALREADY_EXISTS\x10K*\x19\n" +
 	"\x04Acks\x12\a\n" +
 	"\x03ALL\x10\x00\x12\b\n" +
-	"\x04NONE\x10\x01*3\n" +
+	"\x04NONE\x10\x01*E\n" +
 	"\n" +
 	"OffsetSpec\x12\n" +
 	"\n" +
 	"\x06LATEST\x10\x00\x12\f\n" +
 	"\bEARLIEST\x10\x01\x12\v\n" +
-	"\aAT_TIME\x10\x02*2\n" +
+	"\aAT_TIME\x10\x02\x12\x10\n" +
+	"\fHIGHEST_TIME\x10d*2\n" +
 	"\bAssignor\x12\n" +
 	"\n" +
 	"\x06STICKY\x10\x00\x12\t\n" +
@@ -9746,314 +10098,323 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 111)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 115)
 var file_broker_api_api_proto_goTypes = []any{
-	(Code)(0),                           // 0: reprise.api.v1.Code
-	(Acks)(0),                           // 1: reprise.api.v1.Acks
-	(OffsetSpec)(0),                     // 2: reprise.api.v1.OffsetSpec
-	(Assignor)(0),                       // 3: reprise.api.v1.Assignor
-	(ClassicJoinRequest_Admission)(0),   // 4: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                  // 5: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                   // 6: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                    // 7: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                 // 8: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                     // 9: reprise.api.v1.Message
-	(*Request)(nil),                     // 10: reprise.api.v1.Request
-	(*Response)(nil),                    // 11: reprise.api.v1.Response
-	(*Error)(nil),                       // 12: reprise.api.v1.Error
-	(*TopicRef)(nil),                    // 13: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),             // 14: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),            // 15: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                    // 16: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                   // 17: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                 // 18: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),               // 19: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                 // 20: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),          // 21: reprise.api.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),         // 22: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),          // 23: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),         // 24: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),           // 25: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),          // 26: reprise.api.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),        // 27: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),       // 28: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),              // 29: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),             // 30: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                // 31: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),               // 32: reprise.api.v1.FetchResponse
-	(*ListOffsetsRequest)(nil),          // 33: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),         // 34: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),        // 35: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),       // 36: reprise.api.v1.DeleteRecordsResponse
-	(*DescribeProducersRequest)(nil),    // 37: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),   // 38: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),               // 39: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),         // 40: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),        // 41: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                 // 42: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                // 43: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),           // 44: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 45: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                 // 46: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),          // 47: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),         // 48: reprise.api.v1.MoveReplicaResponse
-	(*ElectLeaderRequest)(nil),          // 49: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),         // 50: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),           // 51: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 52: reprise.api.v1.RemoveNodeResponse
-	(*DescribeNodeRequest)(nil),         // 53: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),        // 54: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                 // 55: reprise.api.v1.GroupStatus
-	(*PeerProgress)(nil),                // 56: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),       // 57: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),      // 58: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),              // 59: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),            // 60: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                 // 61: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),          // 62: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),           // 63: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),          // 64: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                 // 65: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),        // 66: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),       // 67: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),         // 68: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),        // 69: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),         // 70: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),        // 71: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),          // 72: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),         // 73: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),        // 74: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),       // 75: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                 // 76: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),           // 77: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),          // 78: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                // 79: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                   // 80: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                 // 81: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                 // 82: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),             // 83: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                  // 84: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),          // 85: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),         // 86: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),          // 87: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),         // 88: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),          // 89: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),         // 90: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),         // 91: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),        // 92: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),        // 93: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),       // 94: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),        // 95: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),       // 96: reprise.api.v1.DeleteOffsetsResponse
-	(*CopySegmentRequest)(nil),          // 97: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),         // 98: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),             // 99: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),              // 100: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),             // 101: reprise.api.v1.PutUserResponse
-	(*DeleteUserRequest)(nil),           // 102: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 103: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),        // 104: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),       // 105: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                    // 106: reprise.api.v1.UserInfo
-	(*Acl)(nil),                         // 107: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),           // 108: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),          // 109: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),           // 110: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),          // 111: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),         // 112: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),        // 113: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                   // 114: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                 // 115: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                  // 116: reprise.api.v1.LeaderHint
-	(*ConsumerBeatRequest_Names)(nil),   // 117: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil), // 118: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),   // 119: reprise.api.v1.ConsumerBeatRequest.Owned
+	(Code)(0),                            // 0: reprise.api.v1.Code
+	(Acks)(0),                            // 1: reprise.api.v1.Acks
+	(OffsetSpec)(0),                      // 2: reprise.api.v1.OffsetSpec
+	(Assignor)(0),                        // 3: reprise.api.v1.Assignor
+	(ClassicJoinRequest_Admission)(0),    // 4: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 5: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 6: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 7: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 8: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 9: reprise.api.v1.Message
+	(*Request)(nil),                      // 10: reprise.api.v1.Request
+	(*Response)(nil),                     // 11: reprise.api.v1.Response
+	(*Error)(nil),                        // 12: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 13: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 14: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 15: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 16: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 17: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 18: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 19: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 20: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 21: reprise.api.v1.CreateTopicRequest
+	(*CreateTopicResponse)(nil),          // 22: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 23: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 24: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 25: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 26: reprise.api.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),         // 27: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 28: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 29: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 30: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 31: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 32: reprise.api.v1.FetchResponse
+	(*AwaitRecordsRequest)(nil),          // 33: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 34: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 35: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 36: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 37: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 38: reprise.api.v1.DeleteRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 39: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 40: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 41: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 42: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 43: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 44: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 45: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 46: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 47: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 48: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 49: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 50: reprise.api.v1.MoveReplicaResponse
+	(*ElectLeaderRequest)(nil),           // 51: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 52: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 53: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 54: reprise.api.v1.RemoveNodeResponse
+	(*DescribeNodeRequest)(nil),          // 55: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 56: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 57: reprise.api.v1.GroupStatus
+	(*PeerProgress)(nil),                 // 58: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 59: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 60: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 61: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 62: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 63: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 64: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 65: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 66: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 67: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 68: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 69: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 70: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 71: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 72: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 73: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 74: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 75: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 76: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 77: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 78: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 79: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 80: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 81: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 82: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 83: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 84: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 85: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 86: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 87: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 88: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 89: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 90: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 91: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 92: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 93: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 94: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 95: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 96: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 97: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 98: reprise.api.v1.DeleteOffsetsResponse
+	(*CopySegmentRequest)(nil),           // 99: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 100: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 101: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 102: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 103: reprise.api.v1.PutUserResponse
+	(*DeleteUserRequest)(nil),            // 104: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 105: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 106: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 107: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 108: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 109: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 110: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 111: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 112: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 113: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 114: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 115: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 116: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 117: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 118: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 119: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 120: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 121: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 122: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 123: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	10,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	11,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	114, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	116, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	14,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	21,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	23,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
 	29,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
 	31,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	33,  // 8: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	35,  // 9: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	40,  // 10: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	42,  // 11: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	47,  // 12: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	49,  // 13: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	51,  // 14: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	53,  // 15: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	97,  // 16: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	57,  // 17: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	44,  // 18: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	60,  // 19: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	61,  // 20: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	63,  // 21: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	66,  // 22: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	68,  // 23: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	70,  // 24: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	72,  // 25: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	85,  // 26: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	87,  // 27: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	89,  // 28: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	91,  // 29: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	93,  // 30: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	95,  // 31: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	74,  // 32: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	77,  // 33: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	25,  // 34: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	27,  // 35: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	100, // 36: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	102, // 37: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	104, // 38: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	108, // 39: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	110, // 40: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	112, // 41: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	37,  // 42: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	12,  // 43: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	15,  // 44: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	22,  // 45: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	24,  // 46: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	30,  // 47: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	32,  // 48: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	34,  // 49: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	36,  // 50: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	41,  // 51: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	43,  // 52: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	48,  // 53: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	50,  // 54: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	52,  // 55: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	54,  // 56: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	98,  // 57: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	58,  // 58: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	45,  // 59: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	62,  // 60: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	64,  // 61: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	67,  // 62: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	69,  // 63: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	71,  // 64: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	73,  // 65: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	86,  // 66: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	88,  // 67: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	90,  // 68: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	92,  // 69: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	94,  // 70: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	96,  // 71: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	75,  // 72: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	78,  // 73: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	26,  // 74: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	28,  // 75: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	101, // 76: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	103, // 77: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	105, // 78: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	109, // 79: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	111, // 80: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	113, // 81: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	38,  // 82: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	0,   // 83: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	13,  // 84: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	16,  // 85: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	17,  // 86: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	19,  // 87: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	18,  // 88: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	20,  // 89: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	18,  // 90: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	13,  // 91: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 92: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	18,  // 93: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	13,  // 94: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 95: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 96: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	13,  // 97: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 98: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	2,   // 99: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	13,  // 100: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 101: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	39,  // 102: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	46,  // 103: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	13,  // 104: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 105: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	55,  // 106: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	46,  // 107: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	56,  // 108: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	13,  // 109: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 110: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	13,  // 111: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	59,  // 112: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	59,  // 113: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	59,  // 114: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	13,  // 115: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	59,  // 116: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	13,  // 117: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	65,  // 118: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	81,  // 119: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	13,  // 120: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	59,  // 121: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	81,  // 122: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	65,  // 123: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 124: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	65,  // 125: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 126: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	13,  // 127: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 128: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	76,  // 129: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	65,  // 130: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	80,  // 131: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	59,  // 132: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	59,  // 133: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	59,  // 134: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	83,  // 135: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 136: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	79,  // 137: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	80,  // 138: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	81,  // 139: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	82,  // 140: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	13,  // 141: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	81,  // 142: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	4,   // 143: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	82,  // 144: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	84,  // 145: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	83,  // 146: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 147: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	81,  // 148: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	84,  // 149: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	13,  // 150: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	81,  // 151: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	13,  // 152: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	81,  // 153: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	82,  // 154: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	3,   // 155: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	117, // 156: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	118, // 157: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	119, // 158: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	59,  // 159: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	13,  // 160: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	81,  // 161: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 162: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	13,  // 163: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	59,  // 164: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	99,  // 165: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	106, // 166: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	5,   // 167: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	6,   // 168: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 169: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	8,   // 170: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	107, // 171: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	107, // 172: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	107, // 173: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	107, // 174: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	107, // 175: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	115, // 176: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	116, // 177: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	59,  // 178: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	179, // [179:179] is the sub-list for method output_type
-	179, // [179:179] is the sub-list for method input_type
-	179, // [179:179] is the sub-list for extension type_name
-	179, // [179:179] is the sub-list for extension extendee
-	0,   // [0:179] is the sub-list for field type_name
+	33,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	35,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	37,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	42,  // 11: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	44,  // 12: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	49,  // 13: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	51,  // 14: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	53,  // 15: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	55,  // 16: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	99,  // 17: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	59,  // 18: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	46,  // 19: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	62,  // 20: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	63,  // 21: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	65,  // 22: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	68,  // 23: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	70,  // 24: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	72,  // 25: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	74,  // 26: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	87,  // 27: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	89,  // 28: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	91,  // 29: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	93,  // 30: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	95,  // 31: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	97,  // 32: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	76,  // 33: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	79,  // 34: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	25,  // 35: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	27,  // 36: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	102, // 37: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	104, // 38: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	106, // 39: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	110, // 40: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	112, // 41: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	114, // 42: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	39,  // 43: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	12,  // 44: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	15,  // 45: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	22,  // 46: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	24,  // 47: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	30,  // 48: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	32,  // 49: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	34,  // 50: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	36,  // 51: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	38,  // 52: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	43,  // 53: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	45,  // 54: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	50,  // 55: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	52,  // 56: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	54,  // 57: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	56,  // 58: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	100, // 59: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	60,  // 60: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	47,  // 61: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	64,  // 62: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	66,  // 63: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	69,  // 64: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	71,  // 65: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	73,  // 66: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	75,  // 67: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	88,  // 68: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	90,  // 69: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	92,  // 70: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	94,  // 71: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	96,  // 72: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	98,  // 73: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	77,  // 74: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	80,  // 75: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	26,  // 76: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	28,  // 77: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	103, // 78: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	105, // 79: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	107, // 80: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	111, // 81: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	113, // 82: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	115, // 83: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	40,  // 84: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	0,   // 85: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	13,  // 86: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	16,  // 87: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	17,  // 88: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	19,  // 89: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	18,  // 90: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	20,  // 91: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	18,  // 92: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	13,  // 93: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 94: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	18,  // 95: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	13,  // 96: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 97: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 98: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	13,  // 99: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	119, // 100: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	120, // 101: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	13,  // 102: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	2,   // 103: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	13,  // 104: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 105: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	41,  // 106: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	48,  // 107: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	13,  // 108: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 109: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	57,  // 110: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	48,  // 111: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	58,  // 112: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	13,  // 113: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 114: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	13,  // 115: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	61,  // 116: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	61,  // 117: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	61,  // 118: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	13,  // 119: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	61,  // 120: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	13,  // 121: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 122: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	83,  // 123: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	13,  // 124: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	61,  // 125: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	83,  // 126: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	67,  // 127: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 128: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 129: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 130: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	13,  // 131: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 132: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	78,  // 133: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	67,  // 134: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	82,  // 135: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	61,  // 136: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	61,  // 137: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	61,  // 138: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	85,  // 139: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 140: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	81,  // 141: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	82,  // 142: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	83,  // 143: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	84,  // 144: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	13,  // 145: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	83,  // 146: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	4,   // 147: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	84,  // 148: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	86,  // 149: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	85,  // 150: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 151: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	83,  // 152: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	86,  // 153: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	13,  // 154: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	83,  // 155: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	13,  // 156: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	83,  // 157: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	84,  // 158: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	3,   // 159: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	121, // 160: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	122, // 161: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	123, // 162: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	61,  // 163: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	13,  // 164: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	83,  // 165: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 166: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	13,  // 167: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	61,  // 168: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	101, // 169: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	108, // 170: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	5,   // 171: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	6,   // 172: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 173: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	8,   // 174: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	109, // 175: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	109, // 176: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	109, // 177: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	109, // 178: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	109, // 179: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	117, // 180: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	118, // 181: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	13,  // 182: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	61,  // 183: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	184, // [184:184] is the sub-list for method output_type
+	184, // [184:184] is the sub-list for method input_type
+	184, // [184:184] is the sub-list for extension type_name
+	184, // [184:184] is the sub-list for extension extendee
+	0,   // [0:184] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -10072,6 +10433,7 @@ func file_broker_api_api_proto_init() {
 		(*Request_DeleteTopic)(nil),
 		(*Request_Produce)(nil),
 		(*Request_Fetch)(nil),
+		(*Request_AwaitRecords)(nil),
 		(*Request_ListOffsets)(nil),
 		(*Request_DeleteRecords)(nil),
 		(*Request_InitProducer)(nil),
@@ -10114,6 +10476,7 @@ func file_broker_api_api_proto_init() {
 		(*Response_DeleteTopic)(nil),
 		(*Response_Produce)(nil),
 		(*Response_Fetch)(nil),
+		(*Response_AwaitRecords)(nil),
 		(*Response_ListOffsets)(nil),
 		(*Response_DeleteRecords)(nil),
 		(*Response_InitProducer)(nil),
@@ -10149,15 +10512,16 @@ func file_broker_api_api_proto_init() {
 		(*Response_DescribeAcls)(nil),
 		(*Response_DescribeProducers)(nil),
 	}
-	file_broker_api_api_proto_msgTypes[56].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[82].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[58].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[84].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[110].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   111,
+			NumMessages:   115,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

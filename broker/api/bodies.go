@@ -17,6 +17,7 @@ func (x *CreateTopicRequest) inRequest() isRequest_Body       { return &Request_
 func (x *DeleteTopicRequest) inRequest() isRequest_Body       { return &Request_DeleteTopic{x} }
 func (x *ProduceRequest) inRequest() isRequest_Body           { return &Request_Produce{x} }
 func (x *FetchRequest) inRequest() isRequest_Body             { return &Request_Fetch{x} }
+func (x *AwaitRecordsRequest) inRequest() isRequest_Body      { return &Request_AwaitRecords{x} }
 func (x *ListOffsetsRequest) inRequest() isRequest_Body       { return &Request_ListOffsets{x} }
 func (x *DeleteRecordsRequest) inRequest() isRequest_Body     { return &Request_DeleteRecords{x} }
 func (x *InitProducerRequest) inRequest() isRequest_Body      { return &Request_InitProducer{x} }
@@ -58,6 +59,7 @@ func (x *CreateTopicResponse) inResponse() isResponse_Body    { return &Response
 func (x *DeleteTopicResponse) inResponse() isResponse_Body    { return &Response_DeleteTopic{x} }
 func (x *ProduceResponse) inResponse() isResponse_Body        { return &Response_Produce{x} }
 func (x *FetchResponse) inResponse() isResponse_Body          { return &Response_Fetch{x} }
+func (x *AwaitRecordsResponse) inResponse() isResponse_Body   { return &Response_AwaitRecords{x} }
 func (x *ListOffsetsResponse) inResponse() isResponse_Body    { return &Response_ListOffsets{x} }
 func (x *DeleteRecordsResponse) inResponse() isResponse_Body  { return &Response_DeleteRecords{x} }
 func (x *InitProducerResponse) inResponse() isResponse_Body   { return &Response_InitProducer{x} }

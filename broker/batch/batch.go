@@ -7,7 +7,7 @@
 //
 //	 0  base offset             8   the offset of the first record
 //	 8  batch length            4   of what follows this field
-//	12  partition leader epoch  4   not used here; written as -1, ignored by readers
+//	12  partition leader epoch  4   written as -1; a fetch may ask for raft's term here
 //	16  magic                   1   2
 //	17  crc                     4   CRC-32C of all that follows this field
 //	21  attributes              2   bits 0-2 compression; no other bit may be set
@@ -174,6 +174,9 @@ func SetBaseOffset(data []byte, offset api.Offset) {
 	}
 	order.PutUint64(data, uint64(offset))
 }
+
+// SetLeaderEpoch writes a term into a batch that Parse accepted. The CRC does not cover it.
+func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderEpoch:], uint32(term)) }
 
 func (info *Info) checkCount(lastDelta int32) error {
 	switch {

@@ -1,8 +1,8 @@
 // Package fetch answers the requests of consumers on the leader of a partition: fetches, offsets of
 // the log's ends, and searches by time.
 //
-// All answers are linearizable. Only committed records are returned. Before the leader answers that
-// there are none, a quorum confirms that it still leads.
+// All answers are linearizable, except that of Reader.Await. Only committed records are returned.
+// Before the leader answers that there are none, a quorum confirms that it still leads.
 package fetch
 
 import (
@@ -23,6 +23,7 @@ type Log interface {
 	// Serves reports whether State includes everything that was committed before this node became
 	// the leader.
 	Serves() bool
+	Term() api.Term
 	State() *partition.State
 	Store() *segment.Store
 	// Lost returns nil if this node still uses the given store for the partition. Otherwise it
@@ -36,6 +37,8 @@ type Partition struct {
 	reader *Reader
 	// waiting are the fetches that wait for records.
 	waiting []*fetch
+	// watches wait for records, too, in this and other partitions.
+	watches []*watch
 	// appended counts the bytes of commands with records that were applied since the node started.
 	appended int64
 	// grown is set if that count has increased since Look last checked the waiting fetches.
@@ -54,16 +57,18 @@ func (p *Partition) Look() {
 		return
 	}
 	p.grown = false
+	p.endWatches()
 	for _, f := range slices.Clone(p.waiting) {
 		f.answerIfReady()
 	}
 }
 
 // Waiting returns how many fetches wait for records.
-func (p *Partition) Waiting() int { return len(p.waiting) }
+func (p *Partition) Waiting() int { return len(p.waiting) + len(p.watches) }
 
 // End answers all waiting fetches with an error, because the node no longer leads the partition.
 func (p *Partition) End(reason func() *api.Error) {
+	p.endWatches()
 	waiting := p.waiting
 	p.waiting = nil
 	for _, f := range waiting {
@@ -73,6 +78,7 @@ func (p *Partition) End(reason func() *api.Error) {
 
 // Drop drops the fetches of a client that is gone.
 func (p *Partition) Drop(client env.Endpoint) {
+	p.dropWatches(client)
 	p.waiting = slices.DeleteFunc(p.waiting, func(f *fetch) bool {
 		gone := f.client == client
 		f.done = f.done || gone
@@ -88,6 +94,7 @@ type fetch struct {
 
 	offset             api.Offset
 	minBytes, maxBytes int
+	withTerms          bool
 	// enough is a threshold for the byte count Partition.appended. Below it, minBytes cannot be
 	// available, so the waiting fetch does not read the log again.
 	enough int64
@@ -121,6 +128,7 @@ func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(
 		maxBytes: bound(int(q.GetMaxBytes()), p.reader.Limits.FetchBytes),
 		minBytes: max(int(q.GetMinBytes()), 1),
 	}
+	f.withTerms = q.GetWithTerms()
 	f.minBytes = min(f.minBytes, f.maxBytes)
 	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, p.reader.Limits.FetchWait)
 	if p.Serves() && f.offset < p.State().End() && f.minBytes == 1 {
@@ -203,6 +211,7 @@ func (f *fetch) read(over func()) {
 		}
 		batches, next := p.reader.join(frames, f.maxBytes, shared)
 		if f.late || len(batches) >= f.minBytes || next < end {
+			f.setTerms(batches, frames)
 			f.succeed(batches)
 			return
 		}
@@ -251,6 +260,14 @@ func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byt
 	return out, next
 }
 
+// setTerms writes into each of the joined batches the term of its frame, if the fetch asks for that.
+func (f *fetch) setTerms(batches []byte, frames []segment.Frame) {
+	for i := 0; f.withTerms && len(batches) > 0; i++ {
+		batch.SetLeaderEpoch(batches, frames[i].Term)
+		_, batches, _ = batch.Next(batches)
+	}
+}
+
 func batchOf(frame segment.Frame) []byte {
 	data, ok := partition.Batch(frame.Data)
 	if !ok {
@@ -261,9 +278,13 @@ func batchOf(frame segment.Frame) []byte {
 
 func (f *fetch) succeed(batches []byte) {
 	state := f.partition.State()
-	f.finish(api.NewResponse(&api.FetchResponse{
+	out := &api.FetchResponse{
 		Batches: batches, HighWatermark: int64(state.End()), LogStart: int64(state.LogStart()),
-	}))
+	}
+	if f.withTerms {
+		out.LeaderTerm = uint64(f.partition.Term())
+	}
+	f.finish(api.NewResponse(out))
 }
 
 func (f *fetch) refuse(e *api.Error) { f.finish(&api.Response{Error: e}) }

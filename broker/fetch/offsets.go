@@ -9,15 +9,18 @@ import (
 // CheckSpec returns an error for an unknown kind of offset.
 func CheckSpec(q *api.ListOffsetsRequest) *api.Error {
 	switch q.GetSpec() {
-	case api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME:
+	case api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME, api.OffsetSpec_HIGHEST_TIME:
 		return nil
 	}
-	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1) or AT_TIME (2)", q.GetSpec())
+	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1), AT_TIME (2) or HIGHEST_TIME (100)", q.GetSpec())
 }
 
 // ListOffsets answers with the start of the log, its end, or the first offset whose time stamp is
 // at or after a given time. It answers after a quorum has confirmed that this node still leads.
 func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Response)) {
+	if q.GetWithTerm() {
+		answer = p.withTerm(answer)
+	}
 	p.Confirm(func(e *api.Error) {
 		if e != nil {
 			answer(&api.Response{Error: e})
@@ -28,11 +31,25 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		case api.OffsetSpec_AT_TIME:
 			p.seek(api.Milliseconds(q.GetTime()), answer)
 			return
+		case api.OffsetSpec_HIGHEST_TIME:
+			p.seek(p.State().HighestTime(), answer)
+			return
 		case api.OffsetSpec_EARLIEST:
 			offset = p.State().LogStart()
 		}
 		answer(api.NewResponse(&api.ListOffsetsResponse{Offset: int64(offset)}))
 	})
+}
+
+// withTerm wraps a function that answers ListOffsets, so that the answer has the leader's term.
+func (p *Partition) withTerm(answer func(*api.Response)) func(*api.Response) {
+	term := p.Term()
+	return func(r *api.Response) {
+		if out := r.GetListOffsets(); out != nil {
+			out.LeaderTerm = uint64(term)
+		}
+		answer(r)
+	}
 }
 
 // seek searches a partition for the first record whose time stamp is at or after a given time. The

@@ -59,7 +59,7 @@ func check(request *api.Request) *api.Error {
 
 func checkCreateTopic(r *api.CreateTopicRequest) *api.Error {
 	switch {
-	case !validName(r.GetName()):
+	case !ValidName(r.GetName()):
 		return api.Errorf(api.Code_INVALID_TOPIC_NAME,
 			"%s cannot name a topic; use 1 to %d of the characters a-z A-Z 0-9 . _ - but not . or .. alone",
 			quote(r.GetName()), maxNameBytes)
@@ -102,9 +102,9 @@ func checkSegmentBytes(n uint64) *api.Error {
 	return nil
 }
 
-// validName reports whether a topic may have this name. It refuses names that mean something to a
+// ValidName reports whether a topic may have this name. It refuses names that mean something to a
 // file system, such as "..".
-func validName(name string) bool {
+func ValidName(name string) bool {
 	if name == "" || len(name) > maxNameBytes || name == "." || name == ".." {
 		return false
 	}
@@ -121,7 +121,7 @@ func validName(name string) bool {
 }
 
 func checkTopicRef(ref *api.TopicRef) *api.Error {
-	if ref.GetId() == 0 && !validName(ref.GetName()) || len(ref.GetName()) > maxNameBytes {
+	if ref.GetId() == 0 && !ValidName(ref.GetName()) || len(ref.GetName()) > maxNameBytes {
 		return unknownTopic(ref)
 	}
 	return nil

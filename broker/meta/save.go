@@ -240,7 +240,7 @@ func (r *loader) readTopics() {
 		r.readConfigs(&t.configs)
 		r.need(t.Level <= s.level)
 		r.need(t.ID > last && t.ID <= s.lastTopic && checkSegmentBytes(t.SegmentBytes) == nil)
-		r.need(validName(t.Name) && s.byName[t.Name] == nil)
+		r.need(ValidName(t.Name) && s.byName[t.Name] == nil)
 		r.readPartitions(t)
 		if r.bad {
 			return

@@ -117,6 +117,15 @@ func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) 
 	return at, false
 }
 
+// HighestTime returns the highest timestamp in the log, and at least 0. Deleted records count until
+// the rest of their span is deleted, too.
+func (s *State) HighestTime() (highest api.Milliseconds) {
+	for _, p := range s.spans.list {
+		highest = max(highest, p.latest)
+	}
+	return highest
+}
+
 // extend accounts for a newly appended batch in the last span (an offset range that retention
 // deletes as a whole). If that span is full, it begins a new one.
 func (s *State) extend(info batch.Info) {

@@ -1,0 +1,85 @@
+package fetch
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Finder returns a partition that this node leads, or nil.
+type Finder func(topic *api.TopicRef, partition int32) *Partition
+
+// watch is a request that waits for records in any of several partitions.
+type watch struct {
+	client env.Endpoint
+	// partitions have this watch in their lists.
+	partitions []*Partition
+	// answer is nil once the watch has ended.
+	answer func()
+}
+
+// Await answers as soon as one of the request's positions is not the end of its log, or when the
+// time is up. It reports no errors of partitions, because the fetch that follows finds them.
+func (r *Reader) Await(client env.Endpoint, q *api.AwaitRecordsRequest, find Finder, answer func(*api.Response)) {
+	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, r.Limits.FetchWait)
+	w := &watch{client: client, answer: func() {
+		out := &api.AwaitRecordsResponse{}
+		for _, at := range q.GetPositions() {
+			out.Logs = append(out.Logs, describe(find(at.GetTopic(), at.GetPartition()), at))
+		}
+		answer(api.NewResponse(out))
+	}}
+	for _, at := range q.GetPositions() {
+		p := find(at.GetTopic(), at.GetPartition())
+		if wait <= 0 || !describe(p, at).GetAtEnd() {
+			w.end()
+			return
+		}
+		// Beyond the limit, the client hears of this partition's records only when the time is up.
+		if len(p.watches) < r.Limits.WaitingFetches {
+			p.watches, w.partitions = append(p.watches, w), append(w.partitions, p)
+		}
+	}
+	r.After(wait, w.end)
+}
+
+// describe compares a position with the log of p, which may be nil. A new leader says nothing before
+// it has applied the entries of earlier terms, because its end of the log may be stale until then.
+func describe(p *Partition, at *api.AwaitRecordsRequest_Position) *api.AwaitRecordsResponse_Log {
+	if p == nil || !p.Serves() || api.Offset(at.GetOffset()) > p.State().End() {
+		return &api.AwaitRecordsResponse_Log{HighWatermark: -1, LogStart: -1}
+	}
+	end, sameTerm := int64(p.State().End()), at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()
+	return &api.AwaitRecordsResponse_Log{AtEnd: at.GetOffset() == end && sameTerm, HighWatermark: end, LogStart: int64(p.State().LogStart())}
+}
+
+func (w *watch) end() {
+	if answer := w.answer; answer != nil {
+		w.cancel()
+		answer()
+	}
+}
+
+func (w *watch) cancel() {
+	for _, p := range w.partitions {
+		p.watches = slices.DeleteFunc(p.watches, func(other *watch) bool { return other == w })
+	}
+	w.partitions, w.answer = nil, nil
+}
+
+func (p *Partition) endWatches() {
+	watches := p.watches
+	p.watches = nil
+	for _, w := range watches {
+		w.end()
+	}
+}
+
+func (p *Partition) dropWatches(client env.Endpoint) {
+	for _, w := range slices.Clone(p.watches) {
+		if w.client == client {
+			w.cancel()
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// relays reports whether this node passes a request on to the leader of the meta group. It never
+// passes on the renewal of a replica, because the leader would take it for this node's own request
+// (see renewsItself).
+func (h *handlers) relays(q *api.Request) bool {
+	if move := q.GetMoveReplica(); move != nil && move.GetFrom() == move.GetTo() {
+		return false
+	}
+	return q.GetRelay() && h.meta.state.Level() >= api.KafkaLevel && !h.meta.group.replica.Leads()
+}
+
+// relay passes a request on to the leader of the meta group. Before it answers, this node tries to
+// apply the change itself, so that the client's next request sees it.
+func (h *handlers) relay(c caller, q *api.Request) {
+	redirect := h.directory.notLeaderError(api.MetaGroup)
+	if redirect.GetLeaderAddress() == "" {
+		h.refuse(c, redirect)
+		return
+	}
+	relayed := &api.Request{Body: q.GetBody(), IdempotencyToken: q.GetIdempotencyToken()}
+	h.meta.calls.send(env.Endpoint(redirect.GetLeaderAddress()), relayed, func(response *api.Response) {
+		if response.GetError() != nil {
+			h.reply(c, response)
+			return
+		}
+		h.meta.confirm(func(*api.Error) { h.reply(c, response) })
+	})
+}
