@@ -65,6 +65,7 @@ var plan = map[string]int{
 	"broker/bootstrap":            5,
 	"broker/client/core/coretest": 5,
 	"broker/coordinator":          5,
+	"broker/internal/kafka":       5,
 	"broker/fetch":                5,
 	"broker/notices":              5,
 	"workloads/runner":            5,
@@ -143,6 +144,7 @@ var only = map[string][]string{
 	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine"},
 	"golang.org/x/sync":                   {"cmd/bench"},
 	"github.com/twmb/franz-go":            {"cmd/bench/cluster"},
+	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},
 	"golang.org/x/text":                   {"histories/textfile"},
@@ -206,7 +208,8 @@ func floor(path string) (int, bool) {
 // allowedImporters returns the packages that may import a restricted package. If every package may
 // import it, ok is false.
 func allowedImporters(imported string) (users []string, ok bool) {
-	for _, limited := range slices.Sorted(maps.Keys(only)) {
+	// Backwards, so that a package's own entry comes before that of its module.
+	for _, limited := range slices.Backward(slices.Sorted(maps.Keys(only))) {
 		if isUnder(imported, limited) {
 			return only[limited], true
 		}

@@ -1,0 +1,90 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// produce appends one batch to each partition. Whatever the acks, a batch counts only when a majority
+// has synced it. With acks=0 the gateway waits for that too, so that the client cannot outrun the
+// node.
+func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
+	named := make(map[topicPartition]int)
+	for _, t := range q.Topics {
+		for _, p := range t.Partitions {
+			named[topicPartition{t.Topic, p.Partition}]++
+		}
+	}
+	out.Topics = defaults[kmsg.ProduceResponseTopic](len(q.Topics))
+	for i, t := range q.Topics {
+		topic, answers := topicRef(t.Topic), defaults[kmsg.ProduceResponseTopicPartition](len(t.Partitions))
+		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
+		for j, p := range t.Partitions {
+			answer := &answers[j]
+			answer.Partition, answer.BaseOffset = p.Partition, -1
+			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
+			if answer.ErrorCode == codeNone {
+				x.ask(&api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records}, func(r *api.Response) { produced(r, q.Version, answer) })
+			}
+		}
+	}
+	if q.Acks == 0 {
+		x.then(func() { x.withholdAnswer(out) })
+	}
+}
+
+// checkProduce returns the error of a batch that need not reach the node. The request names the
+// batch's partition the given number of times.
+func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, records []byte) (int16, *string) {
+	switch {
+	case q.Acks < -1 || q.Acks > 1:
+		return codeInvalidRequiredAcks, new("acks is -1, 0 or 1")
+	case q.TransactionID != nil:
+		return codeTransactionalIDAuthorizationFailed, new("transactions are not served; produce without a transactional id")
+	case topic.Name == api.GroupsTopic:
+		return codeInvalidTopic, new("the topic is internal, and takes no records")
+	case times > 1:
+		return codeInvalidRequest, new("the request names the partition more than once; send one batch for each")
+	}
+	return checkBatch(records, q.Version)
+}
+
+func produced(r *api.Response, version int16, out *kmsg.ProduceResponseTopicPartition) {
+	e := r.GetError()
+	out.ErrorCode, out.ErrorMessage = produceCode(e, version), errorMessage(e)
+	switch out.ErrorCode {
+	case codeNone:
+		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
+	case codeUnknownProducerID:
+		out.LogStartOffset = 0 // with -1, Java's client repeats the batch until it times out
+	}
+}
+
+// produceCode keeps apart what was certainly not appended, and what may have been: only the latter
+// is REQUEST_TIMED_OUT.
+func produceCode(e *api.Error, version int16) int16 {
+	switch code := e.GetCode(); {
+	case !code.Definite():
+		return errorCodeOr(e, codeRequestTimedOut)
+	case code == api.Code_OVERLOADED, code == api.Code_STORAGE_FULL && version < 4:
+		return codeNotEnoughReplicas
+	}
+	return errorCodeOr(e, codeNotLeaderOrFollower)
+}
+
+// withholdAnswer ends a produce with acks=0. An error closes the connection, because nothing else
+// makes the client refresh its metadata.
+func (x *exchange) withholdAnswer(out *kmsg.ProduceResponse) {
+	x.response = nil
+	for _, t := range out.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorMessage != nil {
+				x.hangUp(errors.New("a batch with acks=0 has failed: " + *p.ErrorMessage))
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+const (
+	// maxFetchBytes limits the records of an answer, apart from its first batch.
+	maxFetchBytes = 8 << 20
+	// maxReads limits the partitions that one fetch reads at the same time.
+	maxReads = 16
+)
+
+// fetcher gathers the answer to a fetch, in rounds. A round waits until some partitions have records,
+// and reads these. Further rounds follow only while the answer is below the client's minimum.
+type fetcher struct {
+	x        *exchange
+	q        *kmsg.FetchRequest
+	deadline env.Time
+	// all has the request's partitions, in order. cursors lacks those of offsetsTopic, which looks
+	// empty. due are the cursors that this round has yet to read.
+	all, cursors, due []*cursor
+	// reads counts the reads in flight. room is what the answer can take in addition to them, in bytes.
+	reads, room int
+	// bytes counts the gathered records.
+	bytes int
+	// last: this round is the last one, because a partition has an error, or more records than fit.
+	last bool
+}
+
+// cursor is one partition of a fetch.
+type cursor struct {
+	at    *api.AwaitRecordsRequest_Position
+	asked *kmsg.FetchRequestTopicPartition
+	out   *kmsg.FetchResponseTopicPartition
+	// records has the batches before at, and bytes is their length.
+	records [][]byte
+	bytes   int
+}
+
+// fetch answers with whole batches of committed records. It declines fetch sessions, so clients name
+// all their partitions each time.
+func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
+	if q.SessionEpoch > 0 {
+		out.ErrorCode = codeFetchSessionIDNotFound
+		return
+	}
+	f := &fetcher{
+		x: x, q: q, deadline: x.conn.now + env.Time(q.MaxWaitMillis)*env.Millisecond,
+		room: min(max(int(q.MaxBytes), 1), maxFetchBytes),
+	}
+	out.Topics = defaults[kmsg.FetchResponseTopic](len(q.Topics))
+	for i, t := range q.Topics {
+		topic, answers := topicRef(t.Topic), defaults[kmsg.FetchResponseTopicPartition](len(t.Partitions))
+		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
+		for j, p := range t.Partitions {
+			at := &api.AwaitRecordsRequest_Position{Topic: topic, Partition: p.Partition, Offset: p.FetchOffset}
+			if p.CurrentLeaderEpoch >= 0 {
+				at.LeaderTerm = new(uint64(p.CurrentLeaderEpoch))
+			}
+			c := &cursor{at: at, asked: &t.Partitions[j], out: &answers[j]}
+			c.out.Partition, c.out.LogStartOffset = p.Partition, 0
+			if f.all = append(f.all, c); t.Topic != offsetsTopic {
+				c.out.HighWatermark, f.cursors = -1, append(f.cursors, c)
+			}
+		}
+	}
+	if len(f.all) > 0 {
+		x.body = f.encode
+		f.beginRound()
+	}
+}
+
+func (f *fetcher) beginRound() {
+	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis()}
+	for _, c := range f.cursors {
+		q.Positions = append(q.Positions, c.at)
+	}
+	f.x.ask(q, func(r *api.Response) {
+		for i, log := range r.GetAwaitRecords().GetLogs() {
+			c := f.cursors[i]
+			c.out.HighWatermark, c.out.LogStartOffset = log.GetHighWatermark(), log.GetLogStart()
+			if !log.GetAtEnd() {
+				f.due = append(f.due, c)
+			}
+		}
+		// After an error, a read of each partition finds out which of them it concerns.
+		if r.GetError() != nil {
+			f.due = f.cursors
+		}
+		f.last = r.GetError() != nil || len(f.due) == 0
+		f.readDue()
+	})
+	f.x.then(func() {
+		if !f.last && f.room > 0 && f.waitMillis() > 0 {
+			f.beginRound()
+		}
+	})
+}
+
+// waitMillis returns how much longer the answer may wait for records.
+func (f *fetcher) waitMillis() int32 {
+	if f.bytes >= int(f.q.MinBytes) {
+		return 0
+	}
+	return int32(max(f.deadline-f.x.conn.now, 0) / env.Millisecond)
+}
+
+// readDue starts reads while the answer has room for all that they may return. A partition whose high
+// watermark is unknown is read in any case, to learn its error.
+func (f *fetcher) readDue() {
+	for len(f.due) > 0 && f.reads < maxReads {
+		c := f.due[0]
+		limit := max(int(c.asked.PartitionMaxBytes)-c.bytes, 1)
+		if limit > f.room && f.reads > 0 {
+			return
+		}
+		f.due = f.due[1:]
+		if f.room > 0 || c.out.HighWatermark < 0 {
+			f.read(c, max(min(limit, f.room), 1))
+		}
+	}
+}
+
+func (f *fetcher) read(c *cursor, limit int) {
+	// The first batch of an answer may exceed all limits, so that the client gets past it (KIP-74).
+	first := f.bytes == 0 && f.reads == 0
+	f.reads++
+	f.room -= limit
+	q := &api.FetchRequest{Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), WithTerms: true}
+	f.x.ask(q, func(r *api.Response) {
+		f.reads--
+		f.room += limit
+		got, code := r.GetFetch(), f.codeOf(c, r)
+		c.out.HighWatermark, c.out.LogStartOffset = got.GetHighWatermark(), got.GetLogStart()
+		switch {
+		case code != codeNone:
+			c.out.ErrorCode, c.out.HighWatermark, c.out.LogStartOffset = code, -1, -1
+			c.records, c.bytes = nil, 0
+		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
+			f.keep(c, got.GetBatches())
+		default:
+			f.room = -maxFetchBytes // further reads would probably be wasted, too
+		}
+		f.last = f.last || c.at.Offset != c.out.HighWatermark || code != codeNone
+		f.readDue()
+	})
+}
+
+func (f *fetcher) codeOf(c *cursor, r *api.Response) int16 {
+	switch code := readCode(r.GetError(), c.asked.CurrentLeaderEpoch, r.GetFetch().GetLeaderTerm()); {
+	case code == codeInvalidRequest && c.at.Offset < 0:
+		return codeOffsetOutOfRange
+	case code == codeStorageError && f.q.Version < 6:
+		return codeNotLeaderOrFollower
+	default:
+		return code
+	}
+}
+
+// keep copies batches, because the node reuses their memory, and moves the cursor past them.
+func (f *fetcher) keep(c *cursor, batches []byte) {
+	if len(batches) == 0 {
+		return
+	}
+	kept := f.x.conn.cfg.Lend(len(batches))
+	n := copy(kept, batches)
+	f.x.lent, f.x.held = append(f.x.lent, kept), f.x.held+n
+	c.records, c.bytes = append(c.records, kept), c.bytes+n
+	f.bytes, f.room = f.bytes+n, f.room-n
+	for len(batches) > 0 {
+		c.at.Offset = int64(batch.End(batches))
+		_, batches, _ = batch.Next(batches)
+	}
+}
+
+// readCode returns the error of a read. The client takes epoch for the leader's term, unless that is
+// negative.
+func readCode(e *api.Error, epoch int32, term uint64) int16 {
+	switch {
+	case e != nil:
+		return errorCodeOr(e, codeNotLeaderOrFollower)
+	case epoch < 0 || uint64(epoch) == term:
+		return codeNone
+	case uint64(epoch) < term:
+		return codeFencedLeaderEpoch
+	}
+	return codeUnknownLeaderEpoch
+}

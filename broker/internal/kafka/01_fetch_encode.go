@@ -1,0 +1,79 @@
+package kafka
+
+import "encoding/binary"
+
+// encode returns the answer to a fetch with its records as pieces of their own, for writev. kmsg would
+// copy them.
+func (f *fetcher) encode(head []byte) [][]byte {
+	w := pieceWriter{open: head, flexible: f.q.IsFlexible()}
+	w.number(4, 0) // throttle time
+	if f.q.Version >= 7 {
+		w.number(2, 0) // error code
+		w.number(4, 0) // session id
+	}
+	cursors := f.all
+	w.length(4, len(f.q.Topics))
+	for _, t := range f.q.Topics {
+		w.length(2, len(t.Topic))
+		w.open = append(w.open, t.Topic...)
+		w.length(4, len(t.Partitions))
+		for range t.Partitions {
+			f.encodePartition(&w, shift(&cursors))
+		}
+		w.tags()
+	}
+	w.tags()
+	return append(w.pieces, w.open)
+}
+
+func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
+	const readCommitted, null = 1, -1
+	w.number(4, int64(c.out.Partition))
+	w.number(2, int64(c.out.ErrorCode))
+	w.number(8, c.out.HighWatermark)
+	w.number(8, c.out.HighWatermark) // last stable offset
+	if f.q.Version >= 5 {
+		w.number(8, c.out.LogStartOffset)
+	}
+	aborted := null
+	if f.q.IsolationLevel == readCommitted && c.out.ErrorCode == codeNone {
+		aborted = 0
+	}
+	w.length(4, aborted)
+	if f.q.Version >= 11 {
+		w.number(4, -1) // preferred read replica
+	}
+	w.length(4, c.bytes)
+	if c.bytes > 0 {
+		w.pieces = append(append(w.pieces, w.open), c.records...)
+		w.open = w.open[len(w.open):]
+	}
+	w.tags()
+}
+
+// pieceWriter writes fields, as scanner reads them. The frame is pieces, followed by open.
+type pieceWriter struct {
+	pieces   [][]byte
+	open     []byte
+	flexible bool
+}
+
+func (w *pieceWriter) number(width int, n int64) {
+	var b [8]byte
+	order.PutUint64(b[:], uint64(n))
+	w.open = append(w.open, b[len(b)-width:]...)
+}
+
+func (w *pieceWriter) length(width, n int) {
+	if w.flexible {
+		w.open = binary.AppendUvarint(w.open, uint64(n+1))
+		return
+	}
+	w.number(width, int64(n))
+}
+
+func (w *pieceWriter) tags() {
+	if w.flexible {
+		w.open = append(w.open, 0)
+	}
+}

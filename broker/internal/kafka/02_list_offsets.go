@@ -1,0 +1,82 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// Timestamps with a meaning of their own. highestTimestamp needs version 7.
+const (
+	latestTimestamp   = -1
+	earliestTimestamp = -2
+	highestTimestamp  = -3
+)
+
+// maxSeeks limits the searches by time that one request runs at the same time, because the node
+// refuses too many.
+const maxSeeks = 8
+
+// listOffsets answers with the start or the end of each log, or with the first record from a time on.
+func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
+	var seeks []func()
+	out.Topics = defaults[kmsg.ListOffsetsResponseTopic](len(q.Topics))
+	for i, t := range q.Topics {
+		answers := defaults[kmsg.ListOffsetsResponseTopicPartition](len(t.Partitions))
+		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
+		for j, p := range t.Partitions {
+			answers[j].Partition = p.Partition
+			switch list := func() { x.listOffset(t.Topic, &p, &answers[j]) }; {
+			case p.Timestamp == latestTimestamp, p.Timestamp == earliestTimestamp:
+				list()
+			case p.Timestamp >= 0, p.Timestamp == highestTimestamp && q.Version >= 7:
+				seeks = append(seeks, list)
+			default:
+				answers[j].ErrorCode = codeUnsupportedVersion
+			}
+		}
+	}
+	for some := range slices.Chunk(seeks, maxSeeks) {
+		x.then(func() {
+			for _, seek := range some {
+				seek()
+			}
+		})
+	}
+}
+
+func (x *exchange) listOffset(topic string, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) {
+	q := &api.ListOffsetsRequest{Topic: topicRef(topic), Partition: p.Partition, WithTerm: true}
+	switch p.Timestamp {
+	case latestTimestamp:
+		q.Spec = api.OffsetSpec_LATEST
+	case earliestTimestamp:
+		q.Spec = api.OffsetSpec_EARLIEST
+	case highestTimestamp:
+		q.Spec = api.OffsetSpec_HIGHEST_TIME
+	default:
+		q.Spec, q.Time = api.OffsetSpec_AT_TIME, p.Timestamp
+	}
+	bound := q.Spec == api.OffsetSpec_LATEST || q.Spec == api.OffsetSpec_EARLIEST
+	if topic == offsetsTopic {
+		// Consoles ask for the offsets of every topic, and fail on an error. This one has no records.
+		if bound {
+			out.Offset = 0
+		}
+		return
+	}
+	x.ask(q, func(r *api.Response) {
+		got := r.GetListOffsets()
+		if out.ErrorCode = readCode(r.GetError(), p.CurrentLeaderEpoch, got.GetLeaderTerm()); out.ErrorCode != codeNone {
+			return
+		}
+		if bound || got.GetFound() {
+			out.Offset, out.LeaderEpoch = got.GetOffset(), int32(got.GetLeaderTerm())
+		}
+		if got.GetFound() {
+			out.Timestamp = got.GetTime()
+		}
+	})
+}

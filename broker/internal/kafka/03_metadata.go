@@ -1,0 +1,154 @@
+package kafka
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+// maxAutoCreated limits the topics that one request creates. The client's next request creates more.
+const maxAutoCreated = 100
+
+// metadata describes the nodes, and all topics or those that the request names. As in Kafka, names
+// are ignored if the request has a UUID.
+func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
+	var names []string
+	var uuids [][16]byte
+	for _, t := range q.Topics {
+		if t.Topic == nil || t.TopicID != [16]byte{} {
+			uuids = append(uuids, t.TopicID)
+		} else {
+			names = append(names, *t.Topic)
+		}
+	}
+	switch {
+	case q.Topics == nil || q.Version == 0 && len(q.Topics) == 0:
+		x.allTopics(func(v *view) {
+			describeNodes(v, out)
+			for _, t := range v.Topics {
+				out.Topics = append(out.Topics, x.describeTopic(v, t))
+			}
+		})
+	case len(uuids) > 0:
+		x.allTopics(func(v *view) {
+			describeNodes(v, out)
+			out.Topics = x.describeByUUID(v, distinct(uuids))
+		})
+	default:
+		x.topics(names, func(v *view) {
+			describeNodes(v, out)
+			out.Topics = x.describeByName(v, distinct(names))
+			if x.conn.cfg.AutoCreateTopics && (q.AllowAutoTopicCreation || q.Version < 4) {
+				x.createUnknown(out.Topics)
+			}
+		})
+	}
+}
+
+// distinct returns a list without its repetitions, by which a small request could ask for a huge
+// answer.
+func distinct[T comparable](list []T) []T {
+	seen := make(map[T]bool)
+	return slices.DeleteFunc(slices.Clone(list), func(element T) (repeated bool) {
+		repeated, seen[element] = seen[element], true
+		return repeated
+	})
+}
+
+// describeNodes names the answering node as the controller, because every node takes admin requests.
+func describeNodes(v *view, out *kmsg.MetadataResponse) {
+	out.ClusterID, out.ControllerID = new(v.GetClusterId()), int32(v.GetNodeId())
+	for _, node := range v.GetNodes() {
+		if v.isUp(node.GetId()) {
+			host, port := splitAddress(node.GetAddress())
+			out.Brokers = append(out.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port})
+		}
+	}
+}
+
+// splitAddress splits HOST:PORT. An IPv6 address loses its brackets.
+func splitAddress(address string) (host string, port int32) {
+	colon := strings.LastIndexByte(address, ':')
+	number, err := strconv.ParseUint(address[colon+1:], 10, 16)
+	if colon < 0 || err != nil {
+		return address, 0
+	}
+	return strings.Trim(address[:colon], "[]"), int32(number)
+}
+
+func (x *exchange) describeByUUID(v *view, uuids [][16]byte) []kmsg.MetadataResponseTopic {
+	out := defaults[kmsg.MetadataResponseTopic](len(uuids))
+	for i, id := range uuids {
+		out[i].TopicID, out[i].ErrorCode = id, codeUnknownTopicID
+		if t := v.byUUID[id]; t != nil {
+			out[i] = x.describeTopic(v, t)
+		}
+	}
+	return out
+}
+
+func (x *exchange) describeByName(v *view, names []string) []kmsg.MetadataResponseTopic {
+	out := defaults[kmsg.MetadataResponseTopic](len(names))
+	for i, name := range names {
+		switch t, e := v.topic(name); {
+		case e == nil:
+			out[i] = x.describeTopic(v, t)
+		case !meta.ValidName(name):
+			out[i].Topic, out[i].ErrorCode = &name, codeInvalidTopic
+		default:
+			out[i].Topic, out[i].ErrorCode = &name, errorCodeOr(e, codeLeaderNotAvailable)
+		}
+	}
+	return out
+}
+
+// createUnknown creates topics with one partition. As in Kafka, this answer still calls them unknown.
+func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic) {
+	for i, created := 0, 0; i < len(topics) && created < maxAutoCreated; i++ {
+		if t := &topics[i]; t.ErrorCode == codeUnknownTopicOrPartition && *t.Topic != api.GroupsTopic {
+			created++
+			x.change(&api.CreateTopicRequest{Name: *t.Topic, Partitions: 1}, func(r *api.Response) {
+				if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
+					t.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
+				}
+			})
+		}
+	}
+}
+
+func (x *exchange) describeTopic(v *view, t *api.TopicInfo) kmsg.MetadataResponseTopic {
+	out := kmsg.NewMetadataResponseTopic()
+	out.Topic, out.TopicID, out.IsInternal = new(topicName(t.GetName())), x.topicUUID(t.GetId()), t.GetName() == api.GroupsTopic
+	for _, p := range t.GetPartitions() {
+		out.Partitions = append(out.Partitions, describePartition(v, p))
+	}
+	return out
+}
+
+// describePartition gives raft's term as the leader epoch. raft has no set of replicas in sync, so
+// the voters whose nodes are up stand for it.
+func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopicPartition {
+	out := kmsg.MetadataResponseTopicPartition{Partition: p.GetPartition(), Leader: int32(p.GetLeader()), LeaderEpoch: int32(p.GetLeaderTerm())}
+	if !v.isUp(p.GetLeader()) {
+		out.Leader, out.ErrorCode = -1, codeLeaderNotAvailable
+	}
+	for _, r := range p.GetReplicas() {
+		node := int32(r.GetNode())
+		if slices.Contains(out.Replicas, node) {
+			continue // a replica that is being renewed is listed twice
+		}
+		out.Replicas = append(out.Replicas, node)
+		switch {
+		case !v.isUp(r.GetNode()):
+			out.OfflineReplicas = append(out.OfflineReplicas, node)
+		case !r.GetAdding():
+			out.ISR = append(out.ISR, node)
+		}
+	}
+	return out
+}

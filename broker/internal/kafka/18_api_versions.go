@@ -1,0 +1,46 @@
+package kafka
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// softwareName is the form of a client's name and version (KIP-511).
+var softwareName = regexp.MustCompile(`^[[:alnum:]]([[:alnum:].-]*[[:alnum:]])?$`)
+
+// apiVersions lists what is served. From version 5 on, a client may say which node it expects.
+func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsResponse) {
+	switch {
+	case !served[kmsg.ApiVersions].has(q.Version):
+		// Every client can read version 0, and then asks again in a version that the answer names.
+		out.Version, out.ErrorCode, out.ApiKeys = 0, codeUnsupportedVersion, advertise(kmsg.ApiVersions)
+		return
+	case q.Version >= 3 && !(softwareName.MatchString(q.ClientSoftwareName) && softwareName.MatchString(q.ClientSoftwareVersion)),
+		(q.ClusterID == nil) != (q.NodeID == -1):
+		out.ErrorCode = codeInvalidRequest
+		return
+	}
+	out.ApiKeys = advertise(slices.Sorted(maps.Keys(served))...)
+	if q.ClusterID == nil || x.conn.cfg.LoginRequired {
+		return
+	}
+	x.topics(nil, func(v *view) {
+		if v.GetClusterId() != *q.ClusterID || v.GetNodeId() != uint64(q.NodeID) {
+			out.ErrorCode, out.ApiKeys = codeRebootstrapRequired, nil
+		}
+	})
+}
+
+func advertise(keys ...kmsg.Key) (list []kmsg.ApiVersionsResponseApiKey) {
+	for _, key := range keys {
+		s := served[key]
+		if key == kmsg.Produce {
+			s.lowest = 0 // as Kafka does, because librdkafka before 2.11.1 would not compress otherwise
+		}
+		list = append(list, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: s.lowest, MaxVersion: s.highest})
+	}
+	return list
+}

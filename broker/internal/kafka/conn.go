@@ -1,0 +1,201 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/timers"
+)
+
+const (
+	// A connection reads no further frame while maxExchanges requests, or maxHeldBytes of them, are
+	// unanswered.
+	maxExchanges = 64
+	maxHeldBytes = 16 << 20
+	// maxCalls limits a connection's unanswered api.Requests. Further ones wait in the gateway.
+	maxCalls = 1024
+)
+
+// Config has the settings of one connection.
+type Config struct {
+	// Host is the client's IP address, as descriptions of groups show it.
+	Host string
+	// Mechanisms lists the SASL mechanisms that the client may use.
+	Mechanisms []string
+	// LoginRequired: the client has to authenticate by SASL before anything but ApiVersions.
+	LoginRequired bool
+	// AutoCreateTopics lets a Metadata request create the topics that it names.
+	AutoCreateTopics bool
+	// Random gives tokens and member ids. No two connections may get the same numbers.
+	Random *prng.Stream
+	// Lend returns memory of the given length for fetched records, which comes back in Output.Spent.
+	// If Lend is nil, the memory is allocated.
+	Lend func(length int) []byte
+}
+
+// Conn is the node's side of one connection. No two of its methods may run at the same time. After
+// Receive, Answer or Wake, the caller carries out what Take returns.
+//
+// As in Kafka, requests are carried out one after the other. Only produces overlap, which is safe
+// because the node proposes them in order. Answers always leave in the order of the requests.
+type Conn struct {
+	cfg Config
+	now env.Time
+	// cluster is the id of the node's cluster, known from the first successful answer on.
+	cluster string
+	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
+	exchanges []*exchange
+	started   int
+	// calls are the api.Requests at the node, by id. unsent are those beyond maxCalls, oldest first.
+	calls    map[uint64]call
+	unsent   []call
+	lastCall uint64
+	timers   timers.Queue
+	out      Output
+}
+
+// call is an api.Request, and what to do with its answer.
+type call struct {
+	request *api.Request
+	done    func(*api.Response)
+}
+
+// Output is what a connection wants done.
+type Output struct {
+	// Requests go to the local node, in this order. Each has to get one answer.
+	Requests []*api.Request
+	// Writes go to the client, in this order.
+	Writes [][]byte
+	// Spent is memory from Config.Lend that is free once Writes are written.
+	Spent [][]byte
+	// WakeAt is when to call Wake, or timers.Never. It replaces earlier times.
+	WakeAt env.Time
+	// Err says why the connection has to be closed after Writes. All later outputs repeat it.
+	Err error
+}
+
+// NewConn returns a connection on which nothing was sent yet.
+func NewConn(cfg Config) *Conn {
+	if cfg.Lend == nil {
+		cfg.Lend = func(length int) []byte { return make([]byte, length) }
+	}
+	return &Conn{cfg: cfg, calls: make(map[uint64]call)}
+}
+
+// HasRoom reports whether the caller may read another frame.
+func (c *Conn) HasRoom() bool {
+	return c.out.Err == nil && c.started == len(c.exchanges) && c.started < maxExchanges && c.Held() < maxHeldBytes
+}
+
+// Held returns the bytes of the unanswered requests, and of the records gathered for them. It is 0
+// only if no request waits.
+func (c *Conn) Held() (bytes int) {
+	for _, x := range c.exchanges {
+		bytes += x.held
+	}
+	return bytes
+}
+
+// Receive takes one whole frame, of the length that FrameSize gave. The connection keeps the frame.
+func (c *Conn) Receive(now env.Time, frame []byte) {
+	if c.out.Err != nil {
+		return
+	}
+	c.now = now
+	x := &exchange{conn: c, held: len(frame)}
+	x.err = x.decode(frame)
+	c.exchanges = append(c.exchanges, x)
+	c.advance()
+}
+
+// Answer takes the node's answer to one of Output.Requests. The connection copies fetched records,
+// and may keep all else.
+func (c *Conn) Answer(now env.Time, r *api.Response) {
+	answered, ok := c.calls[r.GetId()]
+	if !ok || c.out.Err != nil {
+		return
+	}
+	delete(c.calls, r.GetId())
+	c.now = now
+	if c.cluster == "" {
+		c.cluster = r.GetClusterId()
+	}
+	answered.done(r)
+	c.advance()
+}
+
+// Wake is called at Output.WakeAt.
+func (c *Conn) Wake(now env.Time) {
+	c.now = now
+	for t := c.timers.PopDue(now); t != nil; t = c.timers.PopDue(now) {
+		t.Do()
+	}
+	c.advance()
+}
+
+// Take returns what has become due since the last call.
+func (c *Conn) Take() Output {
+	out := c.out
+	out.WakeAt = c.timers.Next()
+	c.out = Output{Err: out.Err}
+	return out
+}
+
+// advance answers the requests that are done, and starts those whose turn has come.
+func (c *Conn) advance() {
+	for c.out.Err == nil && (c.answerFirst() || c.startNext()) {
+	}
+	for c.out.Err == nil && len(c.unsent) > 0 && len(c.calls) < maxCalls {
+		next := shift(&c.unsent)
+		c.lastCall++
+		next.request.Id = c.lastCall
+		c.calls[c.lastCall] = next
+		c.out.Requests = append(c.out.Requests, next.request)
+	}
+}
+
+func (c *Conn) answerFirst() bool {
+	if c.started == 0 || !c.exchanges[0].isDone() {
+		return false
+	}
+	x := shift(&c.exchanges)
+	c.started--
+	if c.out.Err = x.err; x.response != nil {
+		c.out.Writes = append(c.out.Writes, x.encode()...)
+	}
+	c.out.Spent = append(c.out.Spent, x.lent...)
+	return true
+}
+
+var errNoLogin = errors.New("this node asks who you are: set the client's security protocol to SASL, or give it a certificate")
+
+func (c *Conn) startNext() bool {
+	if c.started == len(c.exchanges) {
+		return false
+	}
+	x := c.exchanges[c.started]
+	if c.started > 0 && !(x.overlaps() && c.exchanges[c.started-1].overlaps()) {
+		return false
+	}
+	c.started++
+	switch {
+	case x.err != nil:
+	case c.cfg.LoginRequired && x.key != kmsg.ApiVersions && x.key != kmsg.SASLHandshake && x.key != kmsg.SASLAuthenticate:
+		x.hangUp(errNoLogin)
+	default:
+		x.start()
+	}
+	return true
+}
+
+// shift removes the first element of a queue, and returns it.
+func shift[T any](queue *[]T) T {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	return first
+}

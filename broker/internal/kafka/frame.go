@@ -1,0 +1,102 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// PrefixBytes is how much of a frame FrameSize needs at most: size, key and version.
+	PrefixBytes = 8
+	sizeBytes   = 4
+	// minRequestBytes is a header without a client id.
+	minRequestBytes = 10
+	// MaxProduceBytes limits a produce. It is Kafka's limit, to which clients fill their requests.
+	MaxProduceBytes = 100 << 20
+	// maxRequestBytes limits every other request, and maxLoginBytes one that comes before a login.
+	maxRequestBytes = 16 << 20
+	maxLoginBytes   = 16 << 10
+)
+
+var order = binary.BigEndian
+
+// FrameSize returns the length of the frame that begins with prefix, its size field included. It
+// returns 0 if the prefix is too short to tell. After an error, the caller closes the connection.
+func (c *Conn) FrameSize(prefix []byte) (int, error) {
+	if len(prefix) < sizeBytes {
+		return 0, nil
+	}
+	size, limit := int(int32(order.Uint32(prefix))), MaxProduceBytes
+	if c.cfg.LoginRequired {
+		limit = maxLoginBytes
+	}
+	if size < minRequestBytes || size > limit {
+		return 0, fmt.Errorf("a request claims %d bytes, and may have %d to %d", size, minRequestBytes, limit)
+	}
+	if len(prefix) < PrefixBytes {
+		return 0, nil
+	}
+	key, version := kmsg.Key(order.Uint16(prefix[4:])), int16(order.Uint16(prefix[6:]))
+	switch s, ok := served[key]; {
+	case !ok:
+		return 0, fmt.Errorf("request %d (%s) is not served", key, key.Name())
+	case !s.has(version) && key != kmsg.ApiVersions:
+		return 0, fmt.Errorf("%s is served in versions %d to %d, not in %d", key.Name(), s.lowest, s.highest, version)
+	case size > maxRequestBytes && key != kmsg.Produce:
+		return 0, fmt.Errorf("%s claims %d bytes, and may have %d", key.Name(), size, maxRequestBytes)
+	}
+	return sizeBytes + size, nil
+}
+
+// decode reads a request. Bytes after its body are ignored, as in Kafka.
+func (x *exchange) decode(frame []byte) error {
+	if _, err := x.conn.FrameSize(frame); err != nil {
+		return err
+	}
+	s := scanner{rest: frame}
+	s.take(sizeBytes)
+	x.key, s.version, x.correlation = kmsg.Key(s.number(2)), int16(s.number(2)), int32(s.number(4))
+	x.clientID = strings.ToValidUTF8(string(s.take(s.length(2))), "?")
+	if s.err != nil {
+		return fmt.Errorf("the header of a request is malformed: %w", s.err)
+	}
+	x.request = x.key.Request()
+	x.request.SetVersion(s.version)
+	if !served[x.key].has(s.version) {
+		return nil // ApiVersions answers in any version, without a look at the body
+	}
+	s.flexible = x.request.IsFlexible()
+	s.tags()
+	body := s.rest
+	if s.fields(layouts[x.key]); s.err == nil {
+		s.err = x.request.ReadFrom(body)
+	}
+	if s.err != nil {
+		return fmt.Errorf("%s v%d of client %+.64q is malformed: %w", x.key.Name(), s.version, x.clientID, s.err)
+	}
+	return nil
+}
+
+// encode returns the frame of the response, in pieces.
+func (x *exchange) encode() (pieces [][]byte) {
+	const usualBytes = 128
+	head := order.AppendUint32(make([]byte, sizeBytes, usualBytes), uint32(x.correlation))
+	// The header of ApiVersions never has tags, because the client reads it before it knows the version.
+	if x.response.IsFlexible() && x.key != kmsg.ApiVersions {
+		head = append(head, 0)
+	}
+	if x.body != nil {
+		pieces = x.body(head)
+	} else {
+		pieces = [][]byte{x.response.AppendTo(head)}
+	}
+	size := -sizeBytes
+	for _, piece := range pieces {
+		size += len(piece)
+	}
+	order.PutUint32(pieces[0], uint32(size))
+	return pieces
+}

@@ -1,0 +1,48 @@
+package kafka
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// layouts has the fields of each request, for the scanner. A test holds them to kmsg in every served
+// version.
+var layouts = map[kmsg.Key][]field{
+	kmsg.Produce:                      {text, i16, i32, structs(text, structs(i32, blob))},
+	kmsg.Fetch:                        {i32, i32, i32, i32, i8, i32.from(7), i32.from(7), structs(text, structs(i32, i32.from(9), i64, i32.from(12), i64.from(5), i32)), structs(text, array(i32)).from(7), text.from(11)},
+	kmsg.ListOffsets:                  {i32, i8.from(2), structs(text, structs(i32, i32.from(4), i64))},
+	kmsg.Metadata:                     {structs(uuid.from(10), text), i8.from(4), i8.within(8, 10), i8.from(8)},
+	kmsg.OffsetCommit:                 {text, i32, text, text.from(7), i64.within(2, 4), structs(text, structs(i32, i64, i32.from(6), text))},
+	kmsg.OffsetFetch:                  {text.until(7), structs(text, array(i32)).until(7), structs(text, text.from(9), i32.from(9), structs(text, array(i32))).from(8), i8.from(7)},
+	kmsg.FindCoordinator:              {text.until(3), i8.from(1), array(text).from(4)},
+	kmsg.JoinGroup:                    {text, i32, i32.from(1), text, text.from(5), text, structs(text, blob), text.from(8)},
+	kmsg.Heartbeat:                    {text, i32, text, text.from(3)},
+	kmsg.LeaveGroup:                   {text, text.until(2), structs(text, text, text.from(5)).from(3)},
+	kmsg.SyncGroup:                    {text, i32, text, text.from(3), text.from(5), text.from(5), structs(text, blob)},
+	kmsg.DescribeGroups:               {array(text), i8.from(3)},
+	kmsg.ListGroups:                   {array(text).from(4), array(text).from(5)},
+	kmsg.SASLHandshake:                {text},
+	kmsg.ApiVersions:                  {text.from(3), text.from(3), text.from(5), i32.from(5)},
+	kmsg.CreateTopics:                 {structs(text, i32, i16, structs(i32, array(i32)), structs(text, text)), i32, i8.from(1)},
+	kmsg.DeleteTopics:                 {array(text).until(5), structs(text, uuid).from(6), i32},
+	kmsg.DeleteRecords:                {structs(text, structs(i32, i64)), i32},
+	kmsg.InitProducerID:               {text, i32, i64.from(3), i16.from(3)},
+	kmsg.OffsetForLeaderEpoch:         {i32.from(3), structs(text, structs(i32, i32.from(2), i32))},
+	kmsg.DescribeACLs:                 {i8, text, i8.from(1), text, text, i8, i8},
+	kmsg.CreateACLs:                   {structs(i8, text, i8.from(1), text, text, i8, i8)},
+	kmsg.DeleteACLs:                   {structs(i8, text, i8.from(1), text, text, i8, i8)},
+	kmsg.DescribeConfigs:              {structs(i8, text, array(text)), i8.from(1), i8.from(3)},
+	kmsg.AlterConfigs:                 {structs(i8, text, structs(text, text)), i8},
+	kmsg.DescribeLogDirs:              {structs(text, array(i32))},
+	kmsg.SASLAuthenticate:             {blob},
+	kmsg.CreatePartitions:             {structs(text, i32, structs(array(i32))), i32, i8},
+	kmsg.DeleteGroups:                 {array(text)},
+	kmsg.ElectLeaders:                 {i8.from(1), structs(text, array(i32)), i32},
+	kmsg.IncrementalAlterConfigs:      {structs(i8, text, structs(text, i8, text)), i8},
+	kmsg.AlterPartitionAssignments:    {i32, i8.from(1), structs(text, structs(i32, array(i32)))},
+	kmsg.ListPartitionReassignments:   {i32, structs(text, array(i32))},
+	kmsg.OffsetDelete:                 {text, structs(text, structs(i32))},
+	kmsg.DescribeUserSCRAMCredentials: {structs(text)},
+	kmsg.AlterUserSCRAMCredentials:    {structs(text, i8), structs(text, i8, i32, blob, blob)},
+	kmsg.DescribeCluster:              {i8, i8.from(1), i8.from(2)},
+	kmsg.DescribeProducers:            {structs(text, array(i32))},
+	kmsg.ConsumerGroupHeartbeat:       {text, text, i32, text, text, i32, array(text), text.from(1), text, structs(uuid, array(i32))},
+	kmsg.ConsumerGroupDescribe:        {array(text), i8},
+}

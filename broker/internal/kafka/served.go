@@ -1,0 +1,37 @@
+package kafka
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// served has the requests that the gateway answers, which are also those that it advertises. It is
+// filled by init, because the handler of ApiVersions refers to it.
+var served = make(map[kmsg.Key]service)
+
+func init() {
+	// Records.
+	serve(produce, 3, 9)
+	serve(fetch, 4, 12)
+	serve(listOffsets, 1, 7)
+	serve(initProducerID, 0, 4)
+	serve(offsetForLeaderEpoch, 2, 4)
+
+	// Consumer groups.
+
+	// The cluster and its topics.
+	serve(apiVersions, 0, 5)
+	serve(metadata, 0, 12)
+
+	// Security.
+}
+
+// service is the handler of a request, and the versions that it answers.
+type service struct {
+	lowest, highest int16
+	handle          func(*exchange)
+}
+
+func (s service) has(version int16) bool { return s.lowest <= version && version <= s.highest }
+
+func serve[Q kmsg.Request, R kmsg.Response](handle func(*exchange, Q, R), lowest, highest int16) {
+	var request Q
+	served[kmsg.Key(request.Key())] = service{lowest, highest, func(x *exchange) { handle(x, x.request.(Q), x.response.(R)) }}
+}
