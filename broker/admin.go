@@ -51,6 +51,10 @@ func (h *handlers) changeMeta(c caller, q *api.Request) {
 		h.relay(c, q)
 		return
 	}
+	if meta.OnlyValidates(q) {
+		h.rollCall(c, q, func([]api.NodeID) { h.validate(c, q) })
+		return
+	}
 	if first := h.meta.state.Answer(q); first != nil {
 		h.reply(c, first)
 		return
@@ -108,17 +112,13 @@ func (h *handlers) copySegment(c caller, q *api.CopySegmentRequest) {
 	})
 }
 
-// validateAlter answers whether a change of a topic's configs would be accepted now.
-func (h *handlers) validateAlter(c caller, q *api.AlterTopicRequest) {
+// validate answers whether a change of a topic would be accepted now.
+func (h *handlers) validate(c caller, q *api.Request) {
 	h.meta.group.replica.Read(func(err error) {
 		if err != nil {
 			h.refuse(c, h.directory.readError(api.MetaGroup, err))
 			return
 		}
-		if e := h.meta.state.ValidateAlter(q); e != nil {
-			h.refuse(c, e)
-			return
-		}
-		h.reply(c, api.NewResponse(&api.AlterTopicResponse{}))
+		h.reply(c, h.meta.state.Validate(q))
 	})
 }

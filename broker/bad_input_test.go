@@ -87,7 +87,7 @@ func badRequests(good []byte) []badRequest {
 		{"absurd number of partitions", createTopic("u", math.MaxInt32), api.Code_INVALID_PARTITIONS},
 		{"an alteration without anything", &api.Request{Body: &api.Request_AlterTopic{}}, api.Code_INVALID_CONFIG},
 		{"an alteration of an unknown topic", alter("nowhere", "retention.ms", "5"), api.Code_UNKNOWN_TOPIC_OR_PARTITION},
-		{"an unknown config", alter("t", "cleanup.policy", "compact"), api.Code_INVALID_CONFIG},
+		{"an unknown config", alter("t", "retention.hours", "1"), api.Code_INVALID_CONFIG},
 		{"an absurd config", alter("t", "retention.bytes", "-7"), api.Code_INVALID_CONFIG},
 		{"an absurd config, only to validate", validating(alter("t", "retention.ms", "99999999999999999999")), api.Code_INVALID_CONFIG},
 		{"an unknown topic, only to validate", validating(alter("nowhere", "retention.ms", "5")), api.Code_UNKNOWN_TOPIC_OR_PARTITION},

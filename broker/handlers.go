@@ -128,12 +128,6 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.copySegment(c, body.CopySegment)
 	case *api.Request_UpdateNode:
 		h.updateNode(c, q)
-	case *api.Request_AlterTopic:
-		if body.AlterTopic.GetValidateOnly() && !h.relays(q) {
-			h.rollCall(c, q, func([]api.NodeID) { h.validateAlter(c, body.AlterTopic) })
-			return
-		}
-		h.changeMeta(c, q)
 	case nil:
 		// Clients send an empty request to open a link, and learn the cluster level from the answer.
 		h.reply(c, &api.Response{Level: uint64(h.meta.state.Level()), Error: api.Errorf(api.Code_INVALID_REQUEST,

@@ -21,7 +21,7 @@ func (h *handlers) describeNode(c caller) {
 	out := &api.DescribeNodeResponse{
 		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
 		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
-		Address: string(h.cfg.Address),
+		Address: string(h.cfg.Address), FreeBytes: h.space.disk.Free(),
 	}
 	for _, id := range h.directory.seenNodes() {
 		if last := h.directory.sightings[id]; h.clock.ticks-last.tick < silentTicks {
@@ -42,6 +42,7 @@ func (h *handlers) describeNode(c caller) {
 		}
 		if store := g.replica.Store(); store != nil {
 			status.FirstIndex = uint64(store.First()) + 1
+			status.LogBytes = store.Bytes()
 		}
 		status.CopiedBytes, status.CopyBytes = g.replica.Copying()
 		if g.id != api.MetaGroup {
@@ -93,6 +94,7 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 		}
 	}
 	out := &api.MetadataResponse{ClusterId: state.Cluster(), NodeId: uint64(h.identity.Node), Level: uint64(state.Level())}
+	out.DefaultSegmentBytes = state.SegmentBytes()
 	if leader, ok := h.directory.leaderOf(api.MetaGroup); ok {
 		out.MetaLeader = uint64(leader)
 	}

@@ -32,7 +32,7 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 			for _, p := range state.Producers(limit, h.clock.now()) {
 				out.Producers = append(out.Producers, &api.ProducerState{
 					ProducerId: int64(p.ID), Epoch: int32(p.Epoch), LastSequence: int32(p.LastSequence),
-					LastOffset: int64(p.LastOffset), IdleMs: int64(p.Idle),
+					LastOffset: int64(p.LastOffset), IdleMs: int64(p.Idle), LastUsed: int64(h.clock.now() - p.Idle),
 				})
 			}
 			h.reply(c, api.NewResponse(out))

@@ -60,8 +60,7 @@ const rollsPerTick = 4
 // settingsOf returns the settings that a topic gives its partitions.
 func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {
 	segmentBytes, _ := r.meta.state.Config(t, meta.SegmentBytes)
-	retentionBytes, _ := r.meta.state.Config(t, meta.RetentionBytes)
-	retentionTime, _ := r.meta.state.Config(t, meta.RetentionTime)
+	retentionTime, retentionBytes := r.meta.state.Retention(t)
 	if retentionTime == 0 {
 		// With 0, a record would be deleted before any consumer could read it.
 		retentionTime = 1

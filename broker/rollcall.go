@@ -31,7 +31,7 @@ func (h *handlers) rollCall(c caller, q *api.Request, then func(silent []api.Nod
 		e := h.meta.state.CheckMajority(q, silent)
 		// A move goes ahead as soon as enough nodes have answered, because a drain makes many. The
 		// other requests wait for all, because meta chooses their voters by who is silent.
-		wantsMore := e != nil || q.GetMoveReplica() == nil
+		wantsMore := e != nil || q.GetMoveReplica() == nil && q.GetReassign() == nil
 		switch {
 		case wantsMore && len(silent) > 0 && h.clock.ticks-began < rollCallTicks:
 			h.clock.callAfter(h.cfg.Tick, look)

@@ -86,7 +86,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		return checkNeed(topic(api.Acl_ALTER_CONFIGS, body.AlterTopic.GetTopic().GetName()), may)
 	case *api.Request_AddPartitions:
 		return checkNeed(topic(api.Acl_ALTER, body.AddPartitions.GetTopic().GetName()), may)
-	case *api.Request_MoveReplica, *api.Request_ElectLeader, *api.Request_RemoveNode,
+	case *api.Request_MoveReplica, *api.Request_Reassign, *api.Request_ElectLeader, *api.Request_RemoveNode,
 		*api.Request_PutUser, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
 	case *api.Request_DescribeNode, *api.Request_DescribeUsers, *api.Request_DescribeAcls:

@@ -29,6 +29,7 @@ var wanted = map[string]string{
 	"update_node":        "CLUSTER_ACTION CLUSTER cluster",
 	"replica_changed":    "CLUSTER_ACTION CLUSTER cluster",
 	"copy_segment":       "CLUSTER_ACTION CLUSTER cluster",
+	"reassign":           "ALTER CLUSTER cluster",
 	"move_replica":       "ALTER CLUSTER cluster",
 	"elect_leader":       "ALTER CLUSTER cluster",
 	"remove_node":        "ALTER CLUSTER cluster",

@@ -23,6 +23,7 @@ func (x *DeleteRecordsRequest) inRequest() isRequest_Body     { return &Request_
 func (x *InitProducerRequest) inRequest() isRequest_Body      { return &Request_InitProducer{x} }
 func (x *JoinRequest) inRequest() isRequest_Body              { return &Request_Join{x} }
 func (x *MoveReplicaRequest) inRequest() isRequest_Body       { return &Request_MoveReplica{x} }
+func (x *ReassignRequest) inRequest() isRequest_Body          { return &Request_Reassign{x} }
 func (x *ElectLeaderRequest) inRequest() isRequest_Body       { return &Request_ElectLeader{x} }
 func (x *RemoveNodeRequest) inRequest() isRequest_Body        { return &Request_RemoveNode{x} }
 func (x *DescribeNodeRequest) inRequest() isRequest_Body      { return &Request_DescribeNode{x} }
@@ -65,6 +66,7 @@ func (x *DeleteRecordsResponse) inResponse() isResponse_Body  { return &Response
 func (x *InitProducerResponse) inResponse() isResponse_Body   { return &Response_InitProducer{x} }
 func (x *JoinResponse) inResponse() isResponse_Body           { return &Response_Join{x} }
 func (x *MoveReplicaResponse) inResponse() isResponse_Body    { return &Response_MoveReplica{x} }
+func (x *ReassignResponse) inResponse() isResponse_Body       { return &Response_Reassign{x} }
 func (x *ElectLeaderResponse) inResponse() isResponse_Body    { return &Response_ElectLeader{x} }
 func (x *RemoveNodeResponse) inResponse() isResponse_Body     { return &Response_RemoveNode{x} }
 func (x *DescribeNodeResponse) inResponse() isResponse_Body   { return &Response_DescribeNode{x} }

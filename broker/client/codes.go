@@ -27,6 +27,8 @@ const (
 	CodeInvalidPartitions          Code = api.Code_INVALID_PARTITIONS
 	CodeInvalidReplicationFactor   Code = api.Code_INVALID_REPLICATION_FACTOR
 	CodeInvalidConfig              Code = api.Code_INVALID_CONFIG
+	CodeInvalidReplicaAssignment   Code = api.Code_INVALID_REPLICA_ASSIGNMENT
+	CodeNoReassignmentInProgress   Code = api.Code_NO_REASSIGNMENT_IN_PROGRESS
 	CodeInvalidRequest             Code = api.Code_INVALID_REQUEST
 	CodeCorruptBatch               Code = api.Code_CORRUPT_BATCH
 	CodeBatchTooLarge              Code = api.Code_BATCH_TOO_LARGE

@@ -132,6 +132,8 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.AddPartitionsResponse{}
 	case *api.Request_MoveReplica:
 		return &api.MoveReplicaResponse{}
+	case *api.Request_Reassign:
+		return &api.ReassignResponse{}
 	case *api.Request_ElectLeader:
 		return &api.ElectLeaderResponse{}
 	case *api.Request_RemoveNode:

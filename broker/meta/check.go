@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -21,13 +22,13 @@ const (
 func check(request *api.Request) *api.Error {
 	switch body := request.GetBody().(type) {
 	case *api.Request_CreateTopic:
-		return checkCreateTopic(body.CreateTopic)
+		return cmp.Or(checkCreateTopic(body.CreateTopic), checkAssignments(body.CreateTopic.GetAssignments()))
 	case *api.Request_DeleteTopic:
 		return checkTopicRef(body.DeleteTopic.GetTopic())
 	case *api.Request_AlterTopic:
 		return checkAlterTopic(body.AlterTopic)
 	case *api.Request_AddPartitions:
-		return checkAddPartitions(body.AddPartitions)
+		return cmp.Or(checkAddPartitions(body.AddPartitions), checkAssignments(body.AddPartitions.GetAssignments()))
 	case *api.Request_InitProducer:
 		return checkInitProducer(body.InitProducer)
 	case *api.Request_Join:
@@ -36,6 +37,8 @@ func check(request *api.Request) *api.Error {
 		return checkIdentity(body.UpdateNode.GetToken(), body.UpdateNode.GetAddress())
 	case *api.Request_MoveReplica:
 		return checkMoveReplica(body.MoveReplica)
+	case *api.Request_Reassign:
+		return checkReassign(body.Reassign)
 	case *api.Request_ElectLeader:
 		if isMeta(body.ElectLeader.GetTopic()) {
 			return nil

@@ -39,6 +39,10 @@ const (
 	kindSetFactor        = 83
 	kindReplicaChangedAt = 84
 	kindGrowGroups       = 85
+	// These commands assign replicas to nodes, and require api.KafkaLevel.
+	kindCreateTopicOn   = 130
+	kindAddPartitionsOn = 131
+	kindReassign        = 132
 	// kindWithToken wraps another command, and adds the idempotency token of its request.
 	kindWithToken = 90
 )
@@ -46,6 +50,8 @@ const (
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
 func levelOf(kind byte) api.Level {
 	switch kind {
+	case kindCreateTopicOn, kindAddPartitionsOn, kindReassign:
+		return api.KafkaLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -93,28 +99,10 @@ func appendSilent(b []byte, silent []api.NodeID) []byte {
 // appendFields encodes the fields of an already validated request. It returns the command's kind,
 // and b with the fields appended.
 func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte) {
+	if kind, fields := appendTopicChange(b, request); kind != 0 {
+		return kind, fields
+	}
 	switch body := request.Body.(type) {
-	case *api.Request_CreateTopic:
-		r := body.CreateTopic
-		b = codec.AppendBytes(b, r.GetName())
-		b = appendNumbers(b, uint64(r.GetPartitions()), uint64(r.GetReplicationFactor()), r.GetSegmentBytes())
-		return kindCreateTopic, appendConfigs(b, r.GetConfigs())
-	case *api.Request_DeleteTopic:
-		return kindDeleteTopic, appendTopicRef(b, body.DeleteTopic.GetTopic())
-	case *api.Request_AlterTopic:
-		r := body.AlterTopic
-		b = appendConfigs(appendTopicRef(b, r.GetTopic()), r.GetSet())
-		b = codec.AppendUvarint(b, uint64(len(r.GetUnset())))
-		for _, name := range r.GetUnset() {
-			b = codec.AppendBytes(b, name)
-		}
-		if factorIn(r.GetSet()) > 0 {
-			return kindSetFactor, b
-		}
-		return kindAlterTopic, b
-	case *api.Request_AddPartitions:
-		r := body.AddPartitions
-		return kindAddPartitions, appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartitions()))
 	case *api.Request_InitProducer:
 		r := body.InitProducer
 		return kindInitProducer, appendNumbers(b, uint64(r.GetProducerId()), uint64(r.GetEpoch()))
@@ -168,14 +156,6 @@ func appendList(b []byte, numbers []uint64) []byte {
 	return appendNumbers(codec.AppendUvarint(b, uint64(len(numbers))), numbers...)
 }
 
-func appendConfigs(b []byte, list []*api.TopicConfig) []byte {
-	b = codec.AppendUvarint(b, uint64(len(list)))
-	for _, c := range list {
-		b = codec.AppendBytes(codec.AppendBytes(b, c.GetName()), c.GetValue())
-	}
-	return b
-}
-
 func appendTopicRef(b []byte, ref *api.TopicRef) []byte {
 	return codec.AppendUvarint(codec.AppendBytes(b, ref.GetName()), ref.GetId())
 }
@@ -209,7 +189,7 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 	}
 	c := decoded{head: head, request: r.request(kind), above: ok && max(levelOf(head.Kind), levelOf(kind)) > level}
 	if placesReplicas(kind) {
-		c.silent = r.silent()
+		c.silent = nodeIDs(r.list())
 	}
 	if !ok || c.request == nil || r.Close() != nil || c.above {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
@@ -226,7 +206,7 @@ func decodeOwn(level api.Level, head command.Head, r fields) (decoded, *api.Erro
 	if head.Kind == kindRaise {
 		c.raise = raise{level: api.Level(r.Uvarint()), last: api.NodeID(r.Uvarint())}
 	} else {
-		c.silent = r.silent()
+		c.silent = nodeIDs(r.list())
 	}
 	if r.Close() != nil || c.above {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
@@ -240,19 +220,10 @@ type fields struct{ *codec.Reader }
 
 // request reads a request of the given kind. It returns nil if there is no such kind.
 func (r fields) request(kind byte) *api.Request {
+	if body := r.topicChange(kind); body != nil {
+		return api.NewRequest(body)
+	}
 	switch kind {
-	case kindCreateTopic:
-		return api.NewRequest(&api.CreateTopicRequest{
-			Name: r.String(), Partitions: r.int32(), ReplicationFactor: r.int32(), SegmentBytes: r.Uvarint(), Configs: r.configs()})
-	case kindDeleteTopic:
-		return api.NewRequest(&api.DeleteTopicRequest{
-			Topic: r.topicRef()})
-	case kindAlterTopic, kindSetFactor:
-		return api.NewRequest(&api.AlterTopicRequest{
-			Topic: r.topicRef(), Set: r.configs(), Unset: r.names()})
-	case kindAddPartitions:
-		return api.NewRequest(&api.AddPartitionsRequest{
-			Topic: r.topicRef(), Partitions: r.int32()})
 	case kindInitProducer:
 		return api.NewRequest(&api.InitProducerRequest{
 			ProducerId: int64(r.Uvarint()), Epoch: r.int32()})
@@ -299,34 +270,10 @@ func (r fields) topicRef() *api.TopicRef {
 	return &api.TopicRef{Name: r.String(), Id: r.Uvarint()}
 }
 
-func (r fields) configs() []*api.TopicConfig {
-	const leastBytes = 2
-	var list []*api.TopicConfig
-	for range r.Count(leastBytes) {
-		list = append(list, &api.TopicConfig{Name: r.String(), Value: r.String()})
-	}
-	return list
-}
-
-func (r fields) names() []string {
-	var list []string
-	for range r.Count(1) {
-		list = append(list, r.String())
-	}
-	return list
-}
-
 func (r fields) list() []uint64 {
 	numbers := make([]uint64, r.Count(1))
 	for i := range numbers {
 		numbers[i] = r.Uvarint()
 	}
 	return numbers
-}
-
-func (r fields) silent() (nodes []api.NodeID) {
-	for _, node := range r.list() {
-		nodes = append(nodes, api.NodeID(node))
-	}
-	return nodes
 }

@@ -2,61 +2,11 @@ package meta
 
 import (
 	"cmp"
-	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
-
-// Config identifies a topic config. The values are stored on disk, so they must never change.
-type Config byte
-
-// These configs have the names and meanings of Kafka's topic configs.
-const (
-	// MaxMessageBytes limits the size of a record batch, both as sent and after decompression.
-	MaxMessageBytes Config = iota
-	// RetentionBytes is how much of each partition is kept at least; NoLimit keeps all.
-	RetentionBytes
-	// RetentionTime is how long records are kept at least, in milliseconds. NoLimit keeps them for
-	// ever. 0 deletes them as soon as possible. At cluster level 0 (see api.Level), the value 0 is
-	// refused.
-	RetentionTime
-	// SegmentBytes is the size at which segments are rolled.
-	SegmentBytes
-	// ReplicationFactor is the number of replicas of each partition. Setting it adds or removes
-	// replicas once, and new partitions get that many. It has no default value, and is refused below
-	// api.ReplicaChangesLevel.
-	ReplicationFactor
-	configCount
-)
-
-// NoLimit is the value of a retention that keeps everything.
-const NoLimit = -1
-
-// Bounds of max.message.bytes.
-const (
-	MinMessageBytes     = 1 << 10
-	HighestMessageBytes = 8 << 20
-	DefaultMessageBytes = 1 << 20
-)
-
-// kinds describes each config.
-var kinds = [configCount]struct {
-	name      string
-	low, high int64
-	// unlimited: NoLimit is allowed, too, and is the default.
-	unlimited bool
-	unit      string
-}{
-	{"max.message.bytes", MinMessageBytes, HighestMessageBytes, false, "bytes"},
-	{"retention.bytes", 0, math.MaxInt64, true, "bytes"},
-	{"retention.ms", 0, math.MaxInt64, true, "milliseconds"},
-	{"segment.bytes", MinSegmentBytes, MaxSegmentBytes, false, "bytes"},
-	{"replication.factor", 1, MaxReplicas, false, "replicas"},
-}
 
 // configs are the configs that a topic has set.
 type configs struct {
@@ -70,36 +20,72 @@ func (s *State) Config(t *Topic, c Config) (value int64, set bool) {
 	switch {
 	case t.configs.set[c]:
 		return t.configs.values[c], true
-	case c == MaxMessageBytes:
-		return DefaultMessageBytes, false
 	case c == SegmentBytes:
 		return int64(s.segmentBytes), false
 	}
-	return NoLimit, false
+	return kinds[c].standard, false
 }
 
-// Configs lists the configs of a topic by name: those that are set, and those that have a default.
+// Retention returns the limits of time and size by which a topic's records are deleted.
+func (s *State) Retention(t *Topic) (milliseconds, bytes int64) {
+	if policy, _ := s.Config(t, cleanupPolicy); !strings.Contains(kinds[cleanupPolicy].format(policy), "delete") {
+		return NoLimit, NoLimit
+	}
+	milliseconds, _ = s.Config(t, RetentionTime)
+	bytes, _ = s.Config(t, RetentionBytes)
+	return milliseconds, bytes
+}
+
+// Configs lists the configs of a topic by name: those that are set, and the limits of size and
+// retention in any case. The other defaults would only make all metadata larger.
 func (s *State) Configs(t *Topic) []*api.TopicConfig {
 	var list []*api.TopicConfig
 	for _, c := range byName {
-		if value, set := s.Config(t, c); set || c != ReplicationFactor {
-			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: strconv.FormatInt(value, 10), IsDefault: !set})
+		if value, set := s.Config(t, c); set || c < ReplicationFactor {
+			list = append(list, &api.TopicConfig{Name: kinds[c].name, Value: kinds[c].format(value), IsDefault: !set})
 		}
 	}
 	return list
 }
 
-// byName lists the configs in the order of their names.
-var byName = [configCount]Config{MaxMessageBytes, ReplicationFactor, RetentionBytes, RetentionTime, SegmentBytes}
-
-// ValidateAlter returns the error that this request would get, or nil if it would succeed.
-func (s *State) ValidateAlter(r *api.AlterTopicRequest) *api.Error {
-	if err := cmp.Or(checkAlterTopic(r), checkLevel(s.level, api.NewRequest(r))); err != nil {
-		return err
-	}
-	_, err := s.topicToAlter(r)
-	return err
+// ConfigInfo describes a config and its value.
+type ConfigInfo struct {
+	Name, Value string
+	Type        ConfigType
+	// Set: the value is the topic's own.
+	Set bool
+	// Note says what the config does.
+	Note string
 }
+
+// AllConfigs completes a list of State.Configs with the other defaults, for a topic with so many
+// replicas. The result is sorted by name.
+func AllConfigs(listed []*api.TopicConfig, replicas int) []ConfigInfo {
+	all := make([]ConfigInfo, 0, configCount)
+	for _, c := range byName {
+		k := &kinds[c]
+		info := ConfigInfo{Name: k.name, Value: k.format(k.standard), Type: k.typ, Note: k.note}
+		switch i := slices.IndexFunc(listed, func(l *api.TopicConfig) bool { return l.Name == k.name }); {
+		case i >= 0:
+			info.Value, info.Set = listed[i].Value, !listed[i].IsDefault
+		case c == minInSync:
+			info.Value = k.format(majorityOf(replicas))
+		case c == ReplicationFactor:
+			continue // it has no default
+		}
+		all = append(all, info)
+	}
+	return all
+}
+
+// byName lists the configs in the order of their names.
+var byName = func() (list [configCount]Config) {
+	for c := range configCount {
+		list[c] = c
+	}
+	slices.SortFunc(list[:], func(a, b Config) int { return cmp.Compare(kinds[a].name, kinds[b].name) })
+	return list
+}()
 
 // topicToAlter returns the topic of a valid request, or the reason why it cannot be altered now.
 func (s *State) topicToAlter(r *api.AlterTopicRequest) (*Topic, *api.Error) {
@@ -110,11 +96,29 @@ func (s *State) topicToAlter(r *api.AlterTopicRequest) (*Topic, *api.Error) {
 	if !namesFactor(r) || len(r.GetSet())+len(r.GetUnset()) > 1 {
 		err = refuseGroupsTopic(t)
 	}
-	if factor := factorIn(r.GetSet()); factor > 0 && err == nil {
-		err = s.checkFactor(t, factor)
+	next := t.configs
+	next.alter(r)
+	if factor := factorIn(r.GetSet()); factor > 0 {
+		return t, cmp.Or(err, s.checkFactor(t, factor), next.checkInSync(factor))
 	}
-	return t, err
+	fewest := MaxReplicas
+	for _, p := range t.Partitions {
+		fewest = min(fewest, len(p.wanted()))
+	}
+	return t, cmp.Or(err, next.checkInSync(fewest))
 }
+
+// checkInSync refuses a number of replicas with which fewer than min.insync.replicas would
+// acknowledge a record.
+func (k *configs) checkInSync(replicas int) *api.Error {
+	if least := k.values[minInSync]; least > majorityOf(replicas) {
+		return api.Errorf(api.Code_INVALID_CONFIG, "%s=%d needs %d replicas of each partition, not %d, because a majority acknowledges each record; lower it, or have more replicas",
+			kinds[minInSync].name, least, 2*least-2, replicas)
+	}
+	return nil
+}
+
+func majorityOf(replicas int) int64 { return int64(replicas/2 + 1) }
 
 // namesFactor reports whether a request sets or unsets the replication factor.
 func namesFactor(r *api.AlterTopicRequest) bool {
@@ -126,11 +130,7 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	for _, name := range r.Unset {
-		c, _ := configNamed(name)
-		t.configs.set[c], t.configs.values[c] = false, 0
-	}
-	t.configs.put(r.Set)
+	t.configs.alter(r)
 	t.ConfigVersion++
 	if factor := factorIn(r.Set); factor > 0 {
 		loads := s.loads(silent)
@@ -139,6 +139,14 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 		}
 	}
 	return api.NewResponse(&api.AlterTopicResponse{})
+}
+
+func (k *configs) alter(r *api.AlterTopicRequest) {
+	for _, name := range r.GetUnset() {
+		c, _ := configNamed(name)
+		k.set[c], k.values[c] = false, 0
+	}
+	k.put(r.GetSet())
 }
 
 func (k *configs) setTo(c Config, value int64) { k.set[c], k.values[c] = true, value }
@@ -188,22 +196,35 @@ func checkConfigs(list []*api.TopicConfig) *api.Error {
 	return nil
 }
 
-// checkLevel refuses configs that need a higher cluster level. Nodes of older releases would refuse
-// them when applying the command, so their state would diverge from that of newer nodes.
-func checkLevel(level api.Level, request *api.Request) *api.Error {
+// checkConfigLevels refuses the configs of a request that need a higher cluster level.
+func checkConfigLevels(level api.Level, request *api.Request) *api.Error {
 	var k configs
+	for _, name := range request.GetAlterTopic().GetUnset() {
+		if c, ok := configNamed(name); ok {
+			k.setTo(c, kinds[c].standard)
+		}
+	}
 	k.put(request.GetCreateTopic().GetConfigs())
 	k.put(request.GetAlterTopic().GetSet())
-	switch {
-	case k.set[RetentionTime] && k.values[RetentionTime] == 0 && level < 1:
-		return api.Errorf(api.Code_INVALID_CONFIG,
-			"config %s cannot be 0 while nodes of an older release are in the cluster, which do not know it; upgrade them (see cluster status), or give 1", kinds[RetentionTime].name)
-	case (k.set[ReplicationFactor] || namesFactor(request.GetAlterTopic())) && level < api.ReplicaChangesLevel:
-		return api.Errorf(api.Code_INVALID_CONFIG,
-			"config %s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status), or add and remove replicas with cluster move",
-			kinds[ReplicationFactor].name, api.ReplicaChangesLevel, level)
+	for c := range configCount {
+		if needed := levelOfValue(c, k.values[c]); k.set[c] && needed > level {
+			return belowLevel(api.Code_INVALID_CONFIG, "this change of config "+kinds[c].name, needed, level)
+		}
 	}
 	return nil
+}
+
+// levelOfValue returns the lowest cluster level at which a config may have a value of its domain.
+func levelOfValue(c Config, value int64) api.Level {
+	switch {
+	case c >= cleanupPolicy, c == MaxMessageBytes && (value < earlyMinMessageBytes || value > earlyHighestMessageBytes):
+		return api.KafkaLevel
+	case c == ReplicationFactor:
+		return api.ReplicaChangesLevel
+	case c == RetentionTime && value == 0:
+		return 1
+	}
+	return 0
 }
 
 func configNamed(name string) (Config, bool) {
@@ -220,35 +241,29 @@ func parseConfig(one *api.TopicConfig) (Config, int64, *api.Error) {
 	if !ok {
 		return 0, 0, unknownConfig(one.GetName())
 	}
-	value, err := strconv.ParseInt(one.GetValue(), 10, 64)
-	if err != nil || !validConfig(c, value) {
-		return 0, 0, api.Errorf(api.Code_INVALID_CONFIG, "config %s cannot be %s; give %s", kinds[c].name, quote(one.GetValue()), rangeOf(c))
-	}
-	return c, value, nil
-}
-
-func validConfig(c Config, value int64) bool {
 	k := &kinds[c]
-	return value >= k.low && value <= k.high || k.unlimited && value == NoLimit
-}
-
-// rangeOf describes the values that a config may have.
-func rangeOf(c Config) string {
-	k := &kinds[c]
-	if k.unlimited {
-		return fmt.Sprintf("%d or more %s, or %d for no limit", k.low, k.unit, NoLimit)
+	value, ok := k.parse(one.GetValue())
+	if ok {
+		return c, value, nil
 	}
-	return fmt.Sprintf("%d to %d %s", k.low, k.high, k.unit)
+	advice := k.describe()
+	if k.low == k.high {
+		advice += ", because " + k.note
+	}
+	return 0, 0, api.Errorf(api.Code_INVALID_CONFIG, "config %s cannot be %s; give %s", k.name, quote(one.GetValue()), advice)
 }
 
 func unknownConfig(name string) *api.Error {
-	return api.Errorf(api.Code_INVALID_CONFIG, "there is no config %s of a topic; there are %s", quote(name), configNames())
+	return api.Errorf(api.Code_INVALID_CONFIG, "there is no config %s of a topic; there are %s, and Kafka's other topic configs", quote(name), configNames())
 }
 
+// configNames names the configs that the node reads.
 func configNames() string {
 	var names []string
 	for _, c := range byName {
-		names = append(names, kinds[c].name)
+		if c <= minInSync {
+			names = append(names, kinds[c].name)
+		}
 	}
 	return strings.Join(names, ", ")
 }

@@ -44,6 +44,12 @@
 //	85 grow groups     silent nodes
 //	90 with token      idempotency token, one byte with the kind of another command, its fields
 //
+// and from cluster level 4 on
+//
+//	130 create topic   as 1, with a list of nodes for each partition in place of the silent nodes
+//	131 add partitions as 61, with a list of nodes for each new partition in their place
+//	132 reassign       topic, partition, nodes (none to cancel), 1 to keep their number or else 0
+//
 // Numbers are uvarints; names, tokens and addresses are bytes; a topic is its name and its id. A
 // list is a count and its elements. Voters, learners and silent nodes are numbers. A config is its
 // name and its value, as the client wrote them. An ACL or filter is its principal, operation,
@@ -76,8 +82,10 @@
 //	  uvarint  version of its configs
 //	  uvarint  number of configs that are set, then for each, ascending
 //	    byte     its number: 0 max.message.bytes, 1 retention.bytes, 2 retention.ms,
-//	             3 segment.bytes, and from level 3 on 4 replication.factor
-//	    uvarint  value + 1
+//	             3 segment.bytes, from level 3 on 4 replication.factor, and from level 4 on
+//	             the other rows of the table in configtable.go
+//	    uvarint  value + 1, in two's complement. The value of a word is its index in that
+//	             table, and the value of a fraction is its bits (IEEE 754)
 //	  uvarint  number of partitions, then for each, by number
 //	    uvarint  group
 //	    uvarint  highest replica id given out
@@ -86,7 +94,8 @@
 //	    uvarint  number of replicas, then for each, in order of preference
 //	      uvarint  node
 //	      uvarint  replica
-//	      byte     flags: 1 adding, 2 removing, 4 elected
+//	      byte     flags: 1 adding, 2 removing, 4 elected, and from level 4 on 8 wanted
+//	               before the reassignment that is under way
 //	uvarint  the highest epoch of a producer that was forgotten
 //	uvarint  number of producers with an epoch above 0, then for each, the longest
 //	         idle first

@@ -31,3 +31,17 @@ func (s *State) raise(r raise) *api.Response {
 	s.level = r.level
 	return &api.Response{}
 }
+
+// checkLevel refuses a request that needs a higher cluster level. Nodes of older releases would
+// refuse it when applying the command, so their state would diverge from that of newer nodes.
+func checkLevel(level api.Level, q *api.Request) *api.Error {
+	assigns := q.GetReassign() != nil || len(q.GetCreateTopic().GetAssignments())+len(q.GetAddPartitions().GetAssignments()) > 0
+	if assigns && level < api.KafkaLevel {
+		return belowLevel(api.Code_INVALID_REQUEST, "an assignment of replicas", api.KafkaLevel, level)
+	}
+	return checkConfigLevels(level, q)
+}
+
+func belowLevel(code api.Code, what string, needed, level api.Level) *api.Error {
+	return api.Errorf(code, "%s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status)", what, needed, level)
+}

@@ -9,7 +9,7 @@ import (
 // ChangesVoters reports whether a request may change the voters of a raft group.
 func ChangesVoters(request *api.Request) bool {
 	return check(request) == nil &&
-		(request.GetMoveReplica() != nil || request.GetRemoveNode() != nil || factorIn(request.GetAlterTopic().GetSet()) > 0)
+		(request.GetMoveReplica() != nil || request.GetReassign() != nil || request.GetRemoveNode() != nil || factorIn(request.GetAlterTopic().GetSet()) > 0)
 }
 
 // CheckMajority refuses a request after which the voters of a raft group would have no live
@@ -23,6 +23,9 @@ func (s *State) CheckMajority(request *api.Request, silent []api.NodeID) *api.Er
 	}
 	if r := request.GetMoveReplica(); r != nil {
 		return s.checkMovedMajority(r, silent)
+	}
+	if r := request.GetReassign(); r != nil {
+		return s.checkReassignedMajority(r, silent)
 	}
 	t, err := s.topicToAlter(request.GetAlterTopic())
 	if err != nil {
@@ -64,6 +67,15 @@ func (s *State) checkMovedMajority(r *api.MoveReplicaRequest, silent []api.NodeI
 		return nil
 	}
 	return p.checkChange(silent, func(next *Partition) { next.move(from, to) })
+}
+
+// checkReassignedMajority checks a reassignment. A cancellation passes whichever nodes are down.
+func (s *State) checkReassignedMajority(r *api.ReassignRequest, silent []api.NodeID) *api.Error {
+	p, err := s.partitionToReassign(r)
+	if err != nil || r.Target == nil {
+		return nil
+	}
+	return p.checkChange(silent, func(next *Partition) { next.reassign(r.Target) })
 }
 
 // checkRenewedMajority checks a renewal. The old replica goes at once, so unlike other changes it

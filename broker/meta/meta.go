@@ -145,6 +145,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.updateNode(r.UpdateNode)
 	case *api.Request_MoveReplica:
 		return s.moveReplica(r.MoveReplica)
+	case *api.Request_Reassign:
+		return s.reassign(r.Reassign)
 	case *api.Request_ElectLeader:
 		return s.electLeader(r.ElectLeader)
 	case *api.Request_RemoveNode:

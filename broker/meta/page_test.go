@@ -13,14 +13,15 @@ func TestConfigsPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := founded(t)
 	for c, kind := range kinds {
-		value, _ := s.Config(&Topic{}, Config(c))
-		text := fmt.Sprint(value)
-		if Config(c) == ReplicationFactor {
+		text := kind.format(kind.standard)
+		switch {
+		case Config(c) == ReplicationFactor, text == "":
 			text = "none"
+		case Config(c) == minInSync:
+			text = "a majority"
 		}
-		row := fmt.Sprintf("\n| `%s` | %s | %s | ", kind.name, text, rangeOf(Config(c)))
+		row := fmt.Sprintf("\n| `%s` | %s | %s | %s", kind.name, text, kind.describe(), kind.note)
 		if !strings.Contains(string(page), row) {
 			t.Errorf("docs/configuration.md has no line that begins%s", row)
 		}

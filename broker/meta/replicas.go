@@ -82,7 +82,7 @@ func (p *Partition) Revision() uint64 { return uint64(p.lastReplica) }
 func (p *Partition) renew(node api.NodeID) {
 	p.lastReplica++
 	r := &p.Replicas[p.replicaIndex(node)]
-	*r = Replica{Node: node, ID: p.lastReplica, Adding: true, Elected: r.Elected}
+	*r = Replica{Node: node, ID: p.lastReplica, Adding: true, Elected: r.Elected, former: r.former}
 }
 
 // minRenewable is the least number of replicas with which a partition can lose one log and still
@@ -144,6 +144,8 @@ func (s *State) checkMove(p *Partition, from, to api.NodeID) *api.Error {
 	case to == 0 && wanted == 1:
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"node %d holds the last replica of %s; add another first, or delete the topic", from, p)
+	case to == 0:
+		return p.Topic.configs.checkInSync(wanted - 1)
 	case from == 0 && wanted == MaxReplicas:
 		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 			"%s has %d replicas, which is the most; remove one first", p, wanted)
@@ -246,7 +248,7 @@ func (p *Partition) dropRemoved(r *api.ReplicaChangedRequest) {
 	}
 	p.Replicas = p.wanted()
 	for i := range p.Replicas {
-		p.Replicas[i].Adding = false
+		p.Replicas[i].Adding, p.Replicas[i].former = false, false
 	}
 }
 

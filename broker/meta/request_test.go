@@ -160,6 +160,13 @@ func (a arguments) configs(key string) []*api.TopicConfig {
 	return list
 }
 
+func (a arguments) assignments() (list []*api.Assignment) {
+	for nodes := range strings.FieldsFuncSeq(a.values["on"], func(c rune) bool { return c == '/' }) {
+		list = append(list, &api.Assignment{Nodes: arguments{a.t, map[string]string{"on": nodes}}.list("on")})
+	}
+	return list
+}
+
 func (a arguments) names(key string) []string {
 	return strings.FieldsFunc(a.values[key], func(c rune) bool { return c == ',' })
 }
@@ -190,11 +197,16 @@ func (a arguments) request(name string) *api.Request {
 		return api.NewRequest(&api.CreateTopicRequest{
 			Name: a.values["name"], Partitions: int32(a.number("partitions")),
 			ReplicationFactor: int32(a.number("replicas")), SegmentBytes: uint64(a.number("segment")),
-			Configs: a.configs("configs")})
+			Configs: a.configs("configs"), Assignments: a.assignments()})
 	case "alter":
 		return alter(topic, a.configs("set"), a.names("unset")...)
 	case "add":
-		return addPartitions(topic, int32(a.number("partitions")))
+		return api.NewRequest(&api.AddPartitionsRequest{Topic: topic, Partitions: int32(a.number("partitions")), Assignments: a.assignments()})
+	case "reassign":
+		return api.NewRequest(&api.ReassignRequest{
+			Topic: topic, Partition: partition, Target: &api.Assignment{Nodes: a.list("to")}, KeepReplicationFactor: a.number("keep") > 0})
+	case "cancel":
+		return api.NewRequest(&api.ReassignRequest{Topic: topic, Partition: partition})
 	case "delete":
 		return api.NewRequest(&api.DeleteTopicRequest{Topic: topic})
 	case "producer":

@@ -105,7 +105,7 @@ func (p *Partition) append(b []byte) []byte {
 	b = codec.AppendUvarint(b, uint64(len(p.Replicas)))
 	for _, r := range p.Replicas {
 		b = appendNumbers(b, uint64(r.Node), uint64(r.ID))
-		b = append(b, flags(r.Adding, r.Removing, r.Elected))
+		b = append(b, flags(r.Adding, r.Removing, r.Elected, r.former))
 	}
 	return b
 }
@@ -257,8 +257,8 @@ func (r *loader) readConfigs(k *configs) {
 	least := Config(0)
 	for range r.Count(leastBytes) {
 		c, value := Config(r.Byte()), int64(r.Uvarint()-1)
-		r.need(c >= least && c < configCount && validConfig(c, value))
-		r.need(c != ReplicationFactor || r.state.level >= api.ReplicaChangesLevel)
+		r.need(c >= least && c < configCount && kinds[c].has(value))
+		r.need(c == RetentionTime || levelOfValue(c, value) <= r.state.level)
 		if r.bad {
 			return
 		}
@@ -303,7 +303,8 @@ func (r *loader) readReplicas(p *Partition) {
 	r.need(n <= maxListed)
 	for range n {
 		replica := Replica{Node: api.NodeID(r.Uvarint()), ID: api.ReplicaID(r.Uvarint())}
-		r.readFlags(&replica.Adding, &replica.Removing, &replica.Elected)
+		r.readFlags(&replica.Adding, &replica.Removing, &replica.Elected, &replica.former)
+		r.need(!replica.former || r.state.level >= api.KafkaLevel)
 		r.need(!replica.Elected || len(p.Replicas) == 0)
 		r.need(r.state.Node(replica.Node) != nil && p.replicaIndex(replica.Node) < 0)
 		r.need(replica.ID >= 1 && replica.ID <= p.lastReplica && p.NodeOf(replica.ID) == 0)
@@ -312,5 +313,5 @@ func (r *loader) readReplicas(p *Partition) {
 		}
 		p.Replicas = append(p.Replicas, replica)
 	}
-	r.need(len(p.wanted()) >= 1 && len(p.wanted()) <= MaxReplicas)
+	r.need(len(p.wanted()) >= 1 && len(p.wanted()) <= MaxReplicas && len(p.nodesAfter(nil)) <= MaxReplicas)
 }

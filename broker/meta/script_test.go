@@ -23,13 +23,15 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	join token=T address=A
 //	update node=N token=T address=A
 //	create name=S [partitions=N] [replicas=N] [segment=N] [configs=NAME:VALUE,...]
-//	       [silent=N,...]
+//	       [silent=N,...] [on=N,.../N,...]
 //	alter name=S [set=NAME:VALUE,...] [unset=NAME,...]
-//	add name=S partitions=N [silent=N,...]
+//	add name=S partitions=N [silent=N,...] [on=N,.../N,...]
 //	configs name=S
 //	delete name=S [topic=N]
 //	producer [id=N epoch=N]
 //	move name=S [partition=N] [from=N] [to=N]
+//	reassign name=S [partition=N] to=N,... [keep=1]
+//	cancel name=S [partition=N]
 //	elect [name=S] [partition=N] node=N
 //	remove node=N
 //	user name=S salt=N

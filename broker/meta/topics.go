@@ -56,89 +56,140 @@ type Replica struct {
 	// Elected: a user chose this replica as the preferred leader. It stays first in
 	// Partition.Replicas until the user chooses another.
 	Elected bool
+	// former: the replica was wanted before the reassignment that is under way, so it stays if that
+	// is cancelled. Adding cannot tell, because it is also set on a replica whose removal was taken back.
+	former bool
 }
 
 // defaultReplicas is the replication factor if a request names none and there are enough nodes.
 const defaultReplicas = 3
 
 func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api.Response {
-	if t := s.byName[r.Name]; t != nil {
-		return refuse(api.Code_TOPIC_ALREADY_EXISTS, "topic %s exists already, with %d partitions", quote(r.Name), len(t.Partitions))
+	replicas, err := s.replicasToCreate(r)
+	if err != nil {
+		return &api.Response{Error: err}
 	}
-	if have := len(s.byGroup); have+int(r.Partitions) > MaxPartitions {
-		return refuse(api.Code_INVALID_PARTITIONS,
-			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
-	}
-	loads := s.loads(silent)
-	replicas := cmp.Or(int(r.ReplicationFactor), factorIn(r.Configs), min(defaultReplicas, len(loads)))
-	if replicas < 1 || replicas > len(loads) {
-		return &api.Response{Error: tooFewNodes(replicas, len(loads))}
-	}
-	t := s.addTopic(r, loads, replicas)
+	t := s.newTopic(r)
+	s.lastTopic++
+	t.ID = s.lastTopic
+	s.addPartitionsTo(t, int(r.Partitions), placement{r.Assignments, s.loads(silent), replicas})
+	s.topics = append(s.topics, t)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
 }
 
-func (s *State) addTopic(r *api.CreateTopicRequest, loads []replicaCount, replicas int) *Topic {
-	s.lastTopic++
-	t := &Topic{ID: s.lastTopic, Name: r.Name, Level: s.level}
+// replicasToCreate returns the replication factor of a new topic, or why it cannot be created now.
+func (s *State) replicasToCreate(r *api.CreateTopicRequest) (int, *api.Error) {
+	if t := s.byName[r.Name]; t != nil {
+		return 0, api.Errorf(api.Code_TOPIC_ALREADY_EXISTS, "topic %s exists already, with %d partitions", quote(r.Name), len(t.Partitions))
+	}
+	if have := len(s.byGroup); have+int(r.Partitions) > MaxPartitions {
+		return 0, api.Errorf(api.Code_INVALID_PARTITIONS,
+			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
+	}
+	nodes := len(s.stayingNodes())
+	replicas := cmp.Or(askedFactor(r), min(defaultReplicas, nodes))
+	if err := s.checkAssigned(r.Assignments, int(r.Partitions), replicas); err != nil {
+		return 0, err
+	}
+	if replicas < 1 || replicas > nodes {
+		return 0, tooFewNodes(replicas, nodes)
+	}
+	return replicas, s.newTopic(r).configs.checkInSync(replicas)
+}
+
+// askedFactor returns the replication factor that a request names in any way, or 0.
+func askedFactor(r *api.CreateTopicRequest) int {
+	factor := cmp.Or(int(r.ReplicationFactor), factorIn(r.Configs))
+	if factor == 0 && len(r.Assignments) > 0 {
+		return len(r.Assignments[0].Nodes)
+	}
+	return factor
+}
+
+// newTopic returns the topic of a request, without an id and without partitions.
+func (s *State) newTopic(r *api.CreateTopicRequest) *Topic {
+	t := &Topic{Name: r.Name, Level: s.level}
 	t.configs.put(r.Configs)
 	if r.SegmentBytes != 0 {
 		t.configs.setTo(SegmentBytes, int64(r.SegmentBytes))
 	}
-	if r.Name == api.GroupsTopic && r.ReplicationFactor != 0 && s.level >= api.ReplicaChangesLevel {
-		t.configs.setTo(ReplicationFactor, int64(replicas)) // an operator's choice; see GroupsCanGrow
+	if r.Name == api.GroupsTopic && askedFactor(r) != 0 && s.level >= api.ReplicaChangesLevel {
+		t.configs.setTo(ReplicationFactor, int64(askedFactor(r))) // an operator's choice; see GroupsCanGrow
 	}
 	segmentBytes, _ := s.Config(t, SegmentBytes)
 	t.SegmentBytes = uint64(segmentBytes)
 	if t.configs.set[RetentionBytes] || t.configs.set[RetentionTime] {
 		t.ConfigVersion = 1
 	}
-	s.addPartitionsTo(t, loads, int(r.Partitions), replicas)
-	s.topics = append(s.topics, t)
-	s.index(t)
 	return t
 }
 
+// placement says where new partitions go: to the assigned nodes, or else to those with the least load.
+type placement struct {
+	assigned []*api.Assignment
+	loads    []replicaCount
+	replicas int
+}
+
+// nodes returns the nodes of the i-th new partition.
+func (p placement) nodes(i int) []api.NodeID {
+	if len(p.assigned) > 0 {
+		return nodeIDs(p.assigned[i].Nodes)
+	}
+	return place(p.loads, p.replicas)
+}
+
 // addPartitionsTo adds partitions to a topic until it has the given number of them.
-func (s *State) addPartitionsTo(t *Topic, loads []replicaCount, partitions, replicas int) {
-	for number := len(t.Partitions); number < partitions; number++ {
+func (s *State) addPartitionsTo(t *Topic, partitions int, where placement) {
+	for i := range partitions - len(t.Partitions) {
 		s.lastGroup++
-		p := &Partition{Topic: t, Number: api.Partition(number), Group: s.lastGroup, Founders: place(loads, replicas)}
+		p := &Partition{Topic: t, Number: api.Partition(len(t.Partitions)), Group: s.lastGroup, Founders: where.nodes(i)}
 		for _, node := range p.Founders {
 			p.lastReplica++
 			p.Replicas = append(p.Replicas, Replica{Node: node, ID: p.lastReplica})
 		}
+		p.Replicas[0].Elected = len(where.assigned) > 0
 		t.Partitions = append(t.Partitions, p)
 	}
+	s.index(t)
 }
 
-// addPartitions gives a topic more partitions. They get the topic's number of replicas, or fewer
-// if there are fewer nodes. Existing partitions do not change.
+// addPartitions gives a topic more partitions. Existing partitions do not change.
 func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) *api.Response {
-	t, err := s.ResolveTopic(r.Topic)
+	t, err := s.topicToExtend(r)
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	if err := refuseGroupsTopic(t); err != nil {
-		return &api.Response{Error: err}
-	}
-	have, all := len(t.Partitions), len(s.byGroup)
-	switch more := int(r.Partitions) - have; {
-	case more <= 0:
-		return refuse(api.Code_INVALID_PARTITIONS,
-			"topic %s has %d partitions, and %d were asked for; there can only be more", quote(t.Name), have, r.Partitions)
-	case all+more > MaxPartitions:
-		return refuse(api.Code_INVALID_PARTITIONS,
-			"%d more partitions are too many: the cluster has %d of at most %d", more, all, MaxPartitions)
-	}
-	loads := s.loads(silent)
-	if len(loads) == 0 {
-		return refuse(api.Code_INVALID_REPLICATION_FACTOR, "there is no node for a replica; join one")
-	}
-	s.addPartitionsTo(t, loads, int(r.Partitions), min(s.factorOf(t), len(loads)))
-	s.index(t)
+	s.addPartitionsTo(t, int(r.Partitions), placement{r.Assignments, s.loads(silent), s.replicasToAdd(t)})
 	return api.NewResponse(&api.AddPartitionsResponse{})
 }
+
+// topicToExtend returns the topic of a valid request, or why it cannot get the partitions now.
+func (s *State) topicToExtend(r *api.AddPartitionsRequest) (*Topic, *api.Error) {
+	t, err := s.ResolveTopic(r.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseGroupsTopic(t); err != nil {
+		return nil, err
+	}
+	have, all := len(t.Partitions), len(s.byGroup)
+	more, replicas := int(r.Partitions)-have, s.replicasToAdd(t)
+	switch {
+	case more <= 0:
+		return nil, api.Errorf(api.Code_INVALID_PARTITIONS,
+			"topic %s has %d partitions, and %d were asked for; there can only be more", quote(t.Name), have, r.Partitions)
+	case all+more > MaxPartitions:
+		return nil, api.Errorf(api.Code_INVALID_PARTITIONS,
+			"%d more partitions are too many: the cluster has %d of at most %d", more, all, MaxPartitions)
+	case replicas == 0:
+		return nil, api.Errorf(api.Code_INVALID_REPLICATION_FACTOR, "there is no node for a replica; join one")
+	}
+	return t, cmp.Or(s.checkAssigned(r.Assignments, more, replicas), t.configs.checkInSync(replicas))
+}
+
+// replicasToAdd is the topic's number of replicas, or less if there are fewer nodes.
+func (s *State) replicasToAdd(t *Topic) int { return min(s.factorOf(t), len(s.stayingNodes())) }
 
 // index adds a topic to byName and byGroup.
 func (s *State) index(t *Topic) {

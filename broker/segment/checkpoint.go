@@ -171,6 +171,14 @@ func (s *Store) Manifest() []File {
 	return m
 }
 
+// Bytes is the size of the log's files.
+func (s *Store) Bytes() (sum int64) {
+	for _, g := range s.segments {
+		sum += g.length
+	}
+	return sum
+}
+
 // Copy reads a part of a segment's file for another replica: at least one byte, and at most length
 // bytes. The error is ErrGone if the log does not have the segment, or the segment has no bytes at
 // this position.

@@ -32,8 +32,8 @@ var (
 	completedNodes = []string{"node", "from", "to"}
 )
 
-// topicConfigs are the names of a topic's configs.
-var topicConfigs = []string{"max.message.bytes", "replication.factor", "retention.bytes", "retention.ms", "segment.bytes"}
+// topicConfigs are the names of the configs that have an effect.
+var topicConfigs = []string{"cleanup.policy", "max.message.bytes", "min.insync.replicas", "replication.factor", "retention.bytes", "retention.ms", "segment.bytes"}
 
 // addCompletions lets a shell complete names in the arguments of a command and its subcommands.
 func addCompletions(cmd *cobra.Command) {

@@ -44,7 +44,7 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", args, got, want)
 		}
 	}
-	if got := call(t.Context(), nil, "topic", "config", "orders", "--set", "replication.factor=1"); strings.Count(got.stdout, "\n") != len(topicConfigs)+1 {
+	if got := call(t.Context(), nil, "topic", "config", "orders", "--set", "replication.factor=1", "--set", "cleanup.policy=compact,delete", "--set", "min.insync.replicas=1"); strings.Count(got.stdout, "\n") != len(topicConfigs)+1 {
 		t.Errorf("the configs are\n%s, want %v", got.stdout, topicConfigs)
 	}
 }

@@ -73,7 +73,7 @@ func TestRealConfigs(t *testing.T) {
 	t.Parallel()
 	c := oneNode(t)
 	wantRefused(t, c.Attempt("topic", "config", "t", "--set", "retention.ms=never"), "retention.ms=never", failed, "-1 for no limit")
-	wantRefused(t, c.Attempt("topic", "config", "t", "--unset", "cleanup.policy"), "an unknown config", failed, "retention.bytes")
+	wantRefused(t, c.Attempt("topic", "config", "t", "--unset", "retention.hours"), "an unknown config", failed, "retention.bytes")
 	c.Command("topic", "config", "t", "--dry-run", "--set", "retention.ms=-1")
 	if out := c.Command("topic", "config", "t", "--json"); !strings.Contains(strings.ReplaceAll(out, " ", ""), `"value":"600000"`) {
 		t.Errorf("after a dry run: %s", out)

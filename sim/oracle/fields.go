@@ -184,7 +184,7 @@ func (r *fieldReader) topic() {
 		for range r.count("replicas" + of) {
 			of := fmt.Sprintf("%s on node %d", of, r.in.Uvarint())
 			r.numbers(of, "replica id")
-			r.flags(of, "Adding", "Removing", "Elected")
+			r.flags(of, "Adding", "Removing", "Elected", "Former")
 		}
 	}
 }

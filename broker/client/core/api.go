@@ -151,6 +151,16 @@ func (c *Client) MoveReplica(topic string, p api.Partition, from, to api.NodeID,
 	}, timeout)
 }
 
+// Reassign names all nodes that should hold a replica of a partition. A target of nil cancels the
+// reassignment that is under way.
+func (c *Client) Reassign(topic string, p api.Partition, target *api.Assignment, timeout env.Time, done func(Result)) {
+	request := &api.ReassignRequest{Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Target: target}
+	c.start(&operation{
+		request: api.NewRequest(request),
+		target:  targetMeta, topicRef: request.Topic, partition: p, done: done,
+	}, timeout)
+}
+
 // ElectLeader makes a node the leader of a partition, or of the meta group if the topic is empty.
 // If node is 0, the choice made by an earlier ElectLeader is cancelled.
 func (c *Client) ElectLeader(topic string, p api.Partition, node api.NodeID, timeout env.Time, done func(Result)) {

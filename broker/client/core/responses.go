@@ -36,6 +36,8 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return given.GetProducerId() > 0 && given.Epoch >= 0 && given.Epoch <= math.MaxInt16
 	case *api.Request_MoveReplica:
 		return response.GetMoveReplica() != nil
+	case *api.Request_Reassign:
+		return response.GetReassign() != nil
 	case *api.Request_ElectLeader:
 		return response.GetElectLeader() != nil
 	case *api.Request_RemoveNode:

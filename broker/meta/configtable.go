@@ -1,0 +1,115 @@
+package meta
+
+import "math"
+
+// Config identifies a topic config by its place in the table kinds. The values are stored on disk,
+// so they must never change.
+type Config byte
+
+// These are the configs that the node reads. They have the names and meanings of Kafka's.
+const (
+	// MaxMessageBytes limits the size of a record batch.
+	MaxMessageBytes Config = iota
+	// RetentionBytes is how much of each partition is kept at least; NoLimit keeps all.
+	RetentionBytes
+	// RetentionTime is how long records are kept at least, in milliseconds. NoLimit keeps them for
+	// ever. 0 deletes them as soon as possible. At cluster level 0 (see api.Level), the value 0 is
+	// refused.
+	RetentionTime
+	// SegmentBytes is the size at which segments are rolled.
+	SegmentBytes
+	// ReplicationFactor is the number of replicas of each partition. Setting it adds or removes
+	// replicas once, and new partitions get that many. It has no default value, and is refused below
+	// api.ReplicaChangesLevel.
+	ReplicationFactor
+	// cleanupPolicy says whether retention applies. It and all later configs need api.KafkaLevel.
+	cleanupPolicy
+	// minInSync is the least number of replicas that have a record when it is acknowledged. Raft waits
+	// for a majority, so meta refuses numbers of replicas whose majority is smaller.
+	minInSync
+)
+
+const configCount = Config(len(kinds))
+
+// NoLimit is the value of a retention that keeps everything.
+const NoLimit = -1
+
+// Bounds of max.message.bytes. Below api.KafkaLevel, the range is narrower.
+const (
+	MinMessageBytes     = 100
+	HighestMessageBytes = 10 << 20
+	DefaultMessageBytes = 1 << 20
+
+	earlyMinMessageBytes     = 1 << 10
+	earlyHighestMessageBytes = 8 << 20
+)
+
+// configKind describes a config.
+type configKind struct {
+	name string
+	domain
+	// standard is the default, unless that depends on the cluster or the topic.
+	standard int64
+	// note says what the config does here. If the domain is narrower than in Kafka, it says why.
+	note string
+}
+
+// Notes that several configs share.
+const (
+	noteCompaction = "no effect: a compacted topic keeps every record"
+	noteSynced     = "no effect: every record is synced before it is acknowledged"
+	noteRoll       = "no effect: retention does not wait for the end of a segment"
+	noteFiles      = "no effect: it tunes Kafka's files"
+	noteCodec      = "no effect: batches stay as their producer has compressed them"
+	noteTiers      = "no effect without tiered storage"
+	noteTimestamps = "records keep the timestamps that their producer gave them"
+	noteThrottle   = "the flag --copy-rate of each node limits the copying of all replicas"
+)
+
+const forever = math.MaxInt64
+
+// kinds has every topic config of Kafka 4.4, and replication.factor. New rows go at the end. Domains
+// decide which commands are applied, so a wider one needs a new cluster level; see levelOfValue.
+var kinds = [...]configKind{
+	MaxMessageBytes:   {"max.message.bytes", ints(MinMessageBytes, HighestMessageBytes, "bytes"), DefaultMessageBytes, "the largest record batch"},
+	RetentionBytes:    {"retention.bytes", limit("bytes"), NoLimit, "so much of each partition is kept, at least"},
+	RetentionTime:     {"retention.ms", limit("milliseconds"), NoLimit, "records are kept for so long after they were appended, at least"},
+	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},
+	ReplicationFactor: {"replication.factor", ints(1, MaxReplicas, "replicas"), NoLimit, "adds or removes replicas until each partition has so many"},
+	cleanupPolicy: {"cleanup.policy", oneOf(ListConfig, "delete", "compact", "compact,delete", "delete,compact", ""), 0,
+		"retention applies only with delete; compact keeps every record"},
+	minInSync: {"min.insync.replicas", ints(1, MaxReplicas/2+1, "replicas"), 1, "a majority of the replicas acknowledges each record, and has to be at least so many"},
+
+	{"delete.retention.ms", longs(0, "milliseconds"), 86_400_000, noteCompaction},
+	{"min.compaction.lag.ms", longs(0, "milliseconds"), 0, noteCompaction},
+	{"max.compaction.lag.ms", longs(1, "milliseconds"), forever, noteCompaction},
+	{"min.cleanable.dirty.ratio", ratio, fromFloat(0.5), noteCompaction},
+	{"flush.messages", longs(1, "records"), 1, noteSynced},
+	{"flush.ms", longs(0, "milliseconds"), 0, noteSynced},
+	{"unclean.leader.election.enable", boolean, 0, "no effect: a replica that lacks acknowledged records never leads"},
+	{"segment.ms", longs(1, "milliseconds"), 604_800_000, noteRoll},
+	{"segment.jitter.ms", longs(0, "milliseconds"), 0, noteRoll},
+	{"segment.index.bytes", ints(4, math.MaxInt32, "bytes"), 10 << 20, noteFiles},
+	{"index.interval.bytes", ints(0, math.MaxInt32, "bytes"), 4096, noteFiles},
+	{"file.delete.delay.ms", longs(0, "milliseconds"), 60_000, noteFiles},
+	{"preallocate", boolean, 0, noteFiles},
+	{"compression.type", oneOf(StringConfig, "producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), 0, noteCodec},
+	{"compression.gzip.level", ints(-1, 9, ""), -1, noteCodec},
+	{"compression.lz4.level", ints(1, 17, ""), 9, noteCodec},
+	{"compression.zstd.level", ints(-131_072, 22, ""), 3, noteCodec},
+	{"local.retention.bytes", longs(-2, "bytes"), -2, noteTiers},
+	{"local.retention.ms", longs(-2, "milliseconds"), -2, noteTiers},
+	{"remote.copy.lag.bytes", longs(-1, "bytes"), -1, noteTiers},
+	{"remote.copy.lag.ms", longs(-1, "milliseconds"), 0, noteTiers},
+	{"remote.log.copy.disable", boolean, 0, noteTiers},
+	{"remote.log.delete.on.disable", boolean, 0, noteTiers},
+
+	{"remote.storage.enable", oneOf(BooleanConfig, "false"), 0, "there is no tiered storage"},
+	{"errors.deadletterqueue.group.enable", oneOf(BooleanConfig, "false"), 0, "there are no share groups"},
+	{"message.timestamp.type", oneOf(StringConfig, "CreateTime"), 0, noteTimestamps},
+	{"message.timestamp.before.max.ms", longs(forever, ""), forever, noteTimestamps},
+	{"message.timestamp.after.max.ms", longs(forever, ""), forever, noteTimestamps},
+	{"max.decompressed.message.bytes", ints(2_147_483_639, 2_147_483_639, ""), 2_147_483_639, "the node bounds the unpacked size of every batch by itself"},
+	{"leader.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},
+	{"follower.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},
+}

@@ -1,0 +1,105 @@
+package meta
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ConfigType is the type of a config's value. The numbers are those of Kafka's protocol.
+type ConfigType int8
+
+// The types of configs.
+const (
+	BooleanConfig ConfigType = 1
+	StringConfig  ConfigType = 2
+	IntConfig     ConfigType = 3
+	LongConfig    ConfigType = 5
+	DoubleConfig  ConfigType = 6
+	ListConfig    ConfigType = 7
+)
+
+// domain is the set of values that a config may have. Every value is stored as a number from low to
+// high: an integer as itself, a word as its index, and a fraction as its bits, which ascend with it.
+type domain struct {
+	typ       ConfigType
+	low, high int64
+	words     []string
+	// unit follows the range in messages.
+	unit string
+	// unlimited: NoLimit is allowed, too.
+	unlimited bool
+}
+
+var (
+	boolean = oneOf(BooleanConfig, "false", "true")
+	ratio   = domain{typ: DoubleConfig, high: fromFloat(1)}
+)
+
+func ints(low, high int64, unit string) domain {
+	return domain{typ: IntConfig, low: low, high: high, unit: unit}
+}
+
+func longs(low int64, unit string) domain {
+	return domain{typ: LongConfig, low: low, high: math.MaxInt64, unit: unit}
+}
+
+func limit(unit string) domain {
+	return domain{typ: LongConfig, high: math.MaxInt64, unit: unit, unlimited: true}
+}
+
+func oneOf(typ ConfigType, words ...string) domain {
+	return domain{typ: typ, high: int64(len(words) - 1), words: words}
+}
+
+func fromFloat(f float64) int64 { return int64(math.Float64bits(f)) }
+
+func (d *domain) has(value int64) bool {
+	return value >= d.low && value <= d.high || d.unlimited && value == NoLimit
+}
+
+// parse returns the number for a text, and whether the domain has it.
+func (d *domain) parse(text string) (int64, bool) {
+	switch d.typ {
+	case IntConfig, LongConfig:
+		n, err := strconv.ParseInt(text, 10, 64)
+		return n, err == nil && d.has(n)
+	case DoubleConfig:
+		f, err := strconv.ParseFloat(text, 64)
+		return fromFloat(f), err == nil && d.has(fromFloat(f))
+	case BooleanConfig:
+		text = strings.ToLower(text)
+	case ListConfig:
+		text = strings.ReplaceAll(text, " ", "")
+	}
+	i := slices.Index(d.words, text)
+	return int64(i), i >= 0
+}
+
+// format is the inverse of parse.
+func (d *domain) format(value int64) string {
+	switch d.typ {
+	case IntConfig, LongConfig:
+		return strconv.FormatInt(value, 10)
+	case DoubleConfig:
+		return strconv.FormatFloat(math.Float64frombits(uint64(value)), 'f', -1, 64)
+	}
+	return d.words[value]
+}
+
+// describe names the values, for people.
+func (d *domain) describe() string {
+	switch {
+	case d.words != nil:
+		return `"` + strings.Join(d.words, `" or "`) + `"`
+	case d.low == d.high:
+		return d.format(d.low)
+	case d.unlimited:
+		return fmt.Sprintf("%d or more %s, or %d for no limit", d.low, d.unit, NoLimit)
+	case d.high == math.MaxInt64:
+		return fmt.Sprintf("%d or more %s", d.low, d.unit)
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s to %s %s", d.format(d.low), d.format(d.high), d.unit))
+}
