@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// Users and ACLs are part of meta's state. The node itself checks no permissions: package server
+// Users and ACLs are part of meta's state. The node itself checks no permissions: package session
 // does that, with the view that Access returns.
 
 // AccessVersion returns the version of the users and ACLs that this node knows. ok is false while
@@ -27,7 +27,7 @@ func (n *Node) ConfirmAccess(done func(*api.Error)) {
 func describeUsers(v access.View) *api.Response {
 	out := &api.DescribeUsersResponse{}
 	for _, u := range v.Users {
-		out.Users = append(out.Users, &api.UserInfo{Name: u.Name, Iterations: int32(u.Iterations)})
+		out.Users = append(out.Users, &api.UserInfo{Name: u.Name, Iterations: int32(u.Iterations), IterationsSha512: int32(u.SHA512.Iterations)})
 	}
 	return api.NewResponse(out)
 }
@@ -42,11 +42,27 @@ func describeAcls(v access.View, filter access.Rule) *api.Response {
 	return api.NewResponse(out)
 }
 
-// describeAccess answers a request that lists users or ACLs. The answer includes every change that
-// was committed before the request. For any other request, describeAccess returns false.
+// authorize allows every operation. The client's session removes what its ACLs do not allow.
+func authorize(q *api.AuthorizeRequest) *api.Response {
+	if n := len(q.GetNames()); n > access.MaxAtOnce {
+		return &api.Response{Error: api.Errorf(api.Code_INVALID_REQUEST, "a request asks about at most %d resources, not %d", access.MaxAtOnce, n)}
+	}
+	out, operations := &api.AuthorizeResponse{}, access.OperationsOn(q.GetResource())
+	for _, name := range q.GetNames() {
+		out.Resources = append(out.Resources, &api.Authorized{Resource: q.Resource, Name: name, Operations: operations})
+	}
+	return api.NewResponse(out)
+}
+
+// describeAccess answers a request that lists permissions, users or ACLs. A list of users or ACLs
+// includes every change that was committed before the request. For any other request,
+// describeAccess returns false.
 func (h *handlers) describeAccess(c caller, q *api.Request) bool {
 	var answer func(access.View) *api.Response
 	switch body := q.GetBody().(type) {
+	case *api.Request_Authorize:
+		h.reply(c, authorize(body.Authorize))
+		return true
 	case *api.Request_DescribeUsers:
 		answer = describeUsers
 	case *api.Request_DescribeAcls:

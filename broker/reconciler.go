@@ -67,7 +67,8 @@ func (r *reconciler) createFirstUser() {
 	}
 	first := r.cfg.FirstUser
 	r.meta.forward(api.NewRequest(&api.PutUserRequest{
-		Name: first.GetName(), Credential: first.GetCredential(), Decoy: first.GetDecoy(), Create: true,
+		Name: first.GetName(), Credential: first.GetCredential(), CredentialSha512: first.GetCredentialSha512(),
+		Decoy: first.GetDecoy(), Create: true,
 	}))
 }
 

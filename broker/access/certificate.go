@@ -20,6 +20,8 @@ type Principal struct {
 	// Ambiguous lists the former names that other certificates can have too, for example because they
 	// omit a part of the subject. ACLs for such a name can deny access, but not allow it.
 	Ambiguous []string
+	// Host is the client's IP address, as HostOf returns it. It may be empty.
+	Host string
 }
 
 // names returns the names under which to look up the principal's DENY ACLs (if denying is set) or

@@ -139,8 +139,8 @@ func TestOwnersOfCertificates(t *testing.T) {
 		{units, units.Name, true, true}, {units, units.Former[0], true, true}, {units, app.Name, false, false},
 		{wide, wide.Former[0], true, true}, {disguised, "User:CN=node", false, true},
 	} {
-		rule := Rule{c.name, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW}
-		every := Rule{Everyone, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW}
+		rule := Rule{c.name, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW, ""}
+		every := Rule{Everyone, api.Acl_WRITE, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW, ""}
 		denied := rule
 		denied.Permission = api.Acl_DENY
 		for _, n := range []Need{{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Name: "t"}, {Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Some: true}} {

@@ -32,7 +32,7 @@ func (n Need) Error(principal string) *api.Error {
 	switch {
 	case n.Some:
 		what = "any topic"
-	case n.Name == "":
+	case n.Name == "" && n.Resource == api.Acl_TOPIC:
 		return api.Errorf(code, "a topic is named by its id alone, and what %s may do goes by names; give its name too", principal)
 	}
 	return api.Errorf(code, "%s is not allowed to %v on %s; who may alter the cluster can allow it with acl add", principal, n.Operation, what)
@@ -57,8 +57,10 @@ func group(o api.Acl_Operation, name string) Need {
 // nodes.
 func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	switch body := q.GetBody().(type) {
-	case nil:
+	case nil, *api.Request_Sasl:
 		return Need{}, true
+	case *api.Request_Authorize:
+		return checkAuthorize(body.Authorize, may)
 	case *api.Request_Produce:
 		return checkNeed(topic(api.Acl_WRITE, body.Produce.GetTopic().GetName()), may)
 	case *api.Request_Fetch:
@@ -72,6 +74,9 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_DeleteRecords:
 		return checkNeed(topic(api.Acl_DELETE, body.DeleteRecords.GetTopic().GetName()), may)
 	case *api.Request_InitProducer:
+		if may(cluster(api.Acl_IDEMPOTENT_WRITE)) {
+			return Need{}, true
+		}
 		return checkNeed(Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Some: true}, may)
 	case *api.Request_Metadata:
 		return checkMetadata(body.Metadata, may)
@@ -87,7 +92,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_AddPartitions:
 		return checkNeed(topic(api.Acl_ALTER, body.AddPartitions.GetTopic().GetName()), may)
 	case *api.Request_MoveReplica, *api.Request_Reassign, *api.Request_ElectLeader, *api.Request_RemoveNode,
-		*api.Request_PutUser, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
+		*api.Request_PutUser, *api.Request_AlterCredential, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
 	case *api.Request_DescribeNode, *api.Request_DescribeUsers, *api.Request_DescribeAcls:
 		return checkNeed(cluster(api.Acl_DESCRIBE), may)
@@ -147,6 +152,16 @@ func checkPositions(q *api.AwaitRecordsRequest, may func(Need) bool) (Need, bool
 	return Need{}, true
 }
 
+// checkAuthorize checks a question about permissions. It needs the operation that it names, if any.
+func checkAuthorize(q *api.AuthorizeRequest, may func(Need) bool) (Need, bool) {
+	for _, name := range q.GetNames() {
+		if n := (Need{Operation: q.Operation, Resource: q.Resource, Name: name}); n.Operation != api.Acl_ANY_OPERATION && !may(n) {
+			return n, false
+		}
+	}
+	return Need{}, true
+}
+
 // checkMetadata checks a request for metadata. A principal that may move replicas sees all topics:
 // to drain a node, it must find every replica on that node.
 func checkMetadata(q *api.MetadataRequest, may func(Need) bool) (Need, bool) {
@@ -162,10 +177,10 @@ func checkMetadata(q *api.MetadataRequest, may func(Need) bool) (Need, bool) {
 }
 
 // canSeeTopic reports whether a principal sees a topic in metadata. Everybody sees GroupsTopic,
-// because clients need it to find the coordinators of consumer groups. Whoever may alter a topic's
-// configs sees the topic, too, as in Kafka.
+// because clients need it to find the coordinators of consumer groups. Whoever may describe a topic's
+// configs sees the topic, too, because they are part of its metadata.
 func canSeeTopic(name string, may func(Need) bool) bool {
-	return name == api.GroupsTopic || may(topic(api.Acl_DESCRIBE, name)) || may(topic(api.Acl_ALTER_CONFIGS, name))
+	return name == api.GroupsTopic || may(topic(api.Acl_DESCRIBE, name)) || may(topic(api.Acl_DESCRIBE_CONFIGS, name))
 }
 
 // checkSubscription checks a request by which a member of a group subscribes to topics.
@@ -209,8 +224,8 @@ func checkOffsets(name string, list []*api.GroupOffset, may func(Need) bool) (Ne
 	return Need{}, true
 }
 
-// Filter returns the answer r without the topics and groups that the client may not see. It does
-// not change r.
+// Filter returns the answer r without the topics and groups that the client may not see, and without
+// the operations that it may not perform. It does not change r.
 func Filter(r *api.Response, may func(Need) bool) *api.Response {
 	switch {
 	case r.GetMetadata() != nil && !may(cluster(api.Acl_ALTER)):
@@ -223,6 +238,13 @@ func Filter(r *api.Response, may func(Need) bool) *api.Response {
 		m.Groups = without(m.Groups, func(g *api.GroupSummary) bool { return !may(group(api.Acl_DESCRIBE, g.Group)) })
 		r = shallowCopy(r)
 		r.Body = &api.Response_ListGroups{ListGroups: m}
+	case r.GetAuthorize() != nil:
+		r = proto.CloneOf(r)
+		for _, a := range r.GetAuthorize().Resources {
+			a.Operations = slices.DeleteFunc(a.Operations, func(o api.Acl_Operation) bool {
+				return !may(Need{Operation: o, Resource: a.Resource, Name: a.Name})
+			})
+		}
 	case r.GetFetchOffsets() != nil:
 		m := shallowCopy(r.GetFetchOffsets())
 		m.Offsets = without(m.Offsets, func(o *api.GroupOffset) bool {

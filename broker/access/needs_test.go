@@ -24,7 +24,7 @@ var wanted = map[string]string{
 	"list_offsets":       "DESCRIBE TOPIC t",
 	"describe_producers": "READ TOPIC t",
 	"delete_records":     "DELETE TOPIC t",
-	"init_producer":      "WRITE TOPIC some",
+	"init_producer":      "IDEMPOTENT_WRITE CLUSTER cluster, WRITE TOPIC some",
 	"join":               "CLUSTER_ACTION CLUSTER cluster",
 	"update_node":        "CLUSTER_ACTION CLUSTER cluster",
 	"replica_changed":    "CLUSTER_ACTION CLUSTER cluster",
@@ -50,6 +50,9 @@ var wanted = map[string]string{
 	"describe_group":     "DESCRIBE GROUP g",
 	"list_groups":        "",
 	"put_user":           "ALTER CLUSTER cluster",
+	"sasl":               "",
+	"authorize":          "READ TOPIC t, READ TOPIC u",
+	"alter_credential":   "ALTER CLUSTER cluster",
 	"delete_user":        "ALTER CLUSTER cluster",
 	"describe_users":     "DESCRIBE CLUSTER cluster",
 	"create_acls":        "ALTER CLUSTER cluster",
@@ -65,6 +68,8 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 	switch field.Name() {
 	case "metadata":
 		return api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: "t"}, {Name: "__groups"}, {Name: "u"}}})
+	case "authorize":
+		return api.NewRequest(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{"t", "u"}, Operation: api.Acl_READ})
 	case "create_topic":
 		return api.NewRequest(&api.CreateTopicRequest{Name: "t"})
 	case "join_group":
@@ -94,11 +99,11 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 }
 
 // wide maps a kind of request to a cluster-wide permission that allows the request on its own.
-var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER)}
+var wide = map[string]Need{"create_topic": cluster(api.Acl_CREATE), "metadata": cluster(api.Acl_ALTER), "init_producer": cluster(api.Acl_IDEMPOTENT_WRITE)}
 
 // instead maps a kind of request to an alternative ACL operation that also permits it. A metadata
-// request normally needs DESCRIBE on a topic, but ALTER_CONFIGS is accepted too.
-var instead = map[string]api.Acl_Operation{"metadata": api.Acl_ALTER_CONFIGS}
+// request normally needs DESCRIBE on a topic, but DESCRIBE_CONFIGS is accepted too.
+var instead = map[string]api.Acl_Operation{"metadata": api.Acl_DESCRIBE_CONFIGS}
 
 // The permission table above (var wanted) must cover every kind of request. A request is refused if
 // its sender lacks one of the permissions listed there.
@@ -154,7 +159,7 @@ func text(needs []Need) string {
 // A request that has only a topic's id, and not its name, is always denied, because ACLs contain
 // only names.
 func TestIDsAreNoNames(t *testing.T) {
-	x := NewIndex([]Rule{{"User:x", api.Acl_ALL_OPERATIONS, api.Acl_TOPIC, Any, api.Acl_LITERAL, api.Acl_ALLOW}})
+	x := NewIndex([]Rule{{"User:x", api.Acl_ALL_OPERATIONS, api.Acl_TOPIC, Any, api.Acl_LITERAL, api.Acl_ALLOW, ""}})
 	q := api.NewRequest(&api.FetchRequest{Topic: &api.TopicRef{Id: 7}})
 	missing, ok := Check(q, func(n Need) bool { return x.Allows("User:x", n) })
 	if ok || !strings.Contains(missing.Error("User:x").Message, "name") {
@@ -164,7 +169,7 @@ func TestIDsAreNoNames(t *testing.T) {
 
 // Whoever may alter the configs of a topic may also see that topic, but no other.
 func TestConfigsAreSeen(t *testing.T) {
-	x := NewIndex([]Rule{{"User:x", api.Acl_ALTER_CONFIGS, api.Acl_TOPIC, "mine", api.Acl_PREFIXED, api.Acl_ALLOW}})
+	x := NewIndex([]Rule{{"User:x", api.Acl_ALTER_CONFIGS, api.Acl_TOPIC, "mine", api.Acl_PREFIXED, api.Acl_ALLOW, ""}})
 	may := func(n Need) bool { return x.Allows("User:x", n) }
 	ask := func(topics ...*api.TopicRef) bool {
 		_, ok := Check(api.NewRequest(&api.MetadataRequest{Topics: topics}), may)
@@ -219,7 +224,7 @@ func TestFilterLeavesOut(t *testing.T) {
 }
 
 func TestUsers(t *testing.T) {
-	good := User{"alice", Credential{strings.Repeat("s", 16), MinIterations, strings.Repeat("k", KeyBytes), strings.Repeat("v", KeyBytes)}}
+	good := User{Name: "alice", Credential: Credential{strings.Repeat("s", 16), MinIterations, strings.Repeat("k", KeyBytes), strings.Repeat("v", KeyBytes)}}
 	if err := good.Check(); err != nil {
 		t.Fatal(err)
 	}
@@ -232,6 +237,8 @@ func TestUsers(t *testing.T) {
 		"a short salt":    func(u *User) { u.Salt = "s" },
 		"a long salt":     func(u *User) { u.Salt = strings.Repeat("s", maxSaltBytes+1) },
 		"no stored key":   func(u *User) { u.StoredKey = "" },
+		"no credential":   func(u *User) { u.Credential = Credential{} },
+		"the wrong hash":  func(u *User) { u.SHA512 = u.Credential },
 		"a short key":     func(u *User) { u.ServerKey = "v" },
 	} {
 		u := good
@@ -241,7 +248,7 @@ func TestUsers(t *testing.T) {
 		}
 	}
 	decoy := Decoy("secret", "nobody")
-	if err := (User{"nobody", decoy}).Check(); err != nil || decoy != Decoy("secret", "nobody") {
+	if err := (User{"nobody", decoy, ScramSHA512.Decoy("secret", "nobody")}).Check(); err != nil || decoy != Decoy("secret", "nobody") {
 		t.Errorf("a decoy is to look like a user, always the same: %v", err)
 	}
 	for _, other := range []Credential{Decoy("secret", "somebody"), Decoy("another", "nobody")} {

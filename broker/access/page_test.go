@@ -11,8 +11,10 @@ import (
 // The map "either" lists the requests for which any one of several permissions is enough. Its
 // values are the text that docs/permissions.md shows for them.
 var either = map[string]string{
-	"create_topic": "CREATE CLUSTER, or CREATE TOPIC",
-	"metadata":     "DESCRIBE TOPIC, or ALTER_CONFIGS TOPIC, or ALTER CLUSTER",
+	"create_topic":  "CREATE CLUSTER, or CREATE TOPIC",
+	"metadata":      "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
+	"init_producer": "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
+	"authorize":     "the operation that it names, if any",
 }
 
 // The page docs/permissions.md lists the required permissions of every client request.
@@ -45,9 +47,6 @@ func kindsOf(name, needs string) string {
 	for _, need := range strings.Split(needs, ", ") {
 		words := strings.Fields(need)
 		kind := strings.Join(words[:2], " ")
-		if words[2] == "some" {
-			kind += " (any one)"
-		}
 		if !slices.Contains(list, kind) {
 			list = append(list, kind)
 		}

@@ -11,7 +11,8 @@ import (
 type mask uint16
 
 const (
-	lastOperation = api.Acl_ALTER_CONFIGS
+	lastOperation = api.Acl_IDEMPOTENT_WRITE
+	lastResource  = api.Acl_TRANSACTIONAL_ID
 	everything    = ^mask(0)
 )
 
@@ -22,14 +23,19 @@ func bits(list ...api.Acl_Operation) (m mask) {
 	return m
 }
 
+func (m mask) has(o api.Acl_Operation) bool { return o >= 0 && m&bits(o) != 0 }
+
 // Index answers what a set of rules allows. It never changes, so any number of goroutines may use
 // it.
 type Index struct {
-	of map[string]*held // by principal
+	of map[holder]*held
 }
 
-// held has the grants of one principal, by the kind of resource.
-type held [api.Acl_CLUSTER + 1]patterns
+// holder is a principal on one host, or on every host if that is empty.
+type holder struct{ principal, host string }
+
+// held has the grants of one holder, by the kind of resource.
+type held [lastResource + 1]patterns
 
 // patterns has the grants on one kind of resource, by the name or the prefix in the ACL.
 type patterns struct {
@@ -43,14 +49,15 @@ type grant struct{ allow, deny mask }
 
 func (g *grant) add(o grant) { g.allow, g.deny = g.allow|o.allow, g.deny|o.deny }
 
-// NewIndex indexes rules that passed Check.
+// NewIndex indexes rules that passed CheckForm.
 func NewIndex(rules []Rule) *Index {
-	x := &Index{of: make(map[string]*held)}
+	x := &Index{of: make(map[holder]*held)}
 	for _, r := range rules {
-		h := x.of[r.Principal]
+		who := holder{r.Principal, HostOf(r.Host)}
+		h := x.of[who]
 		if h == nil {
 			h = &held{}
-			x.of[r.Principal] = h
+			x.of[who] = h
 		}
 		h[r.Resource].add(r)
 	}
@@ -74,7 +81,8 @@ func (p *patterns) add(r Rule) {
 }
 
 // grantOf returns the grant of one rule. A permission to read, write, delete or alter includes the
-// permission to describe. A denial denies only its own operation.
+// permission to describe, and one to alter configs the permission to describe them. A denial
+// denies only its own operation.
 func grantOf(r Rule) grant {
 	m := bits(r.Operation)
 	if r.Operation == api.Acl_ALL_OPERATIONS {
@@ -85,6 +93,9 @@ func grantOf(r Rule) grant {
 	}
 	if m&bits(api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER) != 0 {
 		m |= bits(api.Acl_DESCRIBE)
+	}
+	if m.has(api.Acl_ALTER_CONFIGS) {
+		m |= bits(api.Acl_DESCRIBE_CONFIGS)
 	}
 	return grant{allow: m}
 }
@@ -98,28 +109,38 @@ func (x *Index) Allows(principal string, n Need) bool {
 // AllowsOwner reports whether p has the permission n. A certificate's owner may also have former
 // names from older releases. A DENY rule for any of its names denies access.
 func (x *Index) AllowsOwner(p Principal, n Need) bool {
+	if n.Resource < 0 || n.Resource > lastResource {
+		return false
+	}
 	if n.Some {
 		return x.allowsSome(p, n)
 	}
 	if n.Name == "" {
 		return false
 	}
-	g := x.find(p.Name, n.Resource, n.Name)
-	g.add(x.find(Everyone, n.Resource, n.Name))
+	g := x.find(p.Name, p.Host, n)
+	g.add(x.find(Everyone, p.Host, n))
 	for _, name := range p.Former {
-		g.add(x.find(name, n.Resource, n.Name))
+		g.add(x.find(name, p.Host, n))
 	}
 	for _, name := range p.Ambiguous {
-		g.deny |= x.find(name, n.Resource, n.Name).deny
+		g.deny |= x.find(name, p.Host, n).deny
 	}
 	return g.permits(n.Operation)
 }
 
-func (g grant) permits(o api.Acl_Operation) bool { return g.allow&^g.deny&bits(o) != 0 }
+func (g grant) permits(o api.Acl_Operation) bool { return (g.allow &^ g.deny).has(o) }
 
-// find gathers the grants of a principal on a resource.
-func (x *Index) find(principal string, resource api.Acl_Resource, name string) grant {
-	h := x.of[principal]
+// find gathers the grants that a principal on a host has on the resource of n.
+func (x *Index) find(principal, host string, n Need) grant {
+	g := x.of[holder{principal, ""}].find(n.Resource, n.Name)
+	if host != "" {
+		g.add(x.of[holder{principal, host}].find(n.Resource, n.Name))
+	}
+	return g
+}
+
+func (h *held) find(resource api.Acl_Resource, name string) grant {
 	if h == nil {
 		return grant{}
 	}
@@ -138,7 +159,7 @@ func (x *Index) find(principal string, resource api.Acl_Resource, name string) g
 // allowsSome reports whether the principal may perform n's operation on at least one resource name.
 // That is so if some ALLOW pattern is not completely covered by a DENY pattern.
 func (x *Index) allowsSome(who Principal, n Need) bool {
-	for _, holder := range append(who.names(false), Everyone) {
+	for _, holder := range who.holders(false) {
 		h := x.of[holder]
 		if h == nil {
 			continue
@@ -163,7 +184,7 @@ func (x *Index) allowsSome(who Principal, n Need) bool {
 func (x *Index) deniedAll(who Principal, n Need, name string, pattern api.Acl_Pattern) bool {
 	literal := pattern == api.Acl_LITERAL
 	denied := false
-	for _, holder := range append(who.names(true), Everyone) {
+	for _, holder := range who.holders(true) {
 		h := x.of[holder]
 		if h == nil {
 			continue
@@ -177,4 +198,12 @@ func (x *Index) deniedAll(who Principal, n Need, name string, pattern api.Acl_Pa
 		}
 	}
 	return denied
+}
+
+// holders returns the holders whose DENY ACLs (if denying is set) or ALLOW ACLs apply to p.
+func (p Principal) holders(denying bool) (list []holder) {
+	for _, name := range append(p.names(denying), Everyone) {
+		list = append(list, holder{name, ""}, holder{name, p.Host})
+	}
+	return slices.Compact(list)
 }

@@ -9,18 +9,23 @@ import (
 	"pgregory.net/rapid"
 )
 
-// allowed returns the expected result of Index.Allows. It looks at every rule, and follows Kafka's
-// definition word by word.
+// The clients of these tests are at one address, which ACLs write in two ways.
+const here, hereInJava, elsewhere = "::1", "0:0:0:0:0:0:0:1", "192.0.2.1"
+
+// allowed returns the expected result of Index.AllowsOwner. It looks at every rule, and follows
+// Kafka's definition word by word.
 func allowed(rules []Rule, principal string, n Need) bool {
 	about := func(r Rule) bool {
 		named := r.Pattern == api.Acl_LITERAL && (r.Name == n.Name || r.Name == Any) ||
 			r.Pattern == api.Acl_PREFIXED && strings.HasPrefix(n.Name, r.Name)
-		return named && r.Resource == n.Resource && (r.Principal == principal || r.Principal == Everyone)
+		return named && r.Host != elsewhere && r.Resource == n.Resource && (r.Principal == principal || r.Principal == Everyone)
 	}
 	implies := func(o api.Acl_Operation) bool {
 		switch o {
 		case api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER:
 			return n.Operation == api.Acl_DESCRIBE
+		case api.Acl_ALTER_CONFIGS:
+			return n.Operation == api.Acl_DESCRIBE_CONFIGS
 		}
 		return false
 	}
@@ -48,6 +53,7 @@ func drawRule(t *rapid.T) Rule {
 		Name:       names.Draw(t, "name"),
 		Pattern:    rapid.SampledFrom([]api.Acl_Pattern{api.Acl_LITERAL, api.Acl_PREFIXED}).Draw(t, "pattern"),
 		Permission: rapid.SampledFrom([]api.Acl_Permission{api.Acl_ALLOW, api.Acl_ALLOW, api.Acl_DENY}).Draw(t, "permission"),
+		Host:       rapid.SampledFrom([]string{"", "", here, hereInJava, elsewhere}).Draw(t, "host"),
 	}
 	if r.Resource == api.Acl_CLUSTER {
 		r.Name, r.Pattern = ClusterName, api.Acl_LITERAL
@@ -74,11 +80,11 @@ func TestIndexAgainstEveryRule(t *testing.T) {
 				n.Resource, n.Name = api.Acl_CLUSTER, ClusterName
 			}
 			who := rapid.SampledFrom([]string{"User:x", "User:y", "User:z"}).Draw(t, "who")
-			if got, want := x.Allows(who, n), allowed(rules, who, n); got != want {
+			if got, want := x.AllowsOwner(Principal{Name: who, Host: here}, n), allowed(rules, who, n); got != want {
 				t.Fatalf("%s %+v: %v, want %v by %v", who, n, got, want, rules)
 			}
 			some := Need{Operation: n.Operation, Resource: n.Resource, Some: true}
-			if allowed(rules, who, n) && !x.Allows(who, some) {
+			if allowed(rules, who, n) && !x.AllowsOwner(Principal{Name: who, Host: here}, some) {
 				t.Fatalf("%s may %+v, but nothing: %v", who, n, rules)
 			}
 		}
@@ -103,7 +109,7 @@ func TestSomeAgainstEveryName(t *testing.T) {
 				possible = possible || allowed(rules, "User:x", Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Name: name})
 			}
 		}
-		if got := NewIndex(rules).Allows("User:x", Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Some: true}); got != possible {
+		if got := NewIndex(rules).AllowsOwner(Principal{Name: "User:x", Host: here}, Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Some: true}); got != possible {
 			t.Fatalf("x writes to some topic: %v, want %v by %v", got, possible, rules)
 		}
 	})
@@ -128,6 +134,7 @@ func TestFilterFitsWhatItNames(t *testing.T) {
 		want := same(filter.Principal != "", filter.Principal == other.Principal) &&
 			same(filter.Operation != 0, filter.Operation == other.Operation) &&
 			same(filter.Resource != 0, filter.Resource == other.Resource) &&
+			same(filter.Host != "", filter.Host == other.Host) &&
 			same(filter.Name != "", filter.Name == other.Name) &&
 			same(filter.Pattern != 0, filter.Pattern == other.Pattern) &&
 			same(filter.Permission != 0, filter.Permission == other.Permission)
@@ -140,8 +147,21 @@ func TestFilterFitsWhatItNames(t *testing.T) {
 	})
 }
 
+// A MATCH filter finds exactly the ACLs that have an effect on the named resource.
+func TestMatchFindsWhatApplies(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r, name := drawRule(t), names.Draw(t, "resource")
+		r.Permission = api.Acl_ALLOW
+		filter := Rule{Name: name, Pattern: api.Acl_MATCH, Host: Any}
+		want := NewIndex([]Rule{r}).Allows(r.Principal, Need{Operation: r.Operation, Resource: r.Resource, Name: name})
+		if filter.Fits(r) != want {
+			t.Fatalf("%v fits %v: %v", filter, r, !want)
+		}
+	})
+}
+
 func TestRulesThatMakeNoSense(t *testing.T) {
-	good := Rule{"User:x", api.Acl_READ, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW}
+	good := Rule{"User:x", api.Acl_READ, api.Acl_TOPIC, "t", api.Acl_LITERAL, api.Acl_ALLOW, ""}
 	if err := good.Check(); err != nil {
 		t.Fatal(err)
 	}
@@ -160,12 +180,15 @@ func TestRulesThatMakeNoSense(t *testing.T) {
 		"what only nodes do":     func(r *Rule) { r.Operation = api.Acl_CLUSTER_ACTION },
 		"no resource":            func(r *Rule) { r.Resource = 0 },
 		"an unknown resource":    func(r *Rule) { r.Resource = 9 },
+		"the name of a host":     func(r *Rule) { r.Host = "localhost" },
+		"a range of hosts":       func(r *Rule) { r.Host = "192.0.2.0/24" },
+		"a filter's pattern":     func(r *Rule) { r.Pattern = api.Acl_MATCH },
 		"no pattern":             func(r *Rule) { r.Pattern = 0 },
 		"no permission":          func(r *Rule) { r.Permission = 0 },
 		"another cluster":        func(r *Rule) { r.Resource, r.Operation = api.Acl_CLUSTER, api.Acl_ALTER },
 		"writing to a group":     func(r *Rule) { r.Resource, r.Operation = api.Acl_GROUP, api.Acl_WRITE },
 		"a prefix of the cluster": func(r *Rule) {
-			*r = Rule{"User:x", api.Acl_ALTER, api.Acl_CLUSTER, ClusterName, api.Acl_PREFIXED, api.Acl_ALLOW}
+			*r = Rule{"User:x", api.Acl_ALTER, api.Acl_CLUSTER, ClusterName, api.Acl_PREFIXED, api.Acl_ALLOW, ""}
 		},
 	} {
 		r := good
@@ -174,7 +197,7 @@ func TestRulesThatMakeNoSense(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	for _, filter := range []Rule{{Principal: "x"}, {Name: "\n"}, {Operation: -1}, {Operation: 10}, {Resource: 4}, {Pattern: 3}, {Permission: -1}} {
+	for _, filter := range []Rule{{Principal: "x"}, {Name: "\n"}, {Operation: -1}, {Operation: 12}, {Resource: 5}, {Pattern: 4}, {Host: "x"}, {Permission: -1}} {
 		if filter.CheckFilter() == nil {
 			t.Errorf("the filter %v is fine", filter)
 		}
@@ -186,9 +209,9 @@ func BenchmarkAllows(b *testing.B) {
 	var rules []Rule
 	for i := range 1000 {
 		rules = append(rules,
-			Rule{"User:x", api.Acl_READ, api.Acl_TOPIC, fmt.Sprint("topic", i), api.Acl_LITERAL, api.Acl_ALLOW},
-			Rule{"User:x", api.Acl_WRITE, api.Acl_TOPIC, fmt.Sprint("prefix", i), api.Acl_PREFIXED, api.Acl_ALLOW},
-			Rule{fmt.Sprint("User:", i), api.Acl_READ, api.Acl_TOPIC, Any, api.Acl_LITERAL, api.Acl_ALLOW})
+			Rule{"User:x", api.Acl_READ, api.Acl_TOPIC, fmt.Sprint("topic", i), api.Acl_LITERAL, api.Acl_ALLOW, ""},
+			Rule{"User:x", api.Acl_WRITE, api.Acl_TOPIC, fmt.Sprint("prefix", i), api.Acl_PREFIXED, api.Acl_ALLOW, ""},
+			Rule{fmt.Sprint("User:", i), api.Acl_READ, api.Acl_TOPIC, Any, api.Acl_LITERAL, api.Acl_ALLOW, ""})
 	}
 	x := NewIndex(rules)
 	need := Need{Operation: api.Acl_WRITE, Resource: api.Acl_TOPIC, Name: "prefix999-and-more"}

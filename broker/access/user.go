@@ -1,7 +1,7 @@
 package access
 
 import (
-	"crypto/hmac"
+	"cmp"
 	"crypto/sha256"
 	"strings"
 
@@ -21,36 +21,46 @@ const (
 	maxSaltBytes = 64
 )
 
-// User is somebody with a password.
+// User is somebody with a password. At least one of the two credentials is set.
 type User struct {
 	Name string
+	// Credential is for SCRAM-SHA-256.
 	Credential
-}
-
-// Credential is what a node stores instead of a password (RFC 5802). With StoredKey the node checks
-// that a client knows the password. With ServerKey it proves to the client that it has the
-// credential.
-type Credential struct {
-	Salt                 string
-	Iterations           int
-	StoredKey, ServerKey string
+	// SHA512 is for SCRAM-SHA-512. It needs api.KafkaLevel.
+	SHA512 Credential
 }
 
 // Principal returns the name by which ACLs refer to the user.
 func (u User) Principal() string { return UserPrefix + u.Name }
 
+// CredentialFor returns the user's credential for a SCRAM mechanism; the zero value if it has none.
+func (u User) CredentialFor(m Mechanism) Credential {
+	if m == ScramSHA512 {
+		return u.SHA512
+	}
+	return u.Credential
+}
+
+// With returns the user with another credential for a SCRAM mechanism.
+func (u User) With(m Mechanism, c Credential) User {
+	if m == ScramSHA512 {
+		u.SHA512 = c
+	} else {
+		u.Credential = c
+	}
+	return u
+}
+
 // Check returns an error if the user is not valid.
 func (u User) Check() *api.Error {
-	switch {
-	case CheckUserName(u.Name) != nil:
-		return CheckUserName(u.Name)
-	case u.Iterations < MinIterations || u.Iterations > MaxIterations:
-		return api.Errorf(api.Code_INVALID_REQUEST, "a password is hashed %d to %d times, not %d", MinIterations, MaxIterations, u.Iterations)
-	case len(u.Salt) < minSaltBytes || len(u.Salt) > maxSaltBytes || len(u.StoredKey) != KeyBytes || len(u.ServerKey) != KeyBytes:
-		return api.Errorf(api.Code_INVALID_REQUEST, "a credential has a salt of %d to %d bytes and two keys of %d, not %d, %d and %d",
-			minSaltBytes, maxSaltBytes, KeyBytes, len(u.Salt), len(u.StoredKey), len(u.ServerKey))
+	err := CheckUserName(u.Name)
+	if u.SHA512.IsSet() {
+		err = cmp.Or(err, ScramSHA512.Check(u.SHA512))
 	}
-	return nil
+	if u.Credential.IsSet() || !u.SHA512.IsSet() {
+		err = cmp.Or(err, ScramSHA256.Check(u.Credential))
+	}
+	return err
 }
 
 // CheckUserName returns an error if a user cannot have the name. Only a few ASCII characters are
@@ -69,16 +79,8 @@ func CheckUserName(name string) *api.Error {
 	return nil
 }
 
-// Decoy returns a credential for a user that does not exist. No password matches it. Every node
-// gives the same decoy for the same name, so an attacker cannot find out which users exist.
-func Decoy(secret, name string) Credential {
-	of := func(what string) string {
-		h := hmac.New(sha256.New, []byte(secret))
-		h.Write([]byte(what + "/" + name))
-		return string(h.Sum(nil))
-	}
-	return Credential{Salt: of("salt")[:SaltBytes], Iterations: MinIterations, StoredKey: of("stored"), ServerKey: of("server")}
-}
+// Decoy returns the decoy credential for SCRAM-SHA-256; see Mechanism.Decoy.
+func Decoy(secret, name string) Credential { return ScramSHA256.Decoy(secret, name) }
 
 // View is what a node knows of users and ACLs at one moment. Its contents never change.
 type View struct {

@@ -453,33 +453,41 @@ const (
 	Acl_DESCRIBE       Acl_Operation = 7
 	Acl_CLUSTER_ACTION Acl_Operation = 8
 	Acl_ALTER_CONFIGS  Acl_Operation = 9
+	// Who may alter configs, may describe them too. From cluster level 4 on, like the next.
+	Acl_DESCRIBE_CONFIGS Acl_Operation = 10
+	// On the cluster: to get a producer id.
+	Acl_IDEMPOTENT_WRITE Acl_Operation = 11
 )
 
 // Enum value maps for Acl_Operation.
 var (
 	Acl_Operation_name = map[int32]string{
-		0: "ANY_OPERATION",
-		1: "ALL_OPERATIONS",
-		2: "READ",
-		3: "WRITE",
-		4: "CREATE",
-		5: "DELETE",
-		6: "ALTER",
-		7: "DESCRIBE",
-		8: "CLUSTER_ACTION",
-		9: "ALTER_CONFIGS",
+		0:  "ANY_OPERATION",
+		1:  "ALL_OPERATIONS",
+		2:  "READ",
+		3:  "WRITE",
+		4:  "CREATE",
+		5:  "DELETE",
+		6:  "ALTER",
+		7:  "DESCRIBE",
+		8:  "CLUSTER_ACTION",
+		9:  "ALTER_CONFIGS",
+		10: "DESCRIBE_CONFIGS",
+		11: "IDEMPOTENT_WRITE",
 	}
 	Acl_Operation_value = map[string]int32{
-		"ANY_OPERATION":  0,
-		"ALL_OPERATIONS": 1,
-		"READ":           2,
-		"WRITE":          3,
-		"CREATE":         4,
-		"DELETE":         5,
-		"ALTER":          6,
-		"DESCRIBE":       7,
-		"CLUSTER_ACTION": 8,
-		"ALTER_CONFIGS":  9,
+		"ANY_OPERATION":    0,
+		"ALL_OPERATIONS":   1,
+		"READ":             2,
+		"WRITE":            3,
+		"CREATE":           4,
+		"DELETE":           5,
+		"ALTER":            6,
+		"DESCRIBE":         7,
+		"CLUSTER_ACTION":   8,
+		"ALTER_CONFIGS":    9,
+		"DESCRIBE_CONFIGS": 10,
+		"IDEMPOTENT_WRITE": 11,
 	}
 )
 
@@ -507,7 +515,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 0}
 }
 
 type Acl_Resource int32
@@ -517,6 +525,8 @@ const (
 	Acl_TOPIC        Acl_Resource = 1
 	Acl_GROUP        Acl_Resource = 2
 	Acl_CLUSTER      Acl_Resource = 3
+	// From cluster level 4 on. No request needs a permission on one.
+	Acl_TRANSACTIONAL_ID Acl_Resource = 4
 )
 
 // Enum value maps for Acl_Resource.
@@ -526,12 +536,14 @@ var (
 		1: "TOPIC",
 		2: "GROUP",
 		3: "CLUSTER",
+		4: "TRANSACTIONAL_ID",
 	}
 	Acl_Resource_value = map[string]int32{
-		"ANY_RESOURCE": 0,
-		"TOPIC":        1,
-		"GROUP":        2,
-		"CLUSTER":      3,
+		"ANY_RESOURCE":     0,
+		"TOPIC":            1,
+		"GROUP":            2,
+		"CLUSTER":          3,
+		"TRANSACTIONAL_ID": 4,
 	}
 )
 
@@ -559,7 +571,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 1}
 }
 
 type Acl_Pattern int32
@@ -570,6 +582,8 @@ const (
 	Acl_LITERAL Acl_Pattern = 1
 	// Every resource whose name begins so.
 	Acl_PREFIXED Acl_Pattern = 2
+	// Only in filters: every ACL that applies to the resource of this name. From cluster level 4 on.
+	Acl_MATCH Acl_Pattern = 3
 )
 
 // Enum value maps for Acl_Pattern.
@@ -578,11 +592,13 @@ var (
 		0: "ANY_PATTERN",
 		1: "LITERAL",
 		2: "PREFIXED",
+		3: "MATCH",
 	}
 	Acl_Pattern_value = map[string]int32{
 		"ANY_PATTERN": 0,
 		"LITERAL":     1,
 		"PREFIXED":    2,
+		"MATCH":       3,
 	}
 )
 
@@ -610,7 +626,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 2}
 }
 
 type Acl_Permission int32
@@ -659,7 +675,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -813,6 +829,9 @@ type Request struct {
 	//	*Request_CreateAcls
 	//	*Request_DeleteAcls
 	//	*Request_DescribeAcls
+	//	*Request_Sasl
+	//	*Request_Authorize
+	//	*Request_AlterCredential
 	//	*Request_DescribeProducers
 	Body isRequest_Body `protobuf_oneof:"body"`
 	// The cluster that the sender takes the node for; empty: any. A node of another one
@@ -1250,6 +1269,33 @@ func (x *Request) GetDescribeAcls() *DescribeAclsRequest {
 	return nil
 }
 
+func (x *Request) GetSasl() *SaslRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Sasl); ok {
+			return x.Sasl
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAuthorize() *AuthorizeRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Authorize); ok {
+			return x.Authorize
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAlterCredential() *AlterCredentialRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AlterCredential); ok {
+			return x.AlterCredential
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetDescribeProducers() *DescribeProducersRequest {
 	if x != nil {
 		if x, ok := x.Body.(*Request_DescribeProducers); ok {
@@ -1448,6 +1494,18 @@ type Request_DescribeAcls struct {
 	DescribeAcls *DescribeAclsRequest `protobuf:"bytes,75,opt,name=describe_acls,json=describeAcls,proto3,oneof"`
 }
 
+type Request_Sasl struct {
+	Sasl *SaslRequest `protobuf:"bytes,140,opt,name=sasl,proto3,oneof"`
+}
+
+type Request_Authorize struct {
+	Authorize *AuthorizeRequest `protobuf:"bytes,141,opt,name=authorize,proto3,oneof"`
+}
+
+type Request_AlterCredential struct {
+	AlterCredential *AlterCredentialRequest `protobuf:"bytes,142,opt,name=alter_credential,json=alterCredential,proto3,oneof"`
+}
+
 type Request_DescribeProducers struct {
 	DescribeProducers *DescribeProducersRequest `protobuf:"bytes,90,opt,name=describe_producers,json=describeProducers,proto3,oneof"`
 }
@@ -1534,6 +1592,12 @@ func (*Request_DeleteAcls) isRequest_Body() {}
 
 func (*Request_DescribeAcls) isRequest_Body() {}
 
+func (*Request_Sasl) isRequest_Body() {}
+
+func (*Request_Authorize) isRequest_Body() {}
+
+func (*Request_AlterCredential) isRequest_Body() {}
+
 func (*Request_DescribeProducers) isRequest_Body() {}
 
 // Response answers the request of the same id: an error, or the body that
@@ -1584,6 +1648,9 @@ type Response struct {
 	//	*Response_CreateAcls
 	//	*Response_DeleteAcls
 	//	*Response_DescribeAcls
+	//	*Response_Sasl
+	//	*Response_Authorize
+	//	*Response_AlterCredential
 	//	*Response_DescribeProducers
 	Body isResponse_Body `protobuf_oneof:"body"`
 	// The cluster that carried out the request, where the request named none: the client belongs
@@ -2011,6 +2078,33 @@ func (x *Response) GetDescribeAcls() *DescribeAclsResponse {
 	return nil
 }
 
+func (x *Response) GetSasl() *SaslResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Sasl); ok {
+			return x.Sasl
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAuthorize() *AuthorizeResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Authorize); ok {
+			return x.Authorize
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAlterCredential() *AlterCredentialResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AlterCredential); ok {
+			return x.AlterCredential
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetDescribeProducers() *DescribeProducersResponse {
 	if x != nil {
 		if x, ok := x.Body.(*Response_DescribeProducers); ok {
@@ -2205,6 +2299,18 @@ type Response_DescribeAcls struct {
 	DescribeAcls *DescribeAclsResponse `protobuf:"bytes,75,opt,name=describe_acls,json=describeAcls,proto3,oneof"`
 }
 
+type Response_Sasl struct {
+	Sasl *SaslResponse `protobuf:"bytes,140,opt,name=sasl,proto3,oneof"`
+}
+
+type Response_Authorize struct {
+	Authorize *AuthorizeResponse `protobuf:"bytes,141,opt,name=authorize,proto3,oneof"`
+}
+
+type Response_AlterCredential struct {
+	AlterCredential *AlterCredentialResponse `protobuf:"bytes,142,opt,name=alter_credential,json=alterCredential,proto3,oneof"`
+}
+
 type Response_DescribeProducers struct {
 	DescribeProducers *DescribeProducersResponse `protobuf:"bytes,90,opt,name=describe_producers,json=describeProducers,proto3,oneof"`
 }
@@ -2288,6 +2394,12 @@ func (*Response_CreateAcls) isResponse_Body() {}
 func (*Response_DeleteAcls) isResponse_Body() {}
 
 func (*Response_DescribeAcls) isResponse_Body() {}
+
+func (*Response_Sasl) isResponse_Body() {}
+
+func (*Response_Authorize) isResponse_Body() {}
+
+func (*Response_AlterCredential) isResponse_Body() {}
 
 func (*Response_DescribeProducers) isResponse_Body() {}
 
@@ -8316,7 +8428,7 @@ type ScramCredential struct {
 	Salt  []byte                 `protobuf:"bytes,1,opt,name=salt,proto3" json:"salt,omitempty"`
 	// 4096 to 16384, as in Kafka.
 	Iterations int32 `protobuf:"varint,2,opt,name=iterations,proto3" json:"iterations,omitempty"`
-	// 32 bytes each, for SCRAM-SHA-256.
+	// 32 bytes each for SCRAM-SHA-256, and 64 for SCRAM-SHA-512.
 	StoredKey     []byte `protobuf:"bytes,3,opt,name=stored_key,json=storedKey,proto3" json:"stored_key,omitempty"`
 	ServerKey     []byte `protobuf:"bytes,4,opt,name=server_key,json=serverKey,proto3" json:"server_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -8391,9 +8503,12 @@ type PutUserRequest struct {
 	Create bool `protobuf:"varint,3,opt,name=create,proto3" json:"create,omitempty"`
 	// 32 random bytes. The first that come to be kept make up the salts that are shown to
 	// whoever asks for a user that is not there.
-	Decoy         []byte `protobuf:"bytes,4,opt,name=decoy,proto3" json:"decoy,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Decoy []byte `protobuf:"bytes,4,opt,name=decoy,proto3" json:"decoy,omitempty"`
+	// The same password for SCRAM-SHA-512. If it is not set, or the cluster is below level 4, the
+	// user has only SCRAM-SHA-256 afterwards.
+	CredentialSha512 *ScramCredential `protobuf:"bytes,140,opt,name=credential_sha512,json=credentialSha512,proto3" json:"credential_sha512,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PutUserRequest) Reset() {
@@ -8454,6 +8569,13 @@ func (x *PutUserRequest) GetDecoy() []byte {
 	return nil
 }
 
+func (x *PutUserRequest) GetCredentialSha512() *ScramCredential {
+	if x != nil {
+		return x.CredentialSha512
+	}
+	return nil
+}
+
 type PutUserResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -8490,6 +8612,391 @@ func (*PutUserResponse) Descriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
+// AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
+// first credential creates the user, and deleting the last deletes it. It needs cluster level 4.
+type AlterCredentialRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// "SCRAM-SHA-256" or "SCRAM-SHA-512".
+	Mechanism string `protobuf:"bytes,2,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
+	// Not set: delete the credential.
+	Credential *ScramCredential `protobuf:"bytes,3,opt,name=credential,proto3" json:"credential,omitempty"`
+	// As in PutUserRequest. The receiving node fills it in.
+	Decoy         []byte `protobuf:"bytes,4,opt,name=decoy,proto3" json:"decoy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterCredentialRequest) Reset() {
+	*x = AlterCredentialRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterCredentialRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterCredentialRequest) ProtoMessage() {}
+
+func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
+func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *AlterCredentialRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AlterCredentialRequest) GetMechanism() string {
+	if x != nil {
+		return x.Mechanism
+	}
+	return ""
+}
+
+func (x *AlterCredentialRequest) GetCredential() *ScramCredential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+func (x *AlterCredentialRequest) GetDecoy() []byte {
+	if x != nil {
+		return x.Decoy
+	}
+	return nil
+}
+
+type AlterCredentialResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterCredentialResponse) Reset() {
+	*x = AlterCredentialResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterCredentialResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterCredentialResponse) ProtoMessage() {}
+
+func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
+func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+}
+
+// SaslRequest is one step of a login on the link that it comes by.
+type SaslRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "SCRAM-SHA-256", "SCRAM-SHA-512" or "PLAIN". Only the first step needs it.
+	Mechanism     string `protobuf:"bytes,1,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
+	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaslRequest) Reset() {
+	*x = SaslRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaslRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaslRequest) ProtoMessage() {}
+
+func (x *SaslRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
+func (*SaslRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *SaslRequest) GetMechanism() string {
+	if x != nil {
+		return x.Mechanism
+	}
+	return ""
+}
+
+func (x *SaslRequest) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+type SaslResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// The client is authenticated, and no step follows.
+	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaslResponse) Reset() {
+	*x = SaslResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaslResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaslResponse) ProtoMessage() {}
+
+func (x *SaslResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
+func (*SaslResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *SaslResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *SaslResponse) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+// AuthorizeRequest asks what its sender may do with some resources, which need not exist.
+type AuthorizeRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Resource Acl_Resource           `protobuf:"varint,1,opt,name=resource,proto3,enum=reprise.api.v1.Acl_Resource" json:"resource,omitempty"`
+	// The name of the cluster is "cluster".
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	// If set, the request is denied unless the sender may do this with each of the resources.
+	Operation     Acl_Operation `protobuf:"varint,3,opt,name=operation,proto3,enum=reprise.api.v1.Acl_Operation" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthorizeRequest) Reset() {
+	*x = AuthorizeRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthorizeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthorizeRequest) ProtoMessage() {}
+
+func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
+func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *AuthorizeRequest) GetResource() Acl_Resource {
+	if x != nil {
+		return x.Resource
+	}
+	return Acl_ANY_RESOURCE
+}
+
+func (x *AuthorizeRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *AuthorizeRequest) GetOperation() Acl_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Acl_ANY_OPERATION
+}
+
+type AuthorizeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the names.
+	Resources     []*Authorized `protobuf:"bytes,1,rep,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthorizeResponse) Reset() {
+	*x = AuthorizeResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthorizeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthorizeResponse) ProtoMessage() {}
+
+func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
+func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *AuthorizeResponse) GetResources() []*Authorized {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// Authorized lists the operations that are allowed on a resource.
+type Authorized struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Resource      Acl_Resource           `protobuf:"varint,1,opt,name=resource,proto3,enum=reprise.api.v1.Acl_Resource" json:"resource,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Operations    []Acl_Operation        `protobuf:"varint,3,rep,packed,name=operations,proto3,enum=reprise.api.v1.Acl_Operation" json:"operations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Authorized) Reset() {
+	*x = Authorized{}
+	mi := &file_broker_api_api_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Authorized) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Authorized) ProtoMessage() {}
+
+func (x *Authorized) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
+func (*Authorized) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *Authorized) GetResource() Acl_Resource {
+	if x != nil {
+		return x.Resource
+	}
+	return Acl_ANY_RESOURCE
+}
+
+func (x *Authorized) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Authorized) GetOperations() []Acl_Operation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
 type DeleteUserRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8499,7 +9006,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8511,7 +9018,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8524,7 +9031,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -8542,7 +9049,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +9061,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +9074,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 type DescribeUsersRequest struct {
@@ -8578,7 +9085,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8590,7 +9097,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8603,7 +9110,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 type DescribeUsersResponse struct {
@@ -8616,7 +9123,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8628,7 +9135,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8641,7 +9148,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -8652,16 +9159,18 @@ func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
 }
 
 type UserInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Iterations    int32                  `protobuf:"varint,2,opt,name=iterations,proto3" json:"iterations,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Of the credentials for SCRAM-SHA-256 and SCRAM-SHA-512; 0 if the user has no such credential.
+	Iterations       int32 `protobuf:"varint,2,opt,name=iterations,proto3" json:"iterations,omitempty"`
+	IterationsSha512 int32 `protobuf:"varint,140,opt,name=iterations_sha512,json=iterationsSha512,proto3" json:"iterations_sha512,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8673,7 +9182,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8686,7 +9195,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *UserInfo) GetName() string {
@@ -8703,6 +9212,13 @@ func (x *UserInfo) GetIterations() int32 {
 	return 0
 }
 
+func (x *UserInfo) GetIterationsSha512() int32 {
+	if x != nil {
+		return x.IterationsSha512
+	}
+	return 0
+}
+
 // Acl allows or denies a principal an operation on the resources that a pattern fits.
 // What is not allowed is denied, and what is denied is not allowed. In a filter a field
 // that is not set fits every value.
@@ -8713,16 +9229,19 @@ type Acl struct {
 	Operation Acl_Operation `protobuf:"varint,2,opt,name=operation,proto3,enum=reprise.api.v1.Acl_Operation" json:"operation,omitempty"`
 	Resource  Acl_Resource  `protobuf:"varint,3,opt,name=resource,proto3,enum=reprise.api.v1.Acl_Resource" json:"resource,omitempty"`
 	// Of a topic or a group; of the cluster it is "cluster".
-	Name          string         `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	Pattern       Acl_Pattern    `protobuf:"varint,5,opt,name=pattern,proto3,enum=reprise.api.v1.Acl_Pattern" json:"pattern,omitempty"`
-	Permission    Acl_Permission `protobuf:"varint,6,opt,name=permission,proto3,enum=reprise.api.v1.Acl_Permission" json:"permission,omitempty"`
+	Name       string         `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Pattern    Acl_Pattern    `protobuf:"varint,5,opt,name=pattern,proto3,enum=reprise.api.v1.Acl_Pattern" json:"pattern,omitempty"`
+	Permission Acl_Permission `protobuf:"varint,6,opt,name=permission,proto3,enum=reprise.api.v1.Acl_Permission" json:"permission,omitempty"`
+	// The IP address of the clients that the ACL applies to; empty for all. In a filter, * fits the
+	// ACLs without a host. From cluster level 4 on.
+	Host          string `protobuf:"bytes,140,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +9253,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +9266,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -8792,17 +9311,26 @@ func (x *Acl) GetPermission() Acl_Permission {
 	return Acl_ANY_PERMISSION
 }
 
+func (x *Acl) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // CreateAclsRequest adds ACLs, all or none; those that are there stay.
 type CreateAclsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Acls          []*Acl                 `protobuf:"bytes,1,rep,name=acls,proto3" json:"acls,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Acls  []*Acl                 `protobuf:"bytes,1,rep,name=acls,proto3" json:"acls,omitempty"`
+	// Accept operations that mean nothing on their resource, such as WRITE on a group, as Kafka does.
+	AllowIneffective bool `protobuf:"varint,140,opt,name=allow_ineffective,json=allowIneffective,proto3" json:"allow_ineffective,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8814,7 +9342,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8827,7 +9355,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -8835,6 +9363,13 @@ func (x *CreateAclsRequest) GetAcls() []*Acl {
 		return x.Acls
 	}
 	return nil
+}
+
+func (x *CreateAclsRequest) GetAllowIneffective() bool {
+	if x != nil {
+		return x.AllowIneffective
+	}
+	return false
 }
 
 type CreateAclsResponse struct {
@@ -8845,7 +9380,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8857,7 +9392,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8870,7 +9405,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -8883,7 +9418,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8895,7 +9430,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8908,7 +9443,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -8927,7 +9462,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8939,7 +9474,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8952,7 +9487,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -8971,7 +9506,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8983,7 +9518,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8996,7 +9531,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -9015,7 +9550,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9027,7 +9562,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9040,7 +9575,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -9092,7 +9627,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9104,7 +9639,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9117,7 +9652,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -9222,7 +9757,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9234,7 +9769,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9247,7 +9782,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -9276,7 +9811,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9288,7 +9823,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9301,7 +9836,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -9338,7 +9873,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +9885,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9408,7 +9943,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9420,7 +9955,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9466,7 +10001,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9478,7 +10013,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9513,7 +10048,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9525,7 +10060,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9564,7 +10099,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9576,7 +10111,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9608,7 +10143,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xeb\x18\n" +
+	"\x04body\"\xb8\x1a\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -9662,13 +10197,16 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"createAcls\x12D\n" +
 	"\vdelete_acls\x18J \x01(\v2!.reprise.api.v1.DeleteAclsRequestH\x00R\n" +
 	"deleteAcls\x12J\n" +
-	"\rdescribe_acls\x18K \x01(\v2#.reprise.api.v1.DescribeAclsRequestH\x00R\fdescribeAcls\x12Y\n" +
+	"\rdescribe_acls\x18K \x01(\v2#.reprise.api.v1.DescribeAclsRequestH\x00R\fdescribeAcls\x122\n" +
+	"\x04sasl\x18\x8c\x01 \x01(\v2\x1b.reprise.api.v1.SaslRequestH\x00R\x04sasl\x12A\n" +
+	"\tauthorize\x18\x8d\x01 \x01(\v2 .reprise.api.v1.AuthorizeRequestH\x00R\tauthorize\x12T\n" +
+	"\x10alter_credential\x18\x8e\x01 \x01(\v2&.reprise.api.v1.AlterCredentialRequestH\x00R\x0falterCredential\x12Y\n" +
 	"\x12describe_producers\x18Z \x01(\v2(.reprise.api.v1.DescribeProducersRequestH\x00R\x11describeProducers\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
 	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyToken\x12\x14\n" +
 	"\x05relay\x18e \x01(\bR\x05relayB\x06\n" +
-	"\x04body\"\xe3\x18\n" +
+	"\x04body\"\xb3\x1a\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -9722,7 +10260,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"createAcls\x12E\n" +
 	"\vdelete_acls\x18J \x01(\v2\".reprise.api.v1.DeleteAclsResponseH\x00R\n" +
 	"deleteAcls\x12K\n" +
-	"\rdescribe_acls\x18K \x01(\v2$.reprise.api.v1.DescribeAclsResponseH\x00R\fdescribeAcls\x12Z\n" +
+	"\rdescribe_acls\x18K \x01(\v2$.reprise.api.v1.DescribeAclsResponseH\x00R\fdescribeAcls\x123\n" +
+	"\x04sasl\x18\x8c\x01 \x01(\v2\x1c.reprise.api.v1.SaslResponseH\x00R\x04sasl\x12B\n" +
+	"\tauthorize\x18\x8d\x01 \x01(\v2!.reprise.api.v1.AuthorizeResponseH\x00R\tauthorize\x12U\n" +
+	"\x10alter_credential\x18\x8e\x01 \x01(\v2'.reprise.api.v1.AlterCredentialResponseH\x00R\x0falterCredential\x12Z\n" +
 	"\x12describe_producers\x18Z \x01(\v2).reprise.api.v1.DescribeProducersResponseH\x00R\x11describeProducers\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12\x14\n" +
@@ -10220,26 +10761,55 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"stored_key\x18\x03 \x01(\fR\tstoredKey\x12\x1d\n" +
 	"\n" +
-	"server_key\x18\x04 \x01(\fR\tserverKey\"\x93\x01\n" +
+	"server_key\x18\x04 \x01(\fR\tserverKey\"\xe2\x01\n" +
 	"\x0ePutUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12?\n" +
 	"\n" +
 	"credential\x18\x02 \x01(\v2\x1f.reprise.api.v1.ScramCredentialR\n" +
 	"credential\x12\x16\n" +
 	"\x06create\x18\x03 \x01(\bR\x06create\x12\x14\n" +
-	"\x05decoy\x18\x04 \x01(\fR\x05decoy\"\x11\n" +
-	"\x0fPutUserResponse\"'\n" +
+	"\x05decoy\x18\x04 \x01(\fR\x05decoy\x12M\n" +
+	"\x11credential_sha512\x18\x8c\x01 \x01(\v2\x1f.reprise.api.v1.ScramCredentialR\x10credentialSha512\"\x11\n" +
+	"\x0fPutUserResponse\"\xa1\x01\n" +
+	"\x16AlterCredentialRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12?\n" +
+	"\n" +
+	"credential\x18\x03 \x01(\v2\x1f.reprise.api.v1.ScramCredentialR\n" +
+	"credential\x12\x14\n" +
+	"\x05decoy\x18\x04 \x01(\fR\x05decoy\"\x19\n" +
+	"\x17AlterCredentialResponse\"?\n" +
+	"\vSaslRequest\x12\x1c\n" +
+	"\tmechanism\x18\x01 \x01(\tR\tmechanism\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"6\n" +
+	"\fSaslResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\x9f\x01\n" +
+	"\x10AuthorizeRequest\x128\n" +
+	"\bresource\x18\x01 \x01(\x0e2\x1c.reprise.api.v1.Acl.ResourceR\bresource\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12;\n" +
+	"\toperation\x18\x03 \x01(\x0e2\x1d.reprise.api.v1.Acl.OperationR\toperation\"M\n" +
+	"\x11AuthorizeResponse\x128\n" +
+	"\tresources\x18\x01 \x03(\v2\x1a.reprise.api.v1.AuthorizedR\tresources\"\x99\x01\n" +
+	"\n" +
+	"Authorized\x128\n" +
+	"\bresource\x18\x01 \x01(\x0e2\x1c.reprise.api.v1.Acl.ResourceR\bresource\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12=\n" +
+	"\n" +
+	"operations\x18\x03 \x03(\x0e2\x1d.reprise.api.v1.Acl.OperationR\n" +
+	"operations\"'\n" +
 	"\x11DeleteUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x14\n" +
 	"\x12DeleteUserResponse\"\x16\n" +
 	"\x14DescribeUsersRequest\"G\n" +
 	"\x15DescribeUsersResponse\x12.\n" +
-	"\x05users\x18\x01 \x03(\v2\x18.reprise.api.v1.UserInfoR\x05users\">\n" +
+	"\x05users\x18\x01 \x03(\v2\x18.reprise.api.v1.UserInfoR\x05users\"l\n" +
 	"\bUserInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"iterations\x18\x02 \x01(\x05R\n" +
-	"iterations\"\xf6\x04\n" +
+	"iterations\x12,\n" +
+	"\x11iterations_sha512\x18\x8c\x01 \x01(\x05R\x10iterationsSha512\"\xd8\x05\n" +
 	"\x03Acl\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12;\n" +
 	"\toperation\x18\x02 \x01(\x0e2\x1d.reprise.api.v1.Acl.OperationR\toperation\x128\n" +
@@ -10248,7 +10818,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\apattern\x18\x05 \x01(\x0e2\x1b.reprise.api.v1.Acl.PatternR\apattern\x12>\n" +
 	"\n" +
 	"permission\x18\x06 \x01(\x0e2\x1e.reprise.api.v1.Acl.PermissionR\n" +
-	"permission\"\x9f\x01\n" +
+	"permission\x12\x13\n" +
+	"\x04host\x18\x8c\x01 \x01(\tR\x04host\"\xcb\x01\n" +
 	"\tOperation\x12\x11\n" +
 	"\rANY_OPERATION\x10\x00\x12\x12\n" +
 	"\x0eALL_OPERATIONS\x10\x01\x12\b\n" +
@@ -10261,23 +10832,29 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05ALTER\x10\x06\x12\f\n" +
 	"\bDESCRIBE\x10\a\x12\x12\n" +
 	"\x0eCLUSTER_ACTION\x10\b\x12\x11\n" +
-	"\rALTER_CONFIGS\x10\t\"?\n" +
+	"\rALTER_CONFIGS\x10\t\x12\x14\n" +
+	"\x10DESCRIBE_CONFIGS\x10\n" +
+	"\x12\x14\n" +
+	"\x10IDEMPOTENT_WRITE\x10\v\"U\n" +
 	"\bResource\x12\x10\n" +
 	"\fANY_RESOURCE\x10\x00\x12\t\n" +
 	"\x05TOPIC\x10\x01\x12\t\n" +
 	"\x05GROUP\x10\x02\x12\v\n" +
-	"\aCLUSTER\x10\x03\"5\n" +
+	"\aCLUSTER\x10\x03\x12\x14\n" +
+	"\x10TRANSACTIONAL_ID\x10\x04\"@\n" +
 	"\aPattern\x12\x0f\n" +
 	"\vANY_PATTERN\x10\x00\x12\v\n" +
 	"\aLITERAL\x10\x01\x12\f\n" +
-	"\bPREFIXED\x10\x02\"5\n" +
+	"\bPREFIXED\x10\x02\x12\t\n" +
+	"\x05MATCH\x10\x03\"5\n" +
 	"\n" +
 	"Permission\x12\x12\n" +
 	"\x0eANY_PERMISSION\x10\x00\x12\t\n" +
 	"\x05ALLOW\x10\x01\x12\b\n" +
-	"\x04DENY\x10\x02\"<\n" +
+	"\x04DENY\x10\x02\"j\n" +
 	"\x11CreateAclsRequest\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x14\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\x12,\n" +
+	"\x11allow_ineffective\x18\x8c\x01 \x01(\bR\x10allowIneffective\"\x14\n" +
 	"\x12CreateAclsResponse\"B\n" +
 	"\x11DeleteAclsRequest\x12-\n" +
 	"\afilters\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\afilters\"C\n" +
@@ -10401,7 +10978,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -10510,31 +11087,38 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*ScramCredential)(nil),              // 104: reprise.api.v1.ScramCredential
 	(*PutUserRequest)(nil),               // 105: reprise.api.v1.PutUserRequest
 	(*PutUserResponse)(nil),              // 106: reprise.api.v1.PutUserResponse
-	(*DeleteUserRequest)(nil),            // 107: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 108: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 109: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 110: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 111: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 112: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 113: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 114: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 115: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 116: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 117: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 118: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 119: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 120: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 121: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 122: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 123: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 124: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 125: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 126: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*AlterCredentialRequest)(nil),       // 107: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 108: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 109: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 110: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 111: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 112: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 113: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 114: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 115: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 116: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 117: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 118: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 119: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 120: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 121: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 122: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 123: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 124: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 125: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 126: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 127: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 128: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 129: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 130: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 131: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 132: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 133: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	10,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	11,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	119, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	126, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	14,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	21,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	24,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
@@ -10571,163 +11155,176 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	26,  // 36: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	28,  // 37: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
 	105, // 38: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	107, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	109, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	113, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	115, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	117, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	40,  // 44: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	12,  // 45: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	15,  // 46: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	23,  // 47: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	25,  // 48: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	31,  // 49: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	33,  // 50: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	35,  // 51: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	37,  // 52: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	39,  // 53: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	44,  // 54: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	46,  // 55: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	51,  // 56: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	53,  // 57: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	55,  // 58: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	57,  // 59: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	59,  // 60: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	103, // 61: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	63,  // 62: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	48,  // 63: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	67,  // 64: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	69,  // 65: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	72,  // 66: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	74,  // 67: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	76,  // 68: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	78,  // 69: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	91,  // 70: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	93,  // 71: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	95,  // 72: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	97,  // 73: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	99,  // 74: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	101, // 75: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	80,  // 76: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	83,  // 77: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	27,  // 78: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	29,  // 79: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	106, // 80: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	108, // 81: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	110, // 82: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	114, // 83: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	116, // 84: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	118, // 85: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	41,  // 86: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	0,   // 87: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	13,  // 88: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	16,  // 89: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	17,  // 90: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	19,  // 91: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	18,  // 92: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	20,  // 93: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	18,  // 94: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	22,  // 95: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	18,  // 96: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	13,  // 97: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 98: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	18,  // 99: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	13,  // 100: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	22,  // 101: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	13,  // 102: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 103: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	13,  // 104: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	122, // 105: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	123, // 106: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	13,  // 107: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	2,   // 108: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	13,  // 109: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 110: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	42,  // 111: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	49,  // 112: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	13,  // 113: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 114: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	22,  // 115: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	13,  // 116: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	60,  // 117: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	49,  // 118: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	61,  // 119: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	13,  // 120: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 121: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	13,  // 122: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 123: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	64,  // 124: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	64,  // 125: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	13,  // 126: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 127: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	13,  // 128: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	70,  // 129: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	86,  // 130: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	13,  // 131: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 132: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	86,  // 133: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	70,  // 134: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 135: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	70,  // 136: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 137: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	13,  // 138: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 139: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	81,  // 140: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	70,  // 141: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	85,  // 142: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	64,  // 143: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	64,  // 144: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	64,  // 145: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	88,  // 146: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 147: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	84,  // 148: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	85,  // 149: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	86,  // 150: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	87,  // 151: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	13,  // 152: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 153: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	4,   // 154: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	87,  // 155: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	89,  // 156: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	88,  // 157: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 158: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 159: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	89,  // 160: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	13,  // 161: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 162: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	13,  // 163: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 164: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	87,  // 165: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	3,   // 166: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	124, // 167: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	125, // 168: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	126, // 169: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	64,  // 170: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	13,  // 171: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 172: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 173: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	13,  // 174: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 175: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	104, // 176: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	111, // 177: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	5,   // 178: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	6,   // 179: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 180: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	8,   // 181: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	112, // 182: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	112, // 183: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	112, // 184: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	112, // 185: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	112, // 186: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	120, // 187: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	121, // 188: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	13,  // 189: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	64,  // 190: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	191, // [191:191] is the sub-list for method output_type
-	191, // [191:191] is the sub-list for method input_type
-	191, // [191:191] is the sub-list for extension type_name
-	191, // [191:191] is the sub-list for extension extendee
-	0,   // [0:191] is the sub-list for field type_name
+	114, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	116, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	120, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	122, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	124, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	109, // 44: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	111, // 45: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	107, // 46: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	40,  // 47: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	12,  // 48: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	15,  // 49: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	23,  // 50: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	25,  // 51: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	31,  // 52: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	33,  // 53: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	35,  // 54: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	37,  // 55: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	39,  // 56: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	44,  // 57: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	46,  // 58: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	51,  // 59: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	53,  // 60: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	55,  // 61: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	57,  // 62: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	59,  // 63: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	103, // 64: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	63,  // 65: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	48,  // 66: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	67,  // 67: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	69,  // 68: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	72,  // 69: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	74,  // 70: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	76,  // 71: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	78,  // 72: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	91,  // 73: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	93,  // 74: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	95,  // 75: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	97,  // 76: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	99,  // 77: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	101, // 78: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	80,  // 79: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	83,  // 80: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	27,  // 81: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	29,  // 82: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	106, // 83: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	115, // 84: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	117, // 85: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	121, // 86: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	123, // 87: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	125, // 88: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	110, // 89: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	112, // 90: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	108, // 91: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	41,  // 92: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	0,   // 93: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	13,  // 94: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	16,  // 95: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	17,  // 96: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	19,  // 97: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	18,  // 98: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	20,  // 99: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	18,  // 100: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	22,  // 101: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	18,  // 102: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	13,  // 103: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 104: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	18,  // 105: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	13,  // 106: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	22,  // 107: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	13,  // 108: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 109: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	13,  // 110: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	129, // 111: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	130, // 112: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	13,  // 113: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	2,   // 114: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	13,  // 115: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 116: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	42,  // 117: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	49,  // 118: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	13,  // 119: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	13,  // 120: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	22,  // 121: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	13,  // 122: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	60,  // 123: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	49,  // 124: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	61,  // 125: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	13,  // 126: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 127: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	13,  // 128: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 129: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	64,  // 130: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	64,  // 131: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	13,  // 132: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 133: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	13,  // 134: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 135: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	86,  // 136: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	13,  // 137: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 138: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	86,  // 139: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	70,  // 140: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 141: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 142: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	13,  // 143: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	13,  // 144: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	3,   // 145: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	81,  // 146: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	70,  // 147: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	85,  // 148: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	64,  // 149: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	64,  // 150: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	64,  // 151: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	88,  // 152: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 153: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	84,  // 154: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	85,  // 155: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	86,  // 156: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	87,  // 157: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	13,  // 158: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 159: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	4,   // 160: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	87,  // 161: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	89,  // 162: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	88,  // 163: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	13,  // 164: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 165: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	89,  // 166: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	13,  // 167: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 168: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	13,  // 169: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 170: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	87,  // 171: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	3,   // 172: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	131, // 173: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	132, // 174: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	133, // 175: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	64,  // 176: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	13,  // 177: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 178: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 179: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	13,  // 180: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	64,  // 181: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	104, // 182: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	104, // 183: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	104, // 184: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	6,   // 185: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	5,   // 186: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	113, // 187: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	6,   // 188: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	5,   // 189: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	118, // 190: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	5,   // 191: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	6,   // 192: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 193: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	8,   // 194: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	119, // 195: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	119, // 196: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	119, // 197: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	119, // 198: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	119, // 199: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	127, // 200: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	128, // 201: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	13,  // 202: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	64,  // 203: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	204, // [204:204] is the sub-list for method output_type
+	204, // [204:204] is the sub-list for method input_type
+	204, // [204:204] is the sub-list for extension type_name
+	204, // [204:204] is the sub-list for extension extendee
+	0,   // [0:204] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -10782,6 +11379,9 @@ func file_broker_api_api_proto_init() {
 		(*Request_CreateAcls)(nil),
 		(*Request_DeleteAcls)(nil),
 		(*Request_DescribeAcls)(nil),
+		(*Request_Sasl)(nil),
+		(*Request_Authorize)(nil),
+		(*Request_AlterCredential)(nil),
 		(*Request_DescribeProducers)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[2].OneofWrappers = []any{
@@ -10825,18 +11425,21 @@ func file_broker_api_api_proto_init() {
 		(*Response_CreateAcls)(nil),
 		(*Response_DeleteAcls)(nil),
 		(*Response_DescribeAcls)(nil),
+		(*Response_Sasl)(nil),
+		(*Response_Authorize)(nil),
+		(*Response_AlterCredential)(nil),
 		(*Response_DescribeProducers)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[61].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[87].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[113].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[120].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   118,
+			NumMessages:   125,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

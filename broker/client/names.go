@@ -134,27 +134,31 @@ type (
 	AclPermission = api.Acl_Permission
 )
 
-// Values in an Acl. Those with Any in the name are only for filters.
+// Values in an Acl. AclMatch and those with Any in the name are only for filters.
 const (
-	AclAnyOperation  = api.Acl_ANY_OPERATION
-	AclAllOperations = api.Acl_ALL_OPERATIONS
-	AclRead          = api.Acl_READ
-	AclWrite         = api.Acl_WRITE
-	AclCreate        = api.Acl_CREATE
-	AclDelete        = api.Acl_DELETE
-	AclAlter         = api.Acl_ALTER
-	AclDescribe      = api.Acl_DESCRIBE
-	AclClusterAction = api.Acl_CLUSTER_ACTION
-	AclAlterConfigs  = api.Acl_ALTER_CONFIGS
+	AclAnyOperation    = api.Acl_ANY_OPERATION
+	AclAllOperations   = api.Acl_ALL_OPERATIONS
+	AclRead            = api.Acl_READ
+	AclWrite           = api.Acl_WRITE
+	AclCreate          = api.Acl_CREATE
+	AclDelete          = api.Acl_DELETE
+	AclAlter           = api.Acl_ALTER
+	AclDescribe        = api.Acl_DESCRIBE
+	AclClusterAction   = api.Acl_CLUSTER_ACTION
+	AclAlterConfigs    = api.Acl_ALTER_CONFIGS
+	AclDescribeConfigs = api.Acl_DESCRIBE_CONFIGS
+	AclIdempotentWrite = api.Acl_IDEMPOTENT_WRITE
 
-	AclAnyResource = api.Acl_ANY_RESOURCE
-	AclTopic       = api.Acl_TOPIC
-	AclGroup       = api.Acl_GROUP
-	AclCluster     = api.Acl_CLUSTER
+	AclAnyResource     = api.Acl_ANY_RESOURCE
+	AclTopic           = api.Acl_TOPIC
+	AclGroup           = api.Acl_GROUP
+	AclCluster         = api.Acl_CLUSTER
+	AclTransactionalID = api.Acl_TRANSACTIONAL_ID
 
 	AclAnyPattern = api.Acl_ANY_PATTERN
 	AclLiteral    = api.Acl_LITERAL
 	AclPrefixed   = api.Acl_PREFIXED
+	AclMatch      = api.Acl_MATCH
 
 	AclAnyPermission = api.Acl_ANY_PERMISSION
 	AclAllow         = api.Acl_ALLOW

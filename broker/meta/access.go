@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,18 +13,60 @@ import (
 func (s *State) Access() access.View { return s.access }
 
 func checkPutUser(r *api.PutUserRequest) *api.Error {
-	if len(r.GetDecoy()) != access.KeyBytes {
-		return api.Errorf(api.Code_INVALID_REQUEST, "a user comes with a decoy of %d random bytes, not %d", access.KeyBytes, len(r.GetDecoy()))
+	u := userOf(r)
+	return cmp.Or(checkDecoy(r.GetDecoy()), u.Check(), access.ScramSHA256.Check(u.Credential))
+}
+
+func checkDecoy(decoy []byte) *api.Error {
+	if len(decoy) != access.KeyBytes {
+		return api.Errorf(api.Code_INVALID_REQUEST, "a user comes with a decoy of %d random bytes, not %d", access.KeyBytes, len(decoy))
 	}
-	return userOf(r).Check()
+	return nil
 }
 
 func userOf(r *api.PutUserRequest) access.User {
-	c := r.GetCredential()
-	return access.User{Name: r.GetName(), Credential: access.Credential{
-		Salt: string(c.GetSalt()), Iterations: int(c.GetIterations()),
-		StoredKey: string(c.GetStoredKey()), ServerKey: string(c.GetServerKey()),
-	}}
+	return access.User{Name: r.GetName(), Credential: access.CredentialOf(r.GetCredential()), SHA512: access.CredentialOf(r.GetCredentialSha512())}
+}
+
+func checkAlterCredential(r *api.AlterCredentialRequest) *api.Error {
+	m := access.Mechanism(r.GetMechanism())
+	if !m.IsScram() {
+		return api.Errorf(api.Code_INVALID_REQUEST, "a credential is for %s or %s, not %s", access.ScramSHA256, access.ScramSHA512, quote(string(m)))
+	}
+	err := cmp.Or(access.CheckUserName(r.Name), checkDecoy(r.Decoy))
+	if err == nil && r.Credential != nil {
+		return m.Check(access.CredentialOf(r.Credential))
+	}
+	return err
+}
+
+// checkAccessLevel refuses credentials, ACLs and filters that nodes of older releases do not know.
+func checkAccessLevel(level api.Level, request *api.Request) *api.Error {
+	tooNew := func(what string) *api.Error {
+		return api.Errorf(api.Code_INVALID_REQUEST,
+			"%s needs cluster level %d, and nodes of an older release keep the cluster at %d; upgrade them (see cluster status)", what, api.KafkaLevel, level)
+	}
+	if request.GetAlterCredential() != nil && level < levelOf(kindAlterCredential) {
+		return tooNew("changing a single credential")
+	}
+	for _, r := range rulesOf(request.GetCreateAcls().GetAcls()) {
+		if r.CheckForm() == nil && r.Level() > level {
+			return tooNew("the ACL " + r.String())
+		}
+	}
+	for _, r := range rulesOf(request.GetDeleteAcls().GetFilters()) {
+		if r.CheckFilter() == nil && r.FilterLevel() > level {
+			return tooNew("the filter " + r.String())
+		}
+	}
+	return nil
+}
+
+func checkCreateAcls(r *api.CreateAclsRequest) *api.Error {
+	if r.GetAllowIneffective() {
+		return checkAcls(r.GetAcls(), access.Rule.CheckForm)
+	}
+	return checkAcls(r.GetAcls(), access.Rule.Check)
 }
 
 func checkAcls(list []*api.Acl, check func(access.Rule) *api.Error) *api.Error {
@@ -40,27 +83,47 @@ func checkAcls(list []*api.Acl, check func(access.Rule) *api.Error) *api.Error {
 
 // putUser creates a user, or gives an existing one another password.
 func (s *State) putUser(r *api.PutUserRequest) *api.Response {
-	users := s.access.Users
-	i, there := s.findUser(r.Name)
-	switch {
+	switch _, there := s.findUser(r.Name); {
 	case there && r.Create:
 		return refuse(api.Code_USER_ALREADY_EXISTS, "user %s exists already; give it another password with user alter", quote(r.Name))
 	case !there && !r.Create:
 		return refuseUser(r.Name)
+	}
+	return s.storeUser(userOf(r), r.Decoy, &api.PutUserResponse{})
+}
+
+// alterCredential sets or deletes one credential of a user. A user exists while it has one.
+func (s *State) alterCredential(r *api.AlterCredentialRequest) *api.Response {
+	u, m := access.User{Name: r.Name}, access.Mechanism(r.Mechanism)
+	if i, there := s.findUser(r.Name); there {
+		u = s.access.Users[i]
+	}
+	if r.Credential == nil && !u.CredentialFor(m).IsSet() {
+		return refuse(api.Code_UNKNOWN_USER, "there is no user %s with a credential for %s; see user list", quote(r.Name), m)
+	}
+	return s.storeUser(u.With(m, access.CredentialOf(r.Credential)), r.Decoy, &api.AlterCredentialResponse{})
+}
+
+// storeUser adds or replaces a user, or removes it if it has no credential. On success, the
+// response has the given body.
+func (s *State) storeUser(u access.User, decoy []byte, success api.ResponseBody) *api.Response {
+	users := slices.Clone(s.access.Users)
+	switch i, there := s.findUser(u.Name); {
+	case u == access.User{Name: u.Name}:
+		users = slices.Delete(users, i, i+1)
 	case there:
-		users = slices.Clone(users)
-		users[i] = userOf(r)
+		users[i] = u
 	case len(users) >= access.MaxUsers:
 		return refuse(api.Code_INVALID_REQUEST, "the cluster has %d users, which is the most; delete one first", len(users))
 	default:
-		users = slices.Insert(slices.Clone(users), i, userOf(r))
+		users = slices.Insert(users, i, u)
 	}
 	if s.access.Decoy == "" {
-		s.access.Decoy = string(r.Decoy)
+		s.access.Decoy = string(decoy)
 	}
 	s.access.Users = users
 	s.access.Version++
-	return api.NewResponse(&api.PutUserResponse{})
+	return api.NewResponse(success)
 }
 
 // deleteUser deletes a user. Its ACLs stay, because they belong to a name, as in Kafka.

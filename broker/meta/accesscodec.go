@@ -1,6 +1,9 @@
 package meta
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/codec"
@@ -8,12 +11,20 @@ import (
 
 // appendAccess encodes the fields of a request about users or ACLs. It returns the command's kind
 // and the extended b.
-func appendAccess(b []byte, request *api.Request) (byte, []byte) {
+func appendAccess(b []byte, level api.Level, request *api.Request) (byte, []byte) {
 	switch body := request.Body.(type) {
 	case *api.Request_PutUser:
 		r := body.PutUser
 		b = codec.AppendBool(appendUser(b, userOf(r)), r.GetCreate())
-		return kindPutUser, codec.AppendBytes(b, r.GetDecoy())
+		b = codec.AppendBytes(b, r.GetDecoy())
+		if sha512 := userOf(r).SHA512; sha512.IsSet() && level >= levelOf(kindPutUserSHA512) {
+			return kindPutUserSHA512, appendCredential(b, sha512)
+		}
+		return kindPutUser, b
+	case *api.Request_AlterCredential:
+		r := body.AlterCredential
+		b = codec.AppendBytes(codec.AppendBytes(b, r.GetName()), r.GetMechanism())
+		return kindAlterCredential, codec.AppendBytes(appendCredential(b, access.CredentialOf(r.GetCredential())), r.GetDecoy())
 	case *api.Request_DeleteUser:
 		return kindDeleteUser, codec.AppendBytes(b, body.DeleteUser.GetName())
 	case *api.Request_CreateAcls:
@@ -25,9 +36,12 @@ func appendAccess(b []byte, request *api.Request) (byte, []byte) {
 }
 
 func appendUser(b []byte, u access.User) []byte {
-	b = codec.AppendBytes(codec.AppendBytes(b, u.Name), u.Salt)
-	b = codec.AppendUvarint(b, uint64(u.Iterations))
-	return codec.AppendBytes(codec.AppendBytes(b, u.StoredKey), u.ServerKey)
+	return appendCredential(codec.AppendBytes(b, u.Name), u.Credential)
+}
+
+func appendCredential(b []byte, c access.Credential) []byte {
+	b = codec.AppendUvarint(codec.AppendBytes(b, c.Salt), uint64(c.Iterations))
+	return codec.AppendBytes(codec.AppendBytes(b, c.StoredKey), c.ServerKey)
 }
 
 func rulesOf(list []*api.Acl) []access.Rule {
@@ -38,10 +52,17 @@ func rulesOf(list []*api.Acl) []access.Rule {
 	return rules
 }
 
+// hostMark stands between the principal of an ACL and its host. No principal contains it.
+const hostMark = "\x00"
+
 func appendRules(b []byte, rules []access.Rule) []byte {
 	b = codec.AppendUvarint(b, uint64(len(rules)))
 	for _, r := range rules {
-		b = appendNumbers(codec.AppendBytes(b, r.Principal), uint64(r.Operation), uint64(r.Resource))
+		who := r.Principal
+		if r.Host != "" {
+			who += hostMark + r.Host
+		}
+		b = appendNumbers(codec.AppendBytes(b, who), uint64(r.Operation), uint64(r.Resource))
 		b = appendNumbers(codec.AppendBytes(b, r.Name), uint64(r.Pattern), uint64(r.Permission))
 	}
 	return b
@@ -50,37 +71,52 @@ func appendRules(b []byte, rules []access.Rule) []byte {
 // access reads a request about users or ACLs. It returns nil for any other kind.
 func (r fields) access(kind byte) *api.Request {
 	switch kind {
-	case kindPutUser:
-		u, create, decoy := r.user(), r.Bool(), r.Bytes()
-		return api.NewRequest(&api.PutUserRequest{
-			Name: u.Name, Create: create, Decoy: decoy, Credential: &api.ScramCredential{
-				Salt: []byte(u.Salt), Iterations: int32(u.Iterations), StoredKey: []byte(u.StoredKey), ServerKey: []byte(u.ServerKey)}})
+	case kindPutUser, kindPutUserSHA512:
+		q := &api.PutUserRequest{Name: r.String(), Credential: r.credential().Message(), Create: r.Bool(), Decoy: r.Bytes()}
+		if kind == kindPutUserSHA512 {
+			q.CredentialSha512 = r.credential().Message()
+		}
+		return api.NewRequest(q)
+	case kindAlterCredential:
+		return api.NewRequest(&api.AlterCredentialRequest{
+			Name: r.String(), Mechanism: r.String(), Credential: r.credential().Message(), Decoy: r.Bytes()})
 	case kindDeleteUser:
 		return api.NewRequest(&api.DeleteUserRequest{Name: r.String()})
 	case kindCreateAcls:
-		return api.NewRequest(&api.CreateAclsRequest{Acls: acls(r.rules())})
+		rules := r.rules()
+		// The flag is not stored, because Encode has refused such ACLs unless it was set.
+		ineffective := slices.ContainsFunc(rules, func(rule access.Rule) bool { return rule.Check() != nil })
+		return api.NewRequest(&api.CreateAclsRequest{Acls: acls(rules), AllowIneffective: ineffective})
 	case kindDeleteAcls:
 		return api.NewRequest(&api.DeleteAclsRequest{Filters: acls(r.rules())})
 	}
 	return nil
 }
 
-func (r fields) user() access.User {
-	return access.User{Name: r.String(), Credential: access.Credential{
-		Salt: r.String(), Iterations: int(r.int32()), StoredKey: r.String(), ServerKey: r.String(),
-	}}
+func (r fields) credential() access.Credential {
+	return access.Credential{Salt: r.String(), Iterations: int(r.int32()), StoredKey: r.String(), ServerKey: r.String()}
 }
 
 func (r fields) rules() []access.Rule {
 	const leastBytes = 6
 	var rules []access.Rule
 	for range r.Count(leastBytes) {
+		principal, host := splitHost(r.String())
 		rules = append(rules, access.Rule{
-			Principal: r.String(), Operation: api.Acl_Operation(r.int32()), Resource: api.Acl_Resource(r.int32()),
+			Principal: principal, Host: host, Operation: api.Acl_Operation(r.int32()), Resource: api.Acl_Resource(r.int32()),
 			Name: r.String(), Pattern: api.Acl_Pattern(r.int32()), Permission: api.Acl_Permission(r.int32()),
 		})
 	}
 	return rules
+}
+
+// splitHost splits an encoded principal at hostMark. A mark without a host stays in the principal,
+// which makes it invalid.
+func splitHost(who string) (principal, host string) {
+	if principal, host, _ = strings.Cut(who, hostMark); host == "" {
+		return who, ""
+	}
+	return principal, host
 }
 
 func acls(rules []access.Rule) []*api.Acl {
@@ -92,11 +128,14 @@ func acls(rules []access.Rule) []*api.Acl {
 }
 
 // appendView appends the users and ACLs to a saved state.
-func appendView(b []byte, v *access.View) []byte {
+func appendView(b []byte, level api.Level, v *access.View) []byte {
 	b = codec.AppendBytes(codec.AppendUvarint(b, v.Version), v.Decoy)
 	b = codec.AppendUvarint(b, uint64(len(v.Users)))
 	for _, u := range v.Users {
 		b = appendUser(b, u)
+		if level >= api.KafkaLevel {
+			b = appendCredential(b, u.SHA512)
+		}
 	}
 	return appendRules(b, v.Rules)
 }
@@ -109,7 +148,10 @@ func (r *loader) readView(v *access.View) {
 	n := r.Count(leastBytes)
 	r.need(n <= access.MaxUsers)
 	for range n {
-		u := f.user()
+		u := access.User{Name: r.String(), Credential: f.credential()}
+		if r.state.level >= api.KafkaLevel {
+			u.SHA512 = f.credential()
+		}
 		r.need(u.Check() == nil && (len(v.Users) == 0 || u.Name > v.Users[len(v.Users)-1].Name))
 		if r.bad {
 			return
@@ -119,7 +161,7 @@ func (r *loader) readView(v *access.View) {
 	v.Rules = f.rules()
 	r.need(len(v.Rules) <= access.MaxRules)
 	for i, rule := range v.Rules {
-		r.need(rule.Check() == nil && (i == 0 || v.Rules[i-1].Compare(rule) < 0))
+		r.need(rule.CheckForm() == nil && rule.Level() <= r.state.level && (i == 0 || v.Rules[i-1].Compare(rule) < 0))
 	}
 	changed := len(v.Users)+len(v.Rules) > 0
 	r.need(v.Version > 0 || !changed && v.Decoy == "")

@@ -140,6 +140,8 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.RemoveNodeResponse{}
 	case *api.Request_PutUser:
 		return &api.PutUserResponse{}
+	case *api.Request_AlterCredential:
+		return &api.AlterCredentialResponse{}
 	case *api.Request_DeleteUser:
 		return &api.DeleteUserResponse{}
 	case *api.Request_CreateAcls:

@@ -50,10 +50,12 @@ func check(request *api.Request) *api.Error {
 		return checkReplicaChanged(body.ReplicaChanged)
 	case *api.Request_PutUser:
 		return checkPutUser(body.PutUser)
+	case *api.Request_AlterCredential:
+		return checkAlterCredential(body.AlterCredential)
 	case *api.Request_DeleteUser:
 		return access.CheckUserName(body.DeleteUser.GetName())
 	case *api.Request_CreateAcls:
-		return checkAcls(body.CreateAcls.GetAcls(), access.Rule.Check)
+		return checkCreateAcls(body.CreateAcls)
 	case *api.Request_DeleteAcls:
 		return checkAcls(body.DeleteAcls.GetFilters(), access.Rule.CheckFilter)
 	}

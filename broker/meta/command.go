@@ -45,12 +45,17 @@ const (
 	kindReassign        = 132
 	// kindWithToken wraps another command, and adds the idempotency token of its request.
 	kindWithToken = 90
+	// These commands about users require api.KafkaLevel.
+	kindPutUserSHA512   = 140
+	kindAlterCredential = 141
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
 func levelOf(kind byte) api.Level {
 	switch kind {
 	case kindCreateTopicOn, kindAddPartitionsOn, kindReassign:
+		return api.KafkaLevel
+	case kindPutUserSHA512, kindAlterCredential:
 		return api.KafkaLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
@@ -69,7 +74,7 @@ func levelOf(kind byte) api.Level {
 // knows no other time. silent lists the nodes that the leader has not heard from for a while: they
 // are the last choice for new replicas.
 func Encode(level api.Level, tag Tag, now api.Milliseconds, request *api.Request, silent ...api.NodeID) ([]byte, *api.Error) {
-	if err := cmp.Or(check(request), checkLevel(level, request), checkToken(level, request)); err != nil {
+	if err := cmp.Or(check(request), checkLevel(level, request), checkAccessLevel(level, request), checkToken(level, request)); err != nil {
 		return nil, err
 	}
 	kind, fields := appendFields(nil, level, request)
@@ -142,7 +147,7 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		}
 		return kindReplicaChangedAt, codec.AppendUvarint(b, r.GetRevision())
 	}
-	return appendAccess(b, request)
+	return appendAccess(b, level, request)
 }
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {
@@ -195,7 +200,7 @@ func decode(level api.Level, data []byte) (decoded, *api.Error) {
 		return c, api.Errorf(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 	}
 	c.request.IdempotencyToken = token
-	err := checkLevel(level, c.request)
+	err := cmp.Or(checkLevel(level, c.request), checkAccessLevel(level, c.request))
 	c.above = err != nil
 	return c, cmp.Or(check(c.request), err, checkToken(level, c.request))
 }

@@ -50,17 +50,24 @@
 //	131 add partitions as 61, with a list of nodes for each new partition in their place
 //	132 reassign       topic, partition, nodes (none to cancel), 1 to keep their number or else 0
 //
+// and for users, from cluster level 4 on
+//
+//	140 put user         as 70; credential for SCRAM-SHA-512
+//	141 alter credential name, name of the mechanism, credential, decoy
+//
 // Numbers are uvarints; names, tokens and addresses are bytes; a topic is its name and its id. A
 // list is a count and its elements. Voters, learners and silent nodes are numbers. A config is its
 // name and its value, as the client wrote them. An ACL or filter is its principal, operation,
-// resource, name, pattern and permission, with the numbers of api.Acl.
+// resource, name, pattern and permission, with the numbers of api.Acl. From level 4 on, the bytes
+// of the principal may end in a zero byte and a host. A credential is its salt, iterations, stored
+// key and server key, all empty or 0 if there is none.
 //
 // Silent nodes are those that the leader has not heard from lately. The decoy is the secret from
 // which fake credentials for unknown users are derived; see access.Decoy.
 //
 // A saved state is
 //
-//	byte     format version: 3 at level 0, 4 at levels 1 and 2, and 5 above them
+//	byte     format version: 3 at level 0, 4 at levels 1 and 2, 5 at level 3, and 6 above it
 //	uvarint  level, from version 4 on
 //	bytes    cluster id
 //	uvarint  default segment bytes
@@ -106,12 +113,10 @@
 //	bytes    decoy
 //	uvarint  number of users, then for each, ascending by name
 //	  bytes    name
-//	  bytes    salt
-//	  uvarint  iterations
-//	  bytes    stored key
-//	  bytes    server key
-//	ACLs     as above, ascending by principal, resource, pattern, name, operation and
-//	         permission
+//	  credential for SCRAM-SHA-256
+//	  credential for SCRAM-SHA-512, from version 6 on
+//	ACLs     as above, ascending by principal, resource, pattern, name, operation,
+//	         permission and host
 //	uvarint  number of recorded answers, from version 5 on, then for each, the oldest first
 //	  bytes    the first 16 bytes of the SHA-256 of the request's token, fields (without
 //	           silent nodes) and kind

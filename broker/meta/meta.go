@@ -155,6 +155,8 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.replicaChanged(r.ReplicaChanged)
 	case *api.Request_PutUser:
 		return s.putUser(r.PutUser)
+	case *api.Request_AlterCredential:
+		return s.alterCredential(r.AlterCredential)
 	case *api.Request_DeleteUser:
 		return s.deleteUser(r.DeleteUser)
 	case *api.Request_CreateAcls:

@@ -17,7 +17,8 @@ var ErrState = errors.New("malformed meta state")
 const (
 	versionWithoutLevel   = 3
 	versionWithoutAnswers = 4
-	stateVersion          = 5
+	versionWithoutSHA512  = 5
+	stateVersion          = 6
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -29,6 +30,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutLevel
 	case level < api.IdempotencyLevel:
 		return versionWithoutAnswers
+	case level < api.KafkaLevel:
+		return versionWithoutSHA512
 	}
 	return stateVersion
 }
@@ -52,7 +55,7 @@ func (s *State) Save() []byte {
 	for _, t := range s.topics {
 		b = t.append(b, s.level)
 	}
-	b = appendView(s.producers.append(b), &s.access)
+	b = appendView(s.producers.append(b), s.level, &s.access)
 	return s.answers.append(b, s.level)
 }
 

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"crypto/rand"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
@@ -27,7 +26,7 @@ const refusalTime = time.Second
 func (n *Network) GuardBy(g Guard) (err error) {
 	n.gate.GuardBy(g)
 	if g.PeerSecret != "" {
-		n.secret, err = derive(peerUser, g.PeerSecret, rand.Text())
+		n.secret, err = derive(peerUser, g.PeerSecret, randomBytes(access.SaltBytes))
 	}
 	return err
 }

@@ -161,9 +161,9 @@ func (n *Network) showsSuperUser(ctx context.Context) bool {
 
 // authenticatePeer makes a peer prove that it knows the peer secret.
 func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl], batch *Frames) (*Frames, error) {
-	login := session.Converse(batch.Sasl.GetMechanism(), func(name string) (access.Credential, bool) { return n.secret, name == peerUser })
+	login := session.Converse(access.ScramSHA256, n.lookUpPeer, "")
 	for {
-		if batch.Sasl == nil || login.Done() {
+		if batch.Sasl == nil {
 			n.report("a peer is not let in", remoteAddress(stream.Context()), errStranger.Error())
 			return nil, errStranger
 		}
@@ -186,4 +186,12 @@ func (n *Network) authenticatePeer(stream grpc.BidiStreamingServer[Frames, Sasl]
 			return batch, nil
 		}
 	}
+}
+
+// lookUpPeer is a session.Lookup with one user, whose password is the peer secret.
+func (n *Network) lookUpPeer(name string) access.User {
+	if name != peerUser {
+		return access.User{Name: name}
+	}
+	return access.User{Name: name, Credential: n.secret}
 }

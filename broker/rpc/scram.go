@@ -31,19 +31,29 @@ func NewUser(name, password string) (*api.PutUserRequest, error) {
 	if err := access.CheckUserName(name); err != nil {
 		return nil, err
 	}
-	random := make([]byte, access.SaltBytes+access.KeyBytes)
-	_, _ = rand.Read(random) // never fails
-	salt, decoy := random[:access.SaltBytes], random[access.SaltBytes:]
-	c, err := derive(name, password, string(salt))
+	sha256, err := derive(name, password, randomBytes(access.SaltBytes))
 	if err != nil {
 		return nil, err
 	}
-	return &api.PutUserRequest{Name: name, Create: true, Decoy: decoy, Credential: &api.ScramCredential{
-		Salt: salt, Iterations: int32(c.Iterations), StoredKey: []byte(c.StoredKey), ServerKey: []byte(c.ServerKey),
-	}}, nil
+	// Most of Kafka's clients do not normalize a password (SASLprep), and ours does. Each kind of
+	// client gets one credential that works even if normalizing changes the password.
+	sha512, err := access.ScramSHA512.Derive(password, randomBytes(access.SaltBytes), access.MinIterations)
+	if err != nil {
+		return nil, err
+	}
+	return &api.PutUserRequest{
+		Name: name, Create: true, Decoy: []byte(randomBytes(access.KeyBytes)),
+		Credential: sha256.Message(), CredentialSha512: sha512.Message(),
+	}, nil
 }
 
-// derive returns the credential that a node stores for a password.
+func randomBytes(n int) string {
+	b := make([]byte, n)
+	_, _ = rand.Read(b) // never fails
+	return string(b)
+}
+
+// derive returns the credential for SCRAM-SHA-256 of a normalized password.
 func derive(name, password, salt string) (access.Credential, error) {
 	client, err := scramClient(name, password)
 	if err != nil {

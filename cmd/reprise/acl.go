@@ -24,6 +24,7 @@ func newACL() *cobra.Command {
 type aclFlags struct {
 	connection
 	principals, operations, topics, groups []string
+	hosts                                  []string
 	cluster, prefixed, literal             bool
 	allow, deny                            bool
 	asJSON                                 bool
@@ -36,6 +37,7 @@ func (f *aclFlags) register(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.operations, "operation", nil, "one or more operations, or all")
 	flags.StringArrayVar(&f.topics, "topic", nil, "name of a topic, or * for every one")
 	flags.StringArrayVar(&f.groups, "group", nil, "name of a consumer group, or * for every one")
+	flags.StringArrayVar(&f.hosts, "host", nil, "IP address of the clients that the ACL applies to")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
 	flags.BoolVar(&f.prefixed, "prefixed", false, "names are what the names of topics or groups begin with")
 }
@@ -47,9 +49,10 @@ func newACLAdd() *cobra.Command {
 		Short: "Allow or deny principals operations",
 		Long: `Allow or deny principals operations. What no ACL allows is denied, and one that denies
 goes before all that allow. There are
-  on a topic      read, write, create, delete, describe, alter, alter-configs
+  on a topic      read, write, create, delete, describe, alter, describe-configs, alter-configs
   on a group      read, delete, describe
-  on the cluster  create, describe, alter, cluster-action
+  on the cluster  create, describe, alter, cluster-action, describe-configs, alter-configs,
+                  idempotent-write
 A consumer needs read on its topics and on its group, a producer write on its topics.`,
 		Example: `  reprise acl add --principal User:alice --operation read,write --topic orders
   reprise acl add --principal User:alice --operation read --group billing- --prefixed
@@ -154,6 +157,9 @@ func (f *aclFlags) acls() ([]*api.Acl, error) {
 		if a.Resource == api.Acl_CLUSTER {
 			a.Pattern = api.Acl_LITERAL
 		}
+		if a.Host == access.Any {
+			a.Host = ""
+		}
 		if err := access.RuleOf(a).Check(); err != nil {
 			return nil, cli.Usagef("%s", err.Message)
 		}
@@ -164,8 +170,8 @@ func (f *aclFlags) acls() ([]*api.Acl, error) {
 	return list, nil
 }
 
-// filters returns one filter for each combination of principal, operation and resource. Flags that
-// are not given match everything.
+// filters returns one filter for each combination of principal, host, operation and resource. Flags
+// that are not given match everything.
 func (f *aclFlags) filters() ([]*api.Acl, error) {
 	if f.allow && f.deny || f.literal && f.prefixed {
 		return nil, cli.Usagef("no ACL allows and denies, or is literal and prefixed; give one of each")
@@ -189,6 +195,7 @@ func (f *aclFlags) filters() ([]*api.Acl, error) {
 		return nil, err
 	}
 	list = each(list, operations, func(a *api.Acl, o api.Acl_Operation) { a.Operation = o })
+	list = each(list, f.hosts, func(a *api.Acl, host string) { a.Host = host })
 	return each(list, f.principals, func(a *api.Acl, p string) { a.Principal = p }), nil
 }
 
@@ -241,7 +248,7 @@ func operationsOf(names []string) ([]api.Acl_Operation, error) {
 		}
 		number, known := api.Acl_Operation_value[upper]
 		if !known || number == int32(api.Acl_ANY_OPERATION) {
-			return nil, cli.Usagef("--operation %q is none of all, read, write, create, delete, alter, describe, cluster-action, alter-configs", name)
+			return nil, cli.Usagef("--operation %q is none of all, read, write, create, delete, alter, describe, cluster-action, alter-configs, describe-configs, idempotent-write", name)
 		}
 		list = append(list, api.Acl_Operation(number))
 	}
@@ -256,12 +263,13 @@ type aclView struct {
 	Resource   string `json:"resource"`
 	Pattern    string `json:"pattern"`
 	Name       string `json:"name"`
+	Host       string `json:"host,omitempty"`
 }
 
 func viewACL(a *api.Acl) aclView {
 	word := func(text string) string { return strings.ReplaceAll(strings.ToLower(text), "_", "-") }
 	v := aclView{a.GetPrincipal(), word(a.GetPermission().String()), word(a.GetOperation().String()),
-		word(a.GetResource().String()), word(a.GetPattern().String()), a.GetName()}
+		word(a.GetResource().String()), word(a.GetPattern().String()), a.GetName(), a.GetHost()}
 	if a.GetOperation() == api.Acl_ALL_OPERATIONS {
 		v.Operation = "all"
 	}
@@ -284,6 +292,9 @@ func (f *aclFlags) list(cmd *cobra.Command, ask func(context.Context, *client.Cl
 		return show(cmd.OutOrStdout(), f.asJSON, views, func(out io.Writer) error {
 			table := newTable(out, "PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "PATTERN", "NAME")
 			for _, v := range views {
+				if v.Host != "" {
+					v.Principal += " from " + v.Host
+				}
 				fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", v.Principal, v.Permission, v.Operation, v.Resource, v.Pattern, v.Name)
 			}
 			return table.Flush()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +10,12 @@ import (
 	"os"
 	"strings"
 
-	"github.com/spf13/cobra"
-
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/histories/textfile"
+	"github.com/spf13/cobra"
 )
 
 func newUser() *cobra.Command {
@@ -34,7 +34,7 @@ func newUserPut(name, short, done string, put func(*client.Client, context.Conte
 		Long: short + `.
 
 The user's password is the first line of --new-password-file, or else of standard
-input. It stays here: nodes get a salted hash of it (SCRAM-SHA-256), with which it
+input. It stays here: nodes get salted hashes of it (SCRAM), with which it
 can be checked.`,
 		Example: fmt.Sprintf(`  reprise user %s alice --new-password-file alice.password`, name),
 		Args:    cli.Arguments(1, 1, "the name of a user"),
@@ -114,6 +114,20 @@ type userSummary struct {
 	User       string `json:"user"`
 	Mechanism  string `json:"mechanism"`
 	Iterations int32  `json:"iterations"`
+	// Mechanisms lists all that the user has a credential for. The two fields above are of the first.
+	Mechanisms []string `json:"mechanisms"`
+}
+
+func summarizeUser(u *client.UserInfo) userSummary {
+	s := userSummary{User: u.Name, Iterations: cmp.Or(u.Iterations, u.IterationsSha512)}
+	if u.Iterations > 0 {
+		s.Mechanisms = append(s.Mechanisms, string(access.ScramSHA256))
+	}
+	if u.IterationsSha512 > 0 {
+		s.Mechanisms = append(s.Mechanisms, string(access.ScramSHA512))
+	}
+	s.Mechanism = cmp.Or(s.Mechanisms...)
+	return s
 }
 
 func newUserList() *cobra.Command {
@@ -129,12 +143,12 @@ func newUserList() *cobra.Command {
 				}
 				users := []userSummary{}
 				for _, u := range list {
-					users = append(users, userSummary{u.Name, rpc.Mechanism, u.Iterations})
+					users = append(users, summarizeUser(u))
 				}
 				return show(cmd.OutOrStdout(), asJSON, users, func(out io.Writer) error {
 					table := newTable(out, "USER", "MECHANISM", "ITERATIONS")
 					for _, u := range users {
-						fmt.Fprintf(table, "%s\t%s\t%d\n", u.User, u.Mechanism, u.Iterations)
+						fmt.Fprintf(table, "%s\t%s\t%d\n", u.User, strings.Join(u.Mechanisms, ","), u.Iterations)
 					}
 					return table.Flush()
 				})

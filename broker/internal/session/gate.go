@@ -1,6 +1,7 @@
 package session
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,6 +65,7 @@ type Gate struct {
 
 	node     Node
 	pause    time.Duration // delays the answer to a failed login; normally FailurePause
+	decoy    []byte        // the random bytes for AlterCredentialRequest.Decoy
 	current  atomic.Pointer[indexed]
 	indexing sync.Mutex // held while current is rebuilt
 
@@ -77,6 +79,8 @@ type Gate struct {
 func NewGate(node Node) *Gate {
 	g := &Gate{node: node, pause: FailurePause, sessions: make(map[env.Endpoint]*Session)}
 	g.Strangers.Limit, g.Peers.Limit = maxStrangers, maxStrangers
+	g.decoy = make([]byte, access.KeyBytes)
+	_, _ = rand.Read(g.decoy) // never fails
 	g.GuardBy(Guard{})
 	return g
 }
@@ -170,15 +174,14 @@ func (g *Gate) currentView() *indexed {
 	return at
 }
 
-// user returns a user's credential. For an unknown user it returns false and a fake credential, so
-// that a login does not reveal which users exist.
-func (at *indexed) user(name string) (access.Credential, bool) {
+// user is a Lookup.
+func (at *indexed) user(name string) access.User {
 	users := at.view.Users
 	i, there := slices.BinarySearchFunc(users, name, func(u access.User, name string) int { return strings.Compare(u.Name, name) })
 	if !there {
-		return access.Decoy(at.view.Decoy, name), false
+		return access.User{Name: name}
 	}
-	return users[i].Credential, true
+	return users[i]
 }
 
 // IsSuperUser reports whether a principal is listed in SuperUsers. A certificate's owner also

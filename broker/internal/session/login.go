@@ -1,6 +1,7 @@
 package session
 
 import (
+	"net/netip"
 	"strings"
 	"time"
 
@@ -25,23 +26,42 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 		return nil, s.refused
 	case at == nil:
 		return nil, noViewError()
-	}
-	if s.login == nil {
-		s.login = Converse(mechanism, at.user)
+	case access.Mechanism(mechanism) == access.Plain && !s.client.Secure:
+		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is only for Kafka's clients over TLS; use %s", access.ScramSHA256)
+	case s.login == nil:
+		s.login = Converse(access.Mechanism(mechanism), at.user, at.view.Decoy)
 	}
 	data, err := s.login.Step(message)
-	if err == nil && s.login.Proven() {
-		u := s.login.user
-		p := access.Principal{Name: u.Principal()}
-		s.who.Store(&identity{principal: p, super: s.gate.IsSuperUser(p, s.client.Address), user: u})
-		s.client.Trust()
-		s.unregister()
-		return data, nil
-	}
-	if err != nil || s.login.Done() {
+	if err != nil {
 		return nil, s.failedLoginError()
 	}
+	if u := s.login.user; s.login.Proven() {
+		s.become(identity{principal: access.Principal{Name: u.Principal()}, user: u, mechanism: s.login.mechanism})
+		s.client.Trust()
+		s.unregister()
+	}
 	return data, nil
+}
+
+// answerSasl handles an authentication message that came as a request.
+func (s *Session) answerSasl(q *api.Request) *api.Error {
+	data, err := s.Authenticate(q.GetSasl().Mechanism, q.GetSasl().Data)
+	if err == nil {
+		r := api.NewResponse(&api.SaslResponse{Data: data, Done: s.login.Proven()})
+		r.Id = q.Id
+		s.answer(r)
+	}
+	return err
+}
+
+// become sets who the client is. A password replaces a certificate, with its cached permissions.
+func (s *Session) become(who identity) {
+	if from, err := netip.ParseAddrPort(s.client.Address); err == nil {
+		who.principal.Host = access.HostOf(from.Addr().WithZone("").String())
+	}
+	who.super = s.gate.Required && s.gate.IsSuperUser(who.principal, s.client.Address)
+	s.who.Store(&who)
+	s.at = nil
 }
 
 // failedLoginError returns the error of a failed authentication. The error does not show whether
@@ -53,10 +73,12 @@ func (s *Session) failedLoginError() *api.Error {
 		return err
 	}
 	name := s.login.user.Name
-	if at := s.gate.currentView(); at != nil && name != "" {
-		if c, known := at.user(name); known && c != s.login.user.Credential {
-			return api.Errorf(api.Code_NOT_READY, "the node has just heard of user %+q; authenticate again", clip(name))
-		}
+	if at := s.gate.currentView(); at != nil && at.user(name) != s.login.user {
+		return api.Errorf(api.Code_NOT_READY, "the node has just heard of user %+q; authenticate again", clip(name))
+	}
+	if s.login.mechanism == access.ScramSHA512 {
+		return api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
+			"there is no user %+q with this password for SCRAM-SHA-512; check both, and set the password again if user list lacks this mechanism", clip(name))
 	}
 	return api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "there is no user %+q with this password; check both, or see user list", clip(name))
 }

@@ -58,7 +58,7 @@ func (s *Session) refresh() *api.Error {
 	default:
 		s.at = now
 		clear(s.granted)
-		if c, there := now.user(who.user.Name); who.user.Name != "" && (!there || c != who.user.Credential) {
+		if u, m := who.user, who.mechanism; u.Name != "" && now.user(u.Name).CredentialFor(m) != u.CredentialFor(m) {
 			s.refused = api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED,
 				"user %+q was deleted, or has another password by now; authenticate again", who.user.Name)
 		}
@@ -78,7 +78,7 @@ func (s *Session) isAllowed(n access.Need) bool {
 	if !s.at.index.AllowsOwner(who, n) {
 		return false
 	}
-	if len(who.Former) > 0 && !s.told && !s.at.index.Allows(who.Name, n) {
+	if len(who.Former) > 0 && !s.told && !s.at.index.AllowsOwner(access.Principal{Name: who.Name, Host: who.Host}, n) {
 		s.told = true
 		s.gate.reportFormerName(who, s.client.Address, "its ACLs")
 	}

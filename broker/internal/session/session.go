@@ -21,6 +21,8 @@ type Client struct {
 	Address string
 	// Owner is the owner of the client's verified certificate. Its Name is empty if there is none.
 	Owner access.Principal
+	// Secure: the link is encrypted, so that the client may send its password by PLAIN.
+	Secure bool
 	// Single: the link carries one request. The node hears of its end only if that is unanswered.
 	Single bool
 	// Trust is called when the client has proven a password, so that the transport can lift its
@@ -65,6 +67,8 @@ type identity struct {
 	super     bool
 	// user is the user that has proven a password; empty after authentication by certificate.
 	user access.User
+	// mechanism says which of the user's credentials was proven.
+	mechanism access.Mechanism
 }
 
 // Open begins a session. It returns false if the gate is closed, or has too many sessions or too
@@ -72,7 +76,7 @@ type identity struct {
 func (g *Gate) Open(c Client) (*Session, bool) {
 	s := &Session{gate: g, client: c}
 	if c.Owner.Name != "" {
-		s.who.Store(&identity{principal: c.Owner, super: g.Required && g.IsSuperUser(c.Owner, c.Address)})
+		s.become(identity{principal: c.Owner})
 	}
 	s.waiting = s.IsAnonymous() && !c.Single
 	if s.waiting && !g.Strangers.Enter() {
@@ -88,18 +92,21 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 // Submit passes a request to the node, or rejects it. Either way Client.Answer gets one response,
 // if the request wants one. running is false if the node has stopped; no response comes then.
 //
-// Submit blocks while the node's inbox is full, and while it confirms a denial.
+// The session answers an api.SaslRequest itself. Submit blocks while the node's inbox is full, while
+// it confirms a denial, and after a wrong password.
 func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 	s.watch.begin(q)
-	if WantsAnswer(q) && s.pending.Add(1) > MaxPending {
+	switch {
+	case WantsAnswer(q) && s.pending.Add(1) > MaxPending:
 		rejected = api.Errorf(api.Code_OVERLOADED, "%d requests of this client wait for an answer; send fewer at a time", MaxPending)
-	} else {
-		rejected = s.allow(q)
+	case q.GetSasl() != nil:
+		rejected = s.answerSasl(q)
+	default:
+		if rejected = s.allow(q); rejected == nil {
+			return nil, s.deliver(q)
+		}
 	}
-	if rejected == nil {
-		return nil, s.gate.node.Receive(s.name, &api.Message{Body: &api.Message_Request{Request: q}}, weight(q))
-	}
-	if WantsAnswer(q) {
+	if rejected != nil && WantsAnswer(q) {
 		s.answer(&api.Response{Id: q.Id, Error: rejected})
 	}
 	return rejected, true
@@ -127,6 +134,16 @@ func (s *Session) unregister() {
 		s.waiting = false
 		s.gate.Strangers.Leave()
 	}
+}
+
+// deliver passes an allowed request to the node. It returns false if the node has stopped.
+func (s *Session) deliver(q *api.Request) bool {
+	if r := q.GetAlterCredential(); r != nil {
+		// The Kafka gateway is deterministic, and so cannot make a secret. Every attempt gets the
+		// same bytes, because meta recognizes a repetition by its body.
+		r.Decoy = s.gate.decoy
+	}
+	return s.gate.node.Receive(s.name, &api.Message{Body: &api.Message_Request{Request: q}}, weight(q))
 }
 
 func (s *Session) answer(r *api.Response) {

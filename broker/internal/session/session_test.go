@@ -16,6 +16,7 @@ var ann = access.User{Name: "ann", Credential: access.Decoy("another secret", "a
 func gateOf(view *access.View) *Gate {
 	g := NewGate(nil)
 	g.GuardBy(Guard{Required: true, View: func() *access.View { return view }, Confirm: func() *api.Error { return nil }})
+	g.pause = 0
 	return g
 }
 
@@ -116,13 +117,13 @@ func TestCertificatesWaitForTheNode(t *testing.T) {
 // succeed, and nothing may panic.
 func FuzzSasl(f *testing.F) {
 	g := gateOf(&access.View{Version: 1, Users: []access.User{ann}, Decoy: decoySecret})
-	g.pause = 0
+	f.Add([]byte("\x00ann\x00guess"), []byte(""))
 	f.Add([]byte("n,,n=ann,r=nonce"), []byte("c=biws,r=nonce,p=AAAA"))
 	f.Add([]byte("n,a=root,n=ann,r=nonce"), []byte(""))
 	f.Add([]byte("p=tls-unique,,n=a=2Cb,r=\xff"), []byte("\x00"))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		v := &Session{gate: g}
-		if _, err := v.Authenticate("SCRAM-SHA-256", first); err == nil {
+		v := &Session{gate: g, client: Client{Secure: true}}
+		if _, err := v.Authenticate(string(mechanisms[len(second)%len(mechanisms)]), first); err == nil {
 			v.Authenticate("", second)
 		}
 		if v.who.Load() != nil || v.refused != nil && v.refused.Message == "" {

@@ -23,7 +23,8 @@ func (d decider) may(o api.Acl_Operation, kind api.Acl_Resource, name string) (a
 		}
 		meant := r.Operation == o || r.Operation == api.Acl_ALL_OPERATIONS
 		implied := o == api.Acl_DESCRIBE &&
-			slices.Contains([]api.Acl_Operation{api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER}, r.Operation)
+			slices.Contains([]api.Acl_Operation{api.Acl_READ, api.Acl_WRITE, api.Acl_DELETE, api.Acl_ALTER}, r.Operation) ||
+			o == api.Acl_DESCRIBE_CONFIGS && r.Operation == api.Acl_ALTER_CONFIGS
 		if r.Permission == api.Acl_DENY && meant {
 			return false
 		}
@@ -37,7 +38,7 @@ func (d decider) group(o api.Acl_Operation, name string) bool { return d.may(o, 
 func (d decider) cluster(o api.Acl_Operation) bool            { return d.may(o, api.Acl_CLUSTER, "cluster") }
 
 func (d decider) seesTopic(name string) bool {
-	return name == api.GroupsTopic || d.topic(api.Acl_DESCRIBE, name) || d.topic(api.Acl_ALTER_CONFIGS, name) || d.cluster(api.Acl_ALTER)
+	return name == api.GroupsTopic || d.topic(api.Acl_DESCRIBE, name) || d.topic(api.Acl_DESCRIBE_CONFIGS, name) || d.cluster(api.Acl_ALTER)
 }
 
 // writesSomewhere tries each name of an ACL, and a longer one that no ACL has.
@@ -71,7 +72,7 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.ListOffsetsRequest{Topic: ref}, describes},
 		{&api.DescribeProducersRequest{Topic: ref}, reads},
 		{&api.DeleteRecordsRequest{Topic: ref}, d.topic(api.Acl_DELETE, topic)},
-		{&api.InitProducerRequest{}, d.writesSomewhere()},
+		{&api.InitProducerRequest{}, d.writesSomewhere() || d.cluster(api.Acl_IDEMPOTENT_WRITE)},
 		{&api.JoinGroupRequest{Group: group, Topics: []string{topic}}, member && describes},
 		{&api.BeatRequest{Group: group}, member},
 		{&api.LeaveGroupRequest{Group: group}, member},
@@ -81,8 +82,9 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.DeleteGroupRequest{Group: group}, d.group(api.Acl_DELETE, group)},
 		{&api.DescribeGroupRequest{Group: group}, d.group(api.Acl_DESCRIBE, group)},
 		{&api.ListGroupsRequest{}, true},
+		{&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}, Operation: api.Acl_READ}, reads},
 		{&api.MoveReplicaRequest{}, alters}, {&api.ElectLeaderRequest{}, alters}, {&api.RemoveNodeRequest{}, alters},
-		{&api.PutUserRequest{}, alters}, {&api.DeleteUserRequest{}, alters},
+		{&api.PutUserRequest{}, alters}, {&api.AlterCredentialRequest{}, alters}, {&api.DeleteUserRequest{}, alters},
 		{&api.CreateAclsRequest{}, alters}, {&api.DeleteAclsRequest{}, alters},
 		{&api.DescribeNodeRequest{}, inspects}, {&api.DescribeUsersRequest{}, inspects}, {&api.DescribeAclsRequest{}, inspects},
 		{&api.CopySegmentRequest{}, d.cluster(api.Acl_CLUSTER_ACTION)},
