@@ -41,6 +41,9 @@ type Config struct {
 	Nodes int
 	// Topics to create at the start, with their numbers of partitions (default none).
 	Topics map[string]int32
+	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
+	// allows its creation (default off).
+	AutoCreateTopics bool
 	// Dir is the parent of the folder with the nodes' data (default: the system's folder for
 	// temporary files). The data folder is removed when the cluster ends.
 	Dir string
@@ -223,7 +226,7 @@ func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 // Node returns a node by its number, from 1.
 func (c *Cluster) Node(number int) *Node { return c.nodes[number-1] }
 
-// Bootstrap returns the nodes' addresses, for client.Config.
+// Bootstrap returns the nodes' addresses, for client.Config or a Kafka client.
 func (c *Cluster) Bootstrap() []string {
 	var list []string
 	for _, n := range c.nodes {

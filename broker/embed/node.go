@@ -60,6 +60,7 @@ func (n *Node) start() error {
 	cfg := server.Config{
 		Node: server.NodeConfig("embedded"), Data: n.cluster.folder(n.number), Listen: n.address,
 		Log: n.cluster.config.Log.With("node", n.number), Wire: &wire{wires: n.cluster.wires},
+		AutoCreateTopics: n.cluster.config.AutoCreateTopics,
 	}
 	if n.address == "" {
 		cfg.Listen = n.cluster.newAddress()

@@ -58,7 +58,7 @@ func connect(t *testing.T, addresses ...string) *client.Client {
 	return cl
 }
 
-// expectSilence checks that a node does not greet a new connection, as gRPC otherwise does at once.
+// expectSilence checks that a node does not answer the beginning of HTTP/2, as it otherwise does at once.
 func expectSilence(t *testing.T, address string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -66,6 +66,9 @@ func expectSilence(t *testing.T, address string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	if _, err := conn.Write([]byte("PRI ")); err != nil {
+		t.Fatal(err)
+	}
 	if err := conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}

@@ -17,19 +17,22 @@ const (
 	// limit protects the node's memory: an unknown client could open many streams, and gRPC buffers
 	// data for each.
 	strangerBytes = 64 << 10
-	// strangerTime is how long a connection may stay before a gRPC stream or call on it authenticates.
+	// strangerTime is how long a connection may stay before someone authenticates on it.
 	strangerTime = 2 * handshakeTime
 )
 
-// errTooMuch ends a connection that has sent more than strangerBytes. Only gRPC sees this error.
+// errTooMuch ends a connection that has sent more than strangerBytes.
 var errTooMuch = errors.New("rpc: a stranger has sent more than it takes to say who it is")
 
 // listener limits how many connections are open. Further connections wait in the operating system.
 type listener struct {
 	net.Listener
-	// patience is how long a connection may stay before a gRPC stream or call on it authenticates.
+	// number counts the node's listeners from 0.
+	number uint32
+	// patience is how long a connection may stay before someone authenticates on it.
 	patience time.Duration
-	// places is a semaphore: each open connection holds a token, and so does a pending Accept.
+	// places is a semaphore for all listeners of the node: each open connection holds a token, and so
+	// does a pending Accept.
 	places chan struct{}
 	// full is called each time that the limit is reached.
 	full func()
@@ -39,13 +42,14 @@ type listener struct {
 	closed chan struct{}
 }
 
-func newListener(l net.Listener, places int, full func()) *listener {
-	return &listener{Listener: l, patience: strangerTime, places: make(chan struct{}, places), full: full, closed: make(chan struct{})}
+func newListener(l net.Listener, places chan struct{}, full func()) *listener {
+	return &listener{Listener: l, patience: strangerTime, places: places, full: full, closed: make(chan struct{})}
 }
 
 // listener wraps l to apply the node's limits on connections.
-func (n *Network) listener(l net.Listener) net.Listener {
+func (n *Network) listener(number uint32, l net.Listener) net.Listener {
 	made := newListener(l, n.places, n.full)
+	made.number = number
 	if !n.secure {
 		made.hello = n.speaksTLS
 	}
@@ -63,10 +67,10 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	giveUpAfter(conn, aliveTimeout)
-	c := &accepted{Conn: conn, hello: l.hello, leave: sync.OnceFunc(l.leave)}
+	c := &accepted{Conn: conn, listener: l.number, hello: l.hello, leave: sync.OnceFunc(l.leave)}
 	c.late = time.AfterFunc(l.patience, func() {
 		if !c.trusted.Load() {
-			_ = conn.Close() // gRPC then calls c.Close, which releases the token in l.places
+			_ = conn.Close() // its server then calls c.Close, which releases the token in l.places
 		}
 	})
 	return &bufferedConn{Conn: c}, nil
@@ -99,7 +103,9 @@ func (l *listener) Close() error {
 // accepted is a connection from a client or a peer.
 type accepted struct {
 	net.Conn
-	// trusted is set once a gRPC stream or unary call on the connection has authenticated.
+	// listener is the number of the listener that accepted the connection.
+	listener uint32
+	// trusted is set once someone has authenticated on the connection.
 	trusted atomic.Bool
 	// heard counts the bytes read before the connection was trusted. Only Read uses it.
 	heard int
@@ -137,7 +143,7 @@ func (c *accepted) Close() error {
 func (c *accepted) RemoteAddr() net.Addr { return origin{c.Conn.RemoteAddr(), c} }
 
 // origin is a remote address that also points to its connection. gRPC exposes only the address to a
-// stream, so this is how the function trust gets from a stream to its connection.
+// stream, so this is how connectionOf gets from a stream to its connection.
 type origin struct {
 	net.Addr
 	connection *accepted
@@ -146,13 +152,25 @@ type origin struct {
 // trust exempts a stream's connection from the byte and time limits for unauthenticated senders.
 // ctx is the context of the stream.
 func trust(ctx context.Context) {
+	if c := connectionOf(ctx); c != nil {
+		c.trust()
+	}
+}
+
+func (c *accepted) trust() {
+	if !c.trusted.Swap(true) {
+		c.late.Stop()
+	}
+}
+
+// connectionOf returns the connection of a stream, or nil if it is unknown.
+func connectionOf(ctx context.Context) *accepted {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return
+		return nil
 	}
-	if from, ok := p.Addr.(origin); ok && !from.connection.trusted.Swap(true) {
-		from.connection.late.Stop()
-	}
+	from, _ := p.Addr.(origin)
+	return from.connection
 }
 
 // trustConnection is called by gRPC when a stream begins. It exempts the connection from the limits

@@ -73,7 +73,7 @@ func TestOthersSendMuch(t *testing.T) {
 // A connection on which nobody authenticates is closed after a while. One authenticated link keeps
 // it open.
 func TestSilentConnectionsEnd(t *testing.T) {
-	l := newListener(listen(t, "127.0.0.1:0"), 2, func() {})
+	l := newListener(listen(t, "127.0.0.1:0"), make(chan struct{}, 2), func() {})
 	l.patience = 300 * time.Millisecond
 	defer l.Close()
 	dial := func() (ours, theirs net.Conn) {

@@ -1,12 +1,17 @@
 package rpc
 
 import (
+	"io"
 	"net"
 	"sync"
 )
 
 // idleBufferSize is the size of the read buffer that a connection keeps while it waits, in bytes.
 const idleBufferSize = 4 << 10
+
+// directRead is the size from which a read bypasses the buffer. It is above the 16 KiB of an HTTP/2
+// frame or a TLS record, because these are better read many at a time.
+const directRead = 64 << 10
 
 // readBuffers lends large buffers to connections on which data is waiting.
 var readBuffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
@@ -30,6 +35,10 @@ type bufferedConn struct {
 
 // Read implements net.Conn. Calls must not overlap.
 func (c *bufferedConn) Read(b []byte) (n int, err error) {
+	if len(c.unread) == 0 && len(b) >= directRead {
+		c.filled = false
+		return c.Conn.Read(b)
+	}
 	if len(c.unread) == 0 && len(b) > 0 {
 		c.fill()
 	}
@@ -42,6 +51,14 @@ func (c *bufferedConn) Read(b []byte) (n int, err error) {
 	}
 	err, c.err, c.unread, c.borrowed = c.err, nil, nil, nil
 	return n, err
+}
+
+// peek returns the connection's first n bytes, or fewer and an error. Read returns them again. Call
+// peek only before the first Read.
+func (c *bufferedConn) peek(n int) ([]byte, error) {
+	got, err := io.ReadAtLeast(c.Conn, c.own[:], n)
+	c.unread = c.own[:got]
+	return c.unread[:min(n, got)], err
 }
 
 func (c *bufferedConn) fill() {

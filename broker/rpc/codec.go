@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/inplace"
+	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -13,7 +14,7 @@ import (
 
 // buffers is the buffer pool shared by all links of the process. Its buffers are reused, so a
 // message must be copied out of them before it is passed to an Inbox.
-var buffers mem.BufferPool = &bufferPool{}
+var buffers mem.BufferPool = &bufferpool.Pool{}
 
 // codec encodes protobuf, with few copies for the messages that carry records. It does not build on
 // gRPC's codec, which is in a registry in which a program may replace it.

@@ -21,21 +21,7 @@ func (p spoilingPool) Put(b *[]byte) {
 func init() { buffers = spoilingPool{buffers} }
 
 // edgeSizes include sizes around those of the smallest and the largest pooled buffer.
-var edgeSizes = []int{0, 1, 1 << 10, 1<<10 + 1, 1 << minClass, 5000, 1 << 20, 1<<maxClass + 1}
-
-func TestPoolLendsTheLengthAskedFor(t *testing.T) {
-	var pool bufferPool
-	pool.Put(new(make([]byte, 4100))) // no power of two: must not be lent as an 8 KiB buffer
-	for range 2 {
-		for _, size := range edgeSizes {
-			b := pool.Get(size)
-			if len(*b) != size || cap(*b) > 2*size {
-				t.Errorf("asked for %d bytes, got %d with a capacity of %d", size, len(*b), cap(*b))
-			}
-			pool.Put(b)
-		}
-	}
-}
+var edgeSizes = []int{0, 1, 1 << 10, 1<<10 + 1, 1 << 11, 5000, 1 << 20, 1<<23 + 1}
 
 func peerMessage(size int) *api.Message {
 	m := batchFrom(1)

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/tls"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
@@ -43,11 +44,15 @@ func certificateOwner(ctx context.Context) (access.Principal, bool) {
 	if !ok {
 		return access.Principal{}, false
 	}
-	info, ok := p.AuthInfo.(credentials.TLSInfo)
-	if !ok || len(info.State.VerifiedChains) == 0 {
+	info, _ := p.AuthInfo.(credentials.TLSInfo)
+	return verifiedOwner(info.State)
+}
+
+func verifiedOwner(state tls.ConnectionState) (access.Principal, bool) {
+	if len(state.VerifiedChains) == 0 {
 		return access.Principal{}, false
 	}
-	owner, err := access.OwnerOf(info.State.PeerCertificates[0])
+	owner, err := access.OwnerOf(state.PeerCertificates[0])
 	if err != nil {
 		return access.Principal{}, false
 	}
@@ -65,5 +70,9 @@ func remoteAddress(ctx context.Context) string {
 // clientOf describes the client of a stream or call, whose answers go to the given function.
 func clientOf(ctx context.Context, answer func(*api.Response)) session.Client {
 	owner, _ := certificateOwner(ctx)
-	return session.Client{Address: remoteAddress(ctx), Owner: owner, Trust: func() { trust(ctx) }, Answer: answer}
+	client := session.Client{Address: remoteAddress(ctx), Owner: owner, Trust: func() { trust(ctx) }, Answer: answer}
+	if c := connectionOf(ctx); c != nil {
+		client.Listener = c.listener
+	}
+	return client
 }

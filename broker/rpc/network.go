@@ -26,10 +26,12 @@ type Network struct {
 	secret  access.Credential // derived from Guard.PeerSecret
 	probes  *ownProbes
 	secure  bool // whether the server uses TLS
-	// places is the maximum number of open connections.
-	places int
+	// places has room for as many tokens as connections may be open.
+	places chan struct{}
 	// full is called once, when that limit is first reached.
 	full func()
+	// serveKafka is nil if all connections go to gRPC.
+	serveKafka func(*session.Gate, session.Socket)
 
 	mu      sync.Mutex
 	closed  bool
@@ -47,13 +49,13 @@ func NewNetwork(address env.Endpoint, inbox Inbox, c Credentials) *Network {
 		inbox:   inbox,
 		peers:   newDialer(inbox, c),
 		probes:  newOwnProbes(),
-		places:  maxConnections,
+		places:  make(chan struct{}, maxConnections),
 		full:    func() {},
 		gate:    session.NewGate(inbox),
 		heard:   make(map[env.Endpoint]*peerLink),
 		closing: make(chan struct{}),
 	}
-	n.server = grpc.NewServer(serverOptions(nodeCredentials{c.server(), n.report}, n.beginStream)...)
+	n.server = grpc.NewServer(serverOptions(splitter{nodeCredentials{c.server(), n.report}, n}, n.beginStream)...)
 	n.secure = c.Server != nil
 	n.peers.open, n.peers.pauses, n.peers.report = n.openExchange, true, n.report
 	RegisterBrokerServer(n.server, &brokerService{network: n})
@@ -80,7 +82,7 @@ func (n *Network) report(what, who, why string) { n.gate.Report(what, who, why) 
 // open one ends. full is called when the limit is first reached, and must not block. Call LimitTo
 // before Serve.
 func (n *Network) LimitTo(connections int, full func()) {
-	n.places, n.full = min(connections, maxConnections), sync.OnceFunc(full)
+	n.places, n.full = make(chan struct{}, min(connections, maxConnections)), sync.OnceFunc(full)
 }
 
 // ObserveBy sets a function to call for every answered request of a client. The function must not
@@ -89,11 +91,15 @@ func (n *Network) ObserveBy(observer func(Answered)) { n.gate.Observer = observe
 
 // Serve accepts connections until Close is called, and then returns nil. If the listener fails,
 // Serve returns its error.
-func (n *Network) Serve(l net.Listener) error {
-	if n.secure {
+func (n *Network) Serve(l net.Listener) error { return n.ServeAs(0, l) }
+
+// ServeAs is like Serve, for a node with several listeners. They are numbered from 0, and a client is
+// told the nodes' addresses for the listener by which it came.
+func (n *Network) ServeAs(number uint32, l net.Listener) error {
+	if n.secure && number == 0 {
 		n.warn()
 	}
-	if err := n.server.Serve(n.listener(l)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+	if err := n.server.Serve(n.listener(number, l)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("serve at %s: %w", l.Addr(), err)
 	}
 	return nil

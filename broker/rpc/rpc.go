@@ -13,6 +13,9 @@
 // needs no extra framing, because concatenated protobuf messages decode as one message whose
 // repeated field has all their elements.
 //
+// A node's port also takes Kafka's clients. Their connections are recognized and handed over; see
+// Network.ServeKafkaBy.
+//
 // A link may begin with an authentication (see Guard). Then each request is checked against the
 // ACLs. The package retries nothing.
 package rpc

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -99,9 +100,24 @@ func (r *renewed) ClientHandshake(ctx context.Context, authority string, conn ne
 	return credentials.NewTLS(cfg).ClientHandshake(ctx, authority, conn)
 }
 
-// ServerHandshake implements credentials.TransportCredentials.
+// ServerHandshake implements credentials.TransportCredentials. Unlike gRPC's own, it accepts a client
+// that names no application protocol.
 func (r *renewed) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return credentials.NewTLS(r.currentConfig()).ServerHandshake(conn)
+	cfg := r.currentConfig().Clone()
+	cfg.NextProtos = []string{http2ALPN}
+	for _, suite := range tls.CipherSuites() {
+		if !strings.Contains(suite.Name, "_CBC_") { // HTTP/2 forbids these: RFC 9113, appendix A
+			cfg.CipherSuites = append(cfg.CipherSuites, suite.ID)
+		}
+	}
+	secured := tls.Server(conn, cfg)
+	if err := secured.Handshake(); err != nil {
+		secured.Close()
+		return nil, nil, err
+	}
+	info := credentials.TLSInfo{State: secured.ConnectionState()}
+	info.SecurityLevel = credentials.PrivacyAndIntegrity
+	return secured, info, nil
 }
 
 // Info implements credentials.TransportCredentials.

@@ -86,6 +86,9 @@ var (
 	levelDesc  = prometheus.NewDesc("reprise_cluster_level", "Level of the cluster, which rises once all nodes know the next.", nil, nil)
 	freeDesc   = prometheus.NewDesc("reprise_disk_free_bytes", "Room on the disk of the node's data.", nil, nil)
 
+	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
+	kafkaHeldDesc        = prometheus.NewDesc("reprise_kafka_held_bytes", "Memory that large requests and answers of Kafka clients hold.", nil, nil)
+
 	perPartition  = []string{"topic", "partition"}
 	leaderDesc    = prometheus.NewDesc("reprise_partition_leader", "1 where this node leads the partition, 0 where it follows.", perPartition, nil)
 	restoringDesc = prometheus.NewDesc("reprise_partition_restoring", "1 while the partition's log does not open, and is restored from other replicas.", perPartition, nil)
@@ -113,7 +116,7 @@ type nodeCollector struct{ server *Server }
 func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
-		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc,
+		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
 	} {
 		out <- d
 	}
@@ -128,6 +131,8 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	gauge(servesDesc, boolValue(v.serves))
 	gauge(infoDesc, 1, c.server.version, v.cluster, v.node)
 	gauge(freeDesc, float64(c.server.disk.Free()))
+	gauge(kafkaConnectionsDesc, float64(c.server.kafka.Connections()))
+	gauge(kafkaHeldDesc, float64(c.server.kafka.HeldBytes()))
 	if v.serves {
 		gauge(metaDesc, boolValue(v.metaLed))
 		gauge(levelDesc, float64(v.level))

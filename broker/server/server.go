@@ -5,16 +5,15 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -22,6 +21,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/kafkaserver"
 	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/rpc"
@@ -37,6 +37,12 @@ type Config struct {
 	Data string
 	// Listen is the HOST:PORT to listen at; port 0 takes a free port.
 	Listen string
+	// ExtraListen has further addresses to listen at, for clients in other networks. Such clients are
+	// told Node.ExtraAddresses, which has one address for each; if it is empty, these addresses.
+	ExtraListen []string
+	// AutoCreateTopics creates a topic when a Kafka client asks for one that does not exist, and
+	// allows its creation.
+	AutoCreateTopics bool
 	// Log receives the node's log lines; required.
 	Log *slog.Logger
 	// Slow is how long a request may take before it is logged as slow; 0 means that no request is
@@ -57,7 +63,7 @@ type Config struct {
 
 // Wire wraps the connections of a node.
 type Wire interface {
-	// Listen wraps the listener for clients and peers.
+	// Listen wraps the first listener, for clients and peers.
 	Listen(l net.Listener) net.Listener
 	// Dial opens a connection to a peer.
 	Dial(ctx context.Context, address string) (net.Conn, error)
@@ -79,6 +85,7 @@ type Server struct {
 	disk    *osenv.Disk
 	driver  *osenv.Driver
 	network *rpc.Network
+	kafka   *kafkaserver.Server
 	node    *monitoredProcess
 	metrics *metrics
 	version string
@@ -109,29 +116,31 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", cfg.Listen)
+	ports, err := listen(&cfg)
 	if err != nil {
-		return nil, errors.Join(explainListenError(cfg.Listen, err), folder.Close())
-	}
-	if cfg.Node.Address == "" {
-		cfg.Node.Address = env.Endpoint(listener.Addr().String())
+		return nil, errors.Join(err, folder.Close())
 	}
 	s := &Server{
-		address: listener.Addr().String(), folder: folder, driver: osenv.NewDriver(),
+		address: ports[0].Addr().String(), folder: folder, driver: osenv.NewDriver(),
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)
 	s.openDisk(&cfg)
 	s.network = rpc.NewNetwork(cfg.Node.Address, s.driver, cfg.Credentials)
 	s.network.ObserveBy(s.answered)
+	s.kafka = kafkaserver.New(kafkaserver.Config{
+		AutoCreateTopics: cfg.AutoCreateTopics, MemoryBytes: cmp.Or(cfg.Node.MemoryBytes, broker.DefaultConfig().MemoryBytes),
+		Report: newWarnings(cfg.Log).warn, // with a limit of its own, so that garbage cannot hide failed logins
+	})
+	s.network.ServeKafkaBy(s.kafka.Serve)
 	s.limitConnections(cfg.Node.JournalFiles)
 	if err := s.guard(cfg.Auth); err != nil {
 		s.network.Close()
 		s.disk.Close()
-		return nil, errors.Join(err, listener.Close(), folder.Close())
+		return nil, errors.Join(err, closeAll(ports), folder.Close())
 	}
 	if cfg.Wire != nil {
-		listener = cfg.Wire.Listen(listener)
+		ports[0] = cfg.Wire.Listen(ports[0])
 		s.network.DialBy(cfg.Wire.Dial)
 	}
 	s.node = &monitoredProcess{
@@ -141,7 +150,9 @@ func Start(cfg Config) (*Server, error) {
 		}),
 		failed: make(chan struct{}), done: make(chan struct{}), access: &s.access,
 	}
-	go func() { s.failOn(s.network.Serve(listener)) }()
+	for number, l := range ports {
+		go func() { s.failOn(s.network.ServeAs(uint32(number), l)) }()
+	}
 	if err := s.checkAddress(cfg); err != nil {
 		s.log.Error("node failed", "detail", err)
 		s.Kill()
@@ -218,14 +229,6 @@ func (s *Server) shortOfFiles(err error) {
 		"try", "see what has so many files open on this machine; a higher limit on open files (ulimit -n)")
 }
 
-// explainListenError explains why a server cannot listen, and suggests a remedy.
-func explainListenError(address string, err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen at %s: %w: another process is using the port; stop that one, or choose another port", address, syscall.EADDRINUSE)
-	}
-	return fmt.Errorf("listen: %w; choose an address of this machine", err)
-}
-
 // Address is the HOST:PORT at which the server listens.
 func (s *Server) Address() string { return s.address }
 
@@ -273,6 +276,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) Kill() {
 	s.stop.Do(func() {
 		s.driver.Stop()
+		s.kafka.Close()
 		s.network.Close()
 		s.disk.Close()
 		if err := s.folder.Close(); err != nil {

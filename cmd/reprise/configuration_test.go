@@ -67,6 +67,7 @@ func TestLimitsPage(t *testing.T) {
 		"users":                              access.MaxUsers,
 		"ACLs":                               access.MaxRules,
 		"ACLs in one request":                access.MaxAtOnce,
+		"listeners of a node":                server.MaxListeners,
 		"connections to --monitor":           server.MaxMonitors,
 		"bytes of a record batch":            meta.HighestMessageBytes,
 	} {

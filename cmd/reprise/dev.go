@@ -18,12 +18,16 @@ import (
 )
 
 // devStarted is the output of "dev": the number of nodes, their addresses, a command that sets an
-// environment variable if one is needed, and commands to try.
+// environment variable if one is needed, the program's name, and the first node's address.
 const devStarted = `cluster of %d nodes: --bootstrap %s
 stop it with Ctrl-C
 
+Kafka clients use the same addresses:
+  echo hello | kcat -b %[5]s -t greetings -P
+  kcat -b %[5]s -t greetings -C -e
+
 In another terminal:
-%s  %[4]s topic create orders --partitions 4
+%[3]s  %[4]s topic create orders --partitions 4
   seq 1000 | %[4]s produce --topic orders
   %[4]s consume --topic orders --until-end
   %[4]s cluster status
@@ -41,7 +45,7 @@ data in a temporary folder that is removed at the end. For trying things out.
 The first node is at ` + defaultAddress + `, where the other commands look for a cluster, and the
 others are at the next free ports. If another program is there, the command says what to
 type so that the others find the cluster. Clients that connect during the start wait until
-all nodes have joined.`,
+all nodes have joined. Topics that Kafka clients ask for are created.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := newLog(cmd.ErrOrStderr(), logLevel)
@@ -58,7 +62,7 @@ all nodes have joined.`,
 			if c.Bootstrap()[0] != defaultAddress || os.Getenv(bootstrapVariable) != "" {
 				export = "  export " + bootstrapVariable + "=" + bootstrap + "\n"
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), devStarted, nodes, bootstrap, export, os.Args[0])
+			fmt.Fprintf(cmd.OutOrStdout(), devStarted, nodes, bootstrap, export, os.Args[0], c.Bootstrap()[0])
 			err = errors.Join(c.Wait(cmd.Context()), c.Close())
 			if err == nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "the cluster has ended, and its data is removed")
@@ -85,7 +89,7 @@ func startCluster(nodes int, log *slog.Logger, below string, port int) (*embed.C
 	if nodes == 0 { // embed.Start would use its default instead of refusing 0
 		return nil, cli.Usagef("--nodes: %v: 0", embed.ErrNodes)
 	}
-	c, err := embed.Start(embed.Config{Nodes: nodes, Port: port, Dir: below, Log: log, Node: func(_ int, c *broker.Config) {
+	c, err := embed.Start(embed.Config{Nodes: nodes, Port: port, Dir: below, Log: log, AutoCreateTopics: true, Node: func(_ int, c *broker.Config) {
 		real := server.NodeConfig(cli.Version(version))
 		real.Address, real.Init, real.Join = c.Address, c.Init, c.Join
 		*c = real

@@ -1,12 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,25 +30,27 @@ const exitRemoved = 78
 const minMemoryBytes = 8 << 20
 
 type serveFlags struct {
-	data, listen, advertise string
-	init                    bool
-	join                    []string
-	segmentBytes            uint64
-	reserveBytes            int64
-	copyRate                int64
-	memoryBytes             int
-	balanceLeaders          bool
-	logLevel                string
-	monitor                 string
-	slow                    time.Duration
-	files                   rpc.TLS
-	insecure                bool
-	clientAuth              string
-	auth                    bool
-	superUsers              string
-	peerSecretFile          string
-	firstUser               string
-	firstPasswordFile       string
+	data              string
+	listen, advertise []string
+	autoCreateTopics  bool
+	init              bool
+	join              []string
+	segmentBytes      uint64
+	reserveBytes      int64
+	copyRate          int64
+	memoryBytes       int
+	balanceLeaders    bool
+	logLevel          string
+	monitor           string
+	slow              time.Duration
+	files             rpc.TLS
+	insecure          bool
+	clientAuth        string
+	auth              bool
+	superUsers        string
+	peerSecretFile    string
+	firstUser         string
+	firstPasswordFile string
 }
 
 func newServe() *cobra.Command {
@@ -79,8 +81,8 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.data, "data", "", "`folder` of the node's data, made if it is not there")
-	flags.StringVar(&f.listen, "listen", "", "HOST:PORT to take connections at")
-	flags.StringVar(&f.advertise, "advertise", "", "HOST:PORT that others are told (default: that of --listen, unless it is for all addresses of this machine)")
+	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to take connections at, for gRPC and Kafka's protocol; further ones are for clients in other networks")
+	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` that others are told, one for each --listen (default: that of --listen, unless it is for all addresses of this machine)")
 	flags.BoolVar(&f.init, "init", false, "found a new cluster, if the folder is empty; with --join only if no other node has one")
 	flags.StringSliceVar(&f.join, "join", nil, "nodes of the cluster: to join it if the folder is empty, and to find it again at new addresses")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
@@ -88,6 +90,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
 	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
+	flags.BoolVar(&f.autoCreateTopics, "auto-create-topics", false, "create a topic when a Kafka client asks for one that does not exist, and allows its creation")
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
 	flags.StringVar(&f.files.Key, "tls-key", "", "PEM `file` of its key")
 	flags.StringVar(&f.files.CA, "tls-ca", "", "PEM `file` of a CA: only clients and peers with a certificate of it are let in")
@@ -110,8 +113,13 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	switch {
 	case f.data == "":
 		return server.Config{}, cli.Usagef("serve needs --data: the folder to keep the node's data in")
-	case f.listen == "":
+	case len(f.listen) == 0:
 		return server.Config{}, cli.Usagef("serve needs --listen: the HOST:PORT to take connections at")
+	case len(f.listen) > server.MaxListeners:
+		return server.Config{}, cli.Usagef("--listen has %d addresses, and %d is the most", len(f.listen), server.MaxListeners)
+	case len(f.advertise) > 0 && len(f.advertise) != len(f.listen):
+		return server.Config{}, cli.Usagef("--listen %s and --advertise %s do not pair up; give one --advertise for each --listen, in the same order",
+			strings.Join(f.listen, ","), strings.Join(f.advertise, ","))
 	case !f.init && cmd.Flags().Changed("segment-bytes"):
 		return server.Config{}, cli.Usagef("--segment-bytes belongs to --init: the cluster's default is set once, when it is founded")
 	case f.slow < 0:
@@ -123,7 +131,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--copy-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.copyRate, int64(broker.MaxCopyRate))
 	}
-	for _, address := range slices.Concat([]string{f.listen}, f.join, addressList(f.advertise), addressList(f.monitor)) {
+	for _, address := range slices.Concat(f.listen, f.join, f.advertise, addressList(f.monitor)) {
 		if err := rpc.CheckAddress(address); err != nil {
 			return server.Config{}, cli.Usagef("%v", err)
 		}
@@ -132,8 +140,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	if err != nil {
 		return server.Config{}, err
 	}
-	if told := cmp.Or(f.advertise, f.listen); isWildcard(told) {
-		return server.Config{}, cli.Usagef("others would be told to find this node at %s, which is themselves; give --advertise HOST:PORT with the host that they know it by", told)
+	if err := f.checkAdvertised(); err != nil {
+		return server.Config{}, err
 	}
 	log, err := newLog(cmd.ErrOrStderr(), f.logLevel)
 	if err != nil {
@@ -146,7 +154,9 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	}
 	node := server.NodeConfig(cli.Version(version))
 	node.FirstUser, node.MemoryBytes = first, f.memoryBytes
-	node.Address = env.Endpoint(f.advertise)
+	if len(f.advertise) > 0 {
+		node.Address, node.ExtraAddresses = env.Endpoint(f.advertise[0]), f.advertise[1:]
+	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0
@@ -154,7 +164,27 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	for _, address := range f.join {
 		node.Join = append(node.Join, env.Endpoint(address))
 	}
-	return server.Config{Node: node, Data: f.data, Listen: f.listen, Log: log, Slow: f.slow, Credentials: credentials, Auth: auth}, nil
+	return server.Config{
+		Node: node, Data: f.data, Listen: f.listen[0], ExtraListen: f.listen[1:], AutoCreateTopics: f.autoCreateTopics,
+		Log: log, Slow: f.slow, Credentials: credentials, Auth: auth,
+	}, nil
+}
+
+// checkAdvertised returns an error if the node would advertise a wildcard address.
+func (f *serveFlags) checkAdvertised() error {
+	told := f.advertise
+	if len(told) == 0 {
+		told = f.listen
+	}
+	if i := slices.IndexFunc(told, isWildcard); i >= 0 {
+		return cli.Usagef("others would be told to find this node at %s, which is themselves; give --advertise HOST:PORT with the host that they know it by", told[i])
+	}
+	return nil
+}
+
+// exposed returns the addresses of --listen that other machines can reach, with commas between them.
+func (f *serveFlags) exposed() string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(f.listen), isLoopback), ",")
 }
 
 // credentials loads the TLS files that the flags name. If they name none, it refuses a --listen
@@ -172,15 +202,15 @@ func (f *serveFlags) credentials() (rpc.Credentials, error) {
 			return rpc.Credentials{}, cli.Usagef("--tls-cert and --tls-key belong together, and a node that has --tls-ca needs them too")
 		}
 		return f.files.ServerCredentials()
-	case f.insecure || f.auth || isLoopback(f.listen):
+	case f.insecure || f.auth || f.exposed() == "":
 		return rpc.Credentials{}, nil
 	}
-	return rpc.Credentials{}, cli.Usagef("--listen %s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.listen)
+	return rpc.Credentials{}, cli.Usagef("--listen %s: other machines could reach this node in plain text, and do everything; give --tls-cert and --tls-key (and --tls-ca) or --auth, or say --insecure", f.exposed())
 }
 
 // warnIfOpen warns if TLS only encrypts. An operator may think that it keeps strangers out.
 func (f *serveFlags) warnIfOpen(log *slog.Logger) {
-	if f.files.CA == "" && !f.auth && !f.insecure && !isLoopback(f.listen) {
+	if f.files.CA == "" && !f.auth && !f.insecure && f.exposed() != "" {
 		log.Warn("the node lets everyone in", "try", "give --tls-ca or --auth, or say --insecure")
 	}
 }

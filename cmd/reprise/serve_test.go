@@ -209,10 +209,10 @@ func TestWarningOfAnOpenNode(t *testing.T) {
 		"ca":       func(f *serveFlags) { f.files.CA = "ca.pem" },
 		"auth":     func(f *serveFlags) { f.auth = true },
 		"insecure": func(f *serveFlags) { f.insecure = true },
-		"loopback": func(f *serveFlags) { f.listen = "127.0.0.1:9092" },
+		"loopback": func(f *serveFlags) { f.listen = f.listen[:1] },
 	} {
 		var log strings.Builder
-		f := &serveFlags{listen: "0.0.0.0:9092"}
+		f := &serveFlags{listen: []string{"127.0.0.1:9092", "0.0.0.0:9093"}}
 		change(f)
 		f.warnIfOpen(slog.New(slog.NewTextHandler(&log, nil)))
 		if strings.Contains(log.String(), "lets everyone in") != (name == "open") {

@@ -100,7 +100,11 @@ func (c *Conn) Held() (bytes int) {
 	return bytes
 }
 
+// Unanswered returns how many of the latest frames are still being served.
+func (c *Conn) Unanswered() int { return len(c.exchanges) }
+
 // Receive takes one whole frame, of the length that FrameSize gave. The connection keeps the frame.
+// That of a produce may be reused once it no longer counts in Unanswered.
 func (c *Conn) Receive(now env.Time, frame []byte) {
 	if c.out.Err != nil {
 		return

@@ -51,6 +51,9 @@ func (c *Conn) FrameSize(prefix []byte) (int, error) {
 	return sizeBytes + size, nil
 }
 
+// IsProduce reports whether a prefix for which FrameSize gave a length begins a produce.
+func IsProduce(prefix []byte) bool { return kmsg.Key(order.Uint16(prefix[sizeBytes:])) == kmsg.Produce }
+
 // decode reads a request. Bytes after its body are ignored, as in Kafka.
 func (x *exchange) decode(frame []byte) error {
 	if _, err := x.conn.FrameSize(frame); err != nil {

@@ -19,6 +19,8 @@ import (
 type Client struct {
 	// Address is the remote address.
 	Address string
+	// Listener is the number of the listener by which the client came.
+	Listener uint32
 	// Owner is the owner of the client's verified certificate. Its Name is empty if there is none.
 	Owner access.Principal
 	// Secure: the link is encrypted, so that the client may send its password by PLAIN.
@@ -95,6 +97,7 @@ func (g *Gate) Open(c Client) (*Session, bool) {
 // The session answers an api.SaslRequest itself. Submit blocks while the node's inbox is full, while
 // it confirms a denial, and after a wrong password.
 func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
+	q.Listener = s.client.Listener
 	s.watch.begin(q)
 	switch {
 	case WantsAnswer(q) && s.pending.Add(1) > MaxPending:

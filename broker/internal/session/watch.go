@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ type Answered struct {
 	// Code is the code in the answer.
 	Code api.Code
 	// Took is how long the node took to answer.
-	// Patience is how long a fetch allowed the node to wait for new records; 0 for other requests.
+	// Patience is how long the request allowed the node to wait, for new records or a group's members.
 	Took, Patience time.Duration
 }
 
@@ -42,13 +43,20 @@ func (w *watch) begin(q *api.Request) {
 	if w.observer == nil || !WantsAnswer(q) {
 		return
 	}
-	b := begun{at: time.Now(), kind: q.Kind(), patience: time.Duration(q.GetFetch().GetMaxWaitMs()) * time.Millisecond}
+	b := begun{at: time.Now(), kind: q.Kind(), patience: patienceOf(q)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.begun == nil {
 		w.begun = make(map[uint64]begun)
 	}
 	w.begun[q.GetId()] = b
+}
+
+func patienceOf(q *api.Request) time.Duration {
+	if q.GetClassicJoin() != nil || q.GetClassicSync() != nil {
+		return math.MaxInt32 * time.Millisecond // the timeouts of the other members decide
+	}
+	return time.Duration(max(q.GetFetch().GetMaxWaitMs(), q.GetAwaitRecords().GetMaxWaitMs())) * time.Millisecond
 }
 
 func (w *watch) end(r *api.Response) {

@@ -26,6 +26,8 @@ var plan = map[string]int{
 	"histories/edn":      0,
 	"histories/textfile": 0,
 
+	"broker/internal/bufferpool": 0,
+
 	"broker/trace":     1,
 	"broker/env":       1,
 	"broker/access":    1,
@@ -79,6 +81,8 @@ var plan = map[string]int{
 	"sim/oracle":             7,
 	"sim/recording":          7,
 	"sim/testcluster":        7,
+
+	"broker/internal/kafkaserver": 7,
 
 	"broker/client":      8,
 	"broker/rpc/tlstest": 8,

@@ -1,4 +1,5 @@
-package rpc
+// Package bufferpool reuses the memory of messages. It never clears a buffer.
+package bufferpool
 
 import (
 	"math/bits"
@@ -12,15 +13,15 @@ const (
 	maxClass = 23
 )
 
-// bufferPool lends memory for messages on their way from or to a socket. It replaces gRPC's pool,
+// Pool lends memory for messages on their way from or to a socket. It replaces gRPC's pool,
 // which wastes time on clearing each buffer, and lends a megabyte for anything above 32 KiB.
-type bufferPool struct {
+type Pool struct {
 	classes [maxClass + 1]sync.Pool
 }
 
 // Get returns a buffer with the old contents of another message. The caller must overwrite all of
 // it.
-func (p *bufferPool) Get(length int) *[]byte {
+func (p *Pool) Get(length int) *[]byte {
 	class, pooled := classOf(length)
 	if !pooled {
 		return new(make([]byte, length))
@@ -34,7 +35,7 @@ func (p *bufferPool) Get(length int) *[]byte {
 }
 
 // Put takes back a buffer that nobody uses any more.
-func (p *bufferPool) Put(b *[]byte) {
+func (p *Pool) Put(b *[]byte) {
 	if class, pooled := classOf(cap(*b)); pooled && cap(*b) == 1<<class {
 		p.classes[class].Put(b)
 	}

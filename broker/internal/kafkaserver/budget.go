@@ -1,0 +1,181 @@
+package kafkaserver
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// freeBytes is how much a request, or a connection's answers, may take outside the budgets. So
+	// heartbeats and the like never wait.
+	freeBytes = 32 << 10
+	// A lease is stalled if its client has not moved one of stallParts parts of it within stallTime. So
+	// a trickle counts as a stall, too.
+	stallTime  = time.Second
+	stallParts = 16
+	// sweepPause is the time between two searches for stalled leases.
+	sweepPause = stallTime / 10
+)
+
+// budget is memory that connections share. It grants a lease of any size while it is below its limit,
+// so the last lease may overdraw it. A client may stall for as long as nobody needs its memory.
+type budget struct {
+	limit int
+
+	mu   sync.Mutex
+	used int
+	// holders are the leases with bytes.
+	holders map[*lease]struct{}
+	// waiting is empty unless the budget is used up; oldest first. turn counts those that were served.
+	waiting []*waiter
+	turn    int
+	// short: memory was wanted since the budget was used up. sweeping: a call of sweep is due.
+	short, sweeping bool
+}
+
+// lease is one connection's part of a budget. The budget's mutex guards it.
+type lease struct {
+	budget *budget
+	// evict closes the connection, which then releases the lease.
+	evict func()
+	bytes int
+	// moved counts the bytes that the client has sent or taken since the given time.
+	moved int
+	since time.Time
+	// pinned: the lease waits for the node and not for the client, so it never counts as stalled.
+	pinned bool
+}
+
+type waiter struct {
+	lease   *lease
+	bytes   int
+	granted chan struct{}
+}
+
+func newBudget(limit int) *budget { return &budget{limit: limit, holders: make(map[*lease]struct{})} }
+
+func (b *budget) inUse() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}
+
+func (b *budget) hasRoom() bool { return b.inUse() < b.limit }
+
+// acquire waits for a lease. It returns nil if cancel is closed first.
+func (b *budget) acquire(bytes int, evict func(), cancel <-chan struct{}) *lease {
+	w := &waiter{&lease{budget: b, evict: evict}, bytes, make(chan struct{})}
+	b.mu.Lock()
+	b.waiting = append(b.waiting, w)
+	b.settle()
+	b.mu.Unlock()
+	select {
+	case <-w.granted:
+		return w.lease
+	case <-cancel:
+	}
+	b.mu.Lock()
+	b.waiting = slices.DeleteFunc(b.waiting, func(other *waiter) bool { return other == w })
+	b.mu.Unlock()
+	w.lease.release()
+	return nil
+}
+
+// resize changes a lease without waiting, for memory that is already taken.
+func (l *lease) resize(bytes int) {
+	l.change(func(b *budget) {
+		b.short = b.short || bytes > l.bytes && b.used >= b.limit
+		b.set(l, bytes)
+		b.settle()
+	})
+}
+
+func (l *lease) release() { l.resize(0) }
+
+func (l *lease) pin() { l.change(func(*budget) { l.pinned = true }) }
+
+// progress notes that the client has sent or taken some bytes, out of a total.
+func (l *lease) progress(bytes, total int) {
+	l.change(func(*budget) {
+		if l.moved += bytes; l.moved >= total/stallParts {
+			l.moved, l.since = 0, time.Now()
+		}
+	})
+}
+
+// change calls a function under the budget's mutex. A nil lease stands for free memory, and ignores it.
+func (l *lease) change(do func(*budget)) {
+	if l != nil {
+		l.budget.mu.Lock()
+		defer l.budget.mu.Unlock()
+		do(l.budget)
+	}
+}
+
+func (b *budget) set(l *lease, bytes int) {
+	switch {
+	case bytes == 0:
+		delete(b.holders, l)
+	case l.bytes == 0:
+		b.holders[l], l.moved, l.since = struct{}{}, 0, time.Now()
+	}
+	b.used += bytes - l.bytes
+	l.bytes = bytes
+}
+
+// settle grants what it can. If memory stays short, it schedules a sweep.
+func (b *budget) settle() {
+	for len(b.waiting) > 0 && b.used < b.limit {
+		i := b.next()
+		w := b.waiting[i]
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+		b.set(w.lease, w.bytes)
+		close(w.granted)
+	}
+	b.short = len(b.waiting) > 0 || b.short && b.used >= b.limit
+	if b.short && !b.sweeping {
+		b.sweeping = true
+		time.AfterFunc(sweepPause, b.sweep)
+	}
+}
+
+// next returns the index of the waiter to serve: the newest, the smallest and the oldest take turns.
+// The first two let a client pass a crowd of others, each of which will stall for stallTime. The third
+// makes sure that nobody waits forever.
+func (b *budget) next() int {
+	switch b.turn++; b.turn % 3 {
+	case 0:
+		return len(b.waiting) - 1
+	case 1:
+		return slices.Index(b.waiting, slices.MinFunc(b.waiting, func(x, y *waiter) int { return cmp.Compare(x.bytes, y.bytes) }))
+	}
+	return 0
+}
+
+func (b *budget) sweep() {
+	b.mu.Lock()
+	victims := b.victims()
+	b.sweeping = false
+	b.settle()
+	b.mu.Unlock()
+	for _, l := range victims {
+		l.evict()
+	}
+}
+
+// victims returns the stalled leases that have to go. The smallest ones may keep a quarter of the
+// budget, so that mere load does not cut off a consumer that pauses.
+func (b *budget) victims() (stalled []*lease) {
+	for l := range b.holders {
+		if b.short && !l.pinned && time.Since(l.since) >= stallTime {
+			stalled = append(stalled, l)
+		}
+	}
+	slices.SortFunc(stalled, func(x, y *lease) int { return cmp.Compare(x.bytes, y.bytes) })
+	for spare := b.limit / 4; len(stalled) > 0 && stalled[0].bytes <= spare; stalled = stalled[1:] {
+		spare -= stalled[0].bytes
+	}
+	return stalled
+}

@@ -1,0 +1,160 @@
+package kafkaserver
+
+import (
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
+	"github.com/reprise-mq/reprise/broker/internal/kafka"
+)
+
+// Decoded, a request without records takes up to about decodedFactor times its size. The gateway's limit
+// on elements keeps that below maxDecodedBytes.
+const (
+	decodedFactor   = 16
+	maxDecodedBytes = 64 << 20
+)
+
+// errEnded: the connection has ended, and that is nobody's fault.
+var errEnded = errors.New("the connection has ended")
+
+// frame is the memory of one request.
+type frame struct {
+	bytes []byte
+	// lease is nil for a small frame.
+	lease   *lease
+	produce bool
+}
+
+// free is called when the request is answered. By then the node has copied the batches of a produce.
+// It may keep parts of other requests.
+func (f frame) free(pool *bufferpool.Pool) {
+	if f.produce {
+		pool.Put(new(f.bytes))
+	}
+	f.lease.release()
+}
+
+// read is the reader's goroutine.
+func (c *conn) read() {
+	prefix := make([]byte, 0, kafka.PrefixBytes)
+	var err error
+	for err == nil {
+		err = c.readRequest(prefix)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.phase == serving && !errors.Is(err, errEnded) {
+		c.report(err)
+	}
+	if slices.ContainsFunc(c.frames, func(f frame) bool { return f.produce }) {
+		c.windDown(draining, produceDrainTime)
+	} else {
+		c.windDown(draining, drainTime)
+	}
+}
+
+// readRequest reads one frame, and passes it to the gateway. It reads the prefix even if the gateway has
+// no room, because only a read notices that the client has gone.
+func (c *conn) readRequest(prefix []byte) error {
+	size := 0
+	for size == 0 {
+		n, err := io.ReadAtLeast(c.socket, prefix[len(prefix):cap(prefix)], 1)
+		switch prefix = prefix[:len(prefix)+n]; {
+		case len(prefix) == 0:
+			return errEnded
+		case err != nil:
+			return errCut
+		}
+		if size, err = c.awaitRoom(prefix); err != nil {
+			return err
+		}
+	}
+	c.awaitTurn()
+	f, err := c.readFrame(prefix, size)
+	if err != nil {
+		f.lease.release()
+		return err
+	}
+	c.receive(f)
+	return nil
+}
+
+// awaitRoom waits until the connection may take another frame, and returns kafka.Conn.FrameSize.
+func (c *conn) awaitRoom(prefix []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.mustPause() {
+		c.paused = true
+		c.room.Wait()
+	}
+	if c.paused = false; c.phase != serving {
+		return 0, errEnded
+	}
+	return c.gateway.FrameSize(prefix)
+}
+
+func (c *conn) mustPause() bool {
+	return c.phase == serving && (!c.gateway.HasRoom() || c.out.unwritten > freeBytes)
+}
+
+// readFrame reads the rest of a frame that begins with head, as soon as there is memory for it.
+func (c *conn) readFrame(head []byte, size int) (f frame, err error) {
+	f.produce = kafka.IsProduce(head)
+	from, cost := c.server.produces, size
+	if size > max(2*c.largest, freeBytes) {
+		// A mere claim gets no memory: the client has to send the frame's beginning first.
+		from = c.server.untried
+		if head, err = c.fill(make([]byte, freeBytes), head, nil); err != nil {
+			return f, err
+		}
+	}
+	if !f.produce {
+		from, cost = c.server.others, min(decodedFactor*size, maxDecodedBytes)
+	}
+	// Unauthenticated clients are few and send little. They must not compete with the others.
+	if cost > freeBytes && !c.session.IsAnonymous() {
+		if f.lease = from.acquire(cost, c.evict, c.done); f.lease == nil {
+			return f, errEnded
+		}
+	}
+	if f.produce {
+		f.bytes = *c.server.pool.Get(size)
+	} else {
+		f.bytes = make([]byte, size)
+	}
+	c.largest = max(c.largest, size)
+	_, err = c.fill(f.bytes, head, f.lease)
+	return f, err
+}
+
+// fill fills a buffer with head and then from the socket, and returns it.
+func (c *conn) fill(buffer, head []byte, l *lease) ([]byte, error) {
+	for rest := buffer[copy(buffer, head):]; len(rest) > 0; {
+		n, err := io.ReadAtLeast(c.socket, rest, 1)
+		if err != nil {
+			return nil, errCut
+		}
+		l.progress(n, len(buffer))
+		rest = rest[n:]
+	}
+	return buffer, nil
+}
+
+func (c *conn) receive(f frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.frames = append(c.frames, f); c.phase != serving {
+		return
+	}
+	// Behind another kind of request, a produce waits for as long as the client likes.
+	if f.produce && c.frames[0].produce {
+		f.lease.pin()
+	}
+	c.active = c.server.now()
+	c.gateway.Receive(c.active, f.bytes)
+	c.collect()
+	c.submit()
+	c.notify()
+}

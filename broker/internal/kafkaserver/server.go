@@ -1,0 +1,134 @@
+// Package kafkaserver runs the gateway of package kafka on real sockets. It owns what the gateway must
+// not have: goroutines, timers, and the memory that all connections of a node share. It never decodes
+// a request.
+//
+// A connection has two goroutines. The reader passes each frame to the gateway, and submits the
+// resulting requests to the node. The node's goroutine passes its answers to the gateway, and never
+// waits for a socket or a session. The writer sends what results from that.
+package kafkaserver
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
+	"github.com/reprise-mq/reprise/broker/internal/kafka"
+	"github.com/reprise-mq/reprise/broker/internal/session"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+const (
+	// idleTime is how long a connection may stay unused. It is Kafka's connections.max.idle.ms.
+	idleTime = 10 * time.Minute
+	// drainTime is how long a connection that is ending waits for its last answers to leave.
+	drainTime = time.Second
+	// produceDrainTime replaces drainTime if the client has left produces behind. With acks=0, clients
+	// close as soon as they have sent them.
+	produceDrainTime = time.Minute
+)
+
+// Config has the settings of a Server.
+type Config struct {
+	// AutoCreateTopics lets a Metadata request create the topics that it names.
+	AutoCreateTopics bool
+	// MemoryBytes is the node's memory for records, from which the budgets are derived.
+	MemoryBytes int
+	// Report is called at most once for a connection, if the node closes it for a fault. It must not
+	// block.
+	Report func(what, who, why string)
+}
+
+// Server serves the Kafka connections of one node.
+type Server struct {
+	cfg    Config
+	origin time.Time
+	pool   bufferpool.Pool
+	// The budgets are separate, so that one kind of client cannot hold up the others. untried is for a
+	// produce that is far larger than anything that its connection has sent in full.
+	produces, untried, others, answers *budget
+
+	open    atomic.Int64
+	mu      sync.Mutex // orders stop and running.Add
+	stopped context.Context
+	stop    func()
+	running sync.WaitGroup
+}
+
+// New returns a server without connections.
+func New(cfg Config) *Server {
+	s := &Server{
+		cfg: cfg, origin: time.Now(),
+		produces: newBudget(cfg.MemoryBytes / 2), untried: newBudget(cfg.MemoryBytes / 4),
+		others: newBudget(cfg.MemoryBytes), answers: newBudget(cfg.MemoryBytes / 2),
+	}
+	s.stopped, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Serve serves a connection until it ends. The caller then closes the socket.
+func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
+	if !s.enter() {
+		return
+	}
+	defer s.running.Done()
+	c := newConn(s, socket)
+	socket.Client.Answer = c.answer
+	var ok bool
+	if c.session, ok = gate.Open(socket.Client); !ok {
+		c.report(errFull)
+		return
+	}
+	s.open.Add(1)
+	defer s.open.Add(-1)
+	defer c.session.Close()
+	if !c.session.IsAnonymous() {
+		socket.Client.Trust()
+	}
+	c.gateway = kafka.NewConn(s.gatewayConfig(c))
+	c.run()
+}
+
+// Close ends all connections. Their clients have drainTime to take the answers that are ready.
+func (s *Server) Close() {
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// Connections returns the number of open connections.
+func (s *Server) Connections() int { return int(s.open.Load()) }
+
+// HeldBytes returns how much of the budgets is in use.
+func (s *Server) HeldBytes() int {
+	return s.produces.inUse() + s.untried.inUse() + s.others.inUse() + s.answers.inUse()
+}
+
+func (s *Server) enter() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped.Err() != nil {
+		return false
+	}
+	s.running.Add(1)
+	return true
+}
+
+func (s *Server) gatewayConfig(c *conn) kafka.Config {
+	cfg := kafka.Config{
+		Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, LoginRequired: c.session.IsAnonymous(),
+		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend,
+	}
+	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
+	if c.socket.Client.Secure {
+		cfg.Mechanisms = append(cfg.Mechanisms, "PLAIN") // it sends the password itself
+	}
+	return cfg
+}
+
+func (s *Server) now() env.Time { return env.Time(time.Since(s.origin)) }

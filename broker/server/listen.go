@@ -1,0 +1,52 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// MaxListeners limits the addresses at which a node listens.
+const MaxListeners = 8
+
+// listen opens the listeners of a node, all or none. It fills in the advertised addresses that cfg
+// leaves empty.
+func listen(cfg *Config) (ports []net.Listener, err error) {
+	if extra, told := len(cfg.ExtraListen), len(cfg.Node.ExtraAddresses); extra >= MaxListeners || told > 0 && told != extra {
+		return nil, fmt.Errorf("listen: %d extra listeners with %d advertised addresses; give up to %d, and an address for each or for none",
+			extra, told, MaxListeners-1)
+	}
+	var bound []string
+	for _, address := range append([]string{cfg.Listen}, cfg.ExtraListen...) {
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			return nil, errors.Join(explainListenError(address, err), closeAll(ports))
+		}
+		ports, bound = append(ports, l), append(bound, l.Addr().String())
+	}
+	if cfg.Node.Address == "" {
+		cfg.Node.Address = env.Endpoint(bound[0])
+	}
+	if len(cfg.Node.ExtraAddresses) == 0 {
+		cfg.Node.ExtraAddresses = bound[1:]
+	}
+	return ports, nil
+}
+
+func closeAll(ports []net.Listener) (err error) {
+	for _, l := range ports {
+		err = errors.Join(err, l.Close())
+	}
+	return err
+}
+
+// explainListenError explains why a server cannot listen, and suggests a remedy.
+func explainListenError(address string, err error) error {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("listen at %s: %w: another process is using the port; stop that one, or choose another port", address, syscall.EADDRINUSE)
+	}
+	return fmt.Errorf("listen: %w; choose an address of this machine", err)
+}
