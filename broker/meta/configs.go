@@ -217,7 +217,7 @@ func checkConfigLevels(level api.Level, request *api.Request) *api.Error {
 // levelOfValue returns the lowest cluster level at which a config may have a value of its domain.
 func levelOfValue(c Config, value int64) api.Level {
 	switch {
-	case c >= cleanupPolicy, c == MaxMessageBytes && (value < earlyMinMessageBytes || value > earlyHighestMessageBytes):
+	case c >= cleanupPolicy, c == MaxMessageBytes && (value < MinMessageBytes || value > HighestMessageBytes):
 		return api.KafkaLevel
 	case c == ReplicationFactor:
 		return api.ReplicaChangesLevel

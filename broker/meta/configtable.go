@@ -34,14 +34,15 @@ const configCount = Config(len(kinds))
 // NoLimit is the value of a retention that keeps everything.
 const NoLimit = -1
 
-// Bounds of max.message.bytes. Below api.KafkaLevel, the range is narrower.
+// Bounds of max.message.bytes.
 const (
-	MinMessageBytes     = 100
-	HighestMessageBytes = 10 << 20
-	DefaultMessageBytes = 1 << 20
+	SmallestBatchLimit = 100
+	LargestBatchLimit  = 10 << 20
+	// MinMessageBytes and HighestMessageBytes are the bounds below api.KafkaLevel.
+	MinMessageBytes     = 1 << 10
+	HighestMessageBytes = 8 << 20
 
-	earlyMinMessageBytes     = 1 << 10
-	earlyHighestMessageBytes = 8 << 20
+	DefaultMessageBytes = 1 << 20
 )
 
 // configKind describes a config.
@@ -71,7 +72,7 @@ const forever = math.MaxInt64
 // kinds has every topic config of Kafka 4.4, and replication.factor. New rows go at the end. Domains
 // decide which commands are applied, so a wider one needs a new cluster level; see levelOfValue.
 var kinds = [...]configKind{
-	MaxMessageBytes:   {"max.message.bytes", ints(MinMessageBytes, HighestMessageBytes, "bytes"), DefaultMessageBytes, "the largest record batch"},
+	MaxMessageBytes:   {"max.message.bytes", ints(SmallestBatchLimit, LargestBatchLimit, "bytes"), DefaultMessageBytes, "the largest record batch"},
 	RetentionBytes:    {"retention.bytes", limit("bytes"), NoLimit, "so much of each partition is kept, at least"},
 	RetentionTime:     {"retention.ms", limit("milliseconds"), NoLimit, "records are kept for so long after they were appended, at least"},
 	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},

@@ -125,11 +125,11 @@ func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
 		return false
 	}
 	live := slices.DeleteFunc(s.stayingNodes(), func(n *Node) bool { return slices.Contains(silent, n.ID) })
-	return len(live) >= defaultReplicas
+	return len(live) >= DefaultReplicas
 }
 
 func (p *Partition) isBelowDefault() bool {
-	return len(p.wanted()) < defaultReplicas && p.hasPlaceFor(defaultReplicas)
+	return len(p.wanted()) < DefaultReplicas && p.hasPlaceFor(DefaultReplicas)
 }
 
 // EncodeGrowGroups encodes the command that gives the topic of the consumer groups more replicas, if
@@ -145,7 +145,7 @@ func (s *State) growGroups(silent []api.NodeID) *api.Response {
 	loads := s.loads(silent)
 	for _, p := range s.byName[api.GroupsTopic].Partitions {
 		if p.isBelowDefault() {
-			p.resize(loads, defaultReplicas)
+			p.resize(loads, DefaultReplicas)
 		}
 	}
 	return &api.Response{}

@@ -61,8 +61,8 @@ type Replica struct {
 	former bool
 }
 
-// defaultReplicas is the replication factor if a request names none and there are enough nodes.
-const defaultReplicas = 3
+// DefaultReplicas is the replication factor if a request names none and there are enough nodes.
+const DefaultReplicas = 3
 
 func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api.Response {
 	replicas, err := s.replicasToCreate(r)
@@ -87,7 +87,7 @@ func (s *State) replicasToCreate(r *api.CreateTopicRequest) (int, *api.Error) {
 			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
 	}
 	nodes := len(s.stayingNodes())
-	replicas := cmp.Or(askedFactor(r), min(defaultReplicas, nodes))
+	replicas := cmp.Or(askedFactor(r), min(DefaultReplicas, nodes))
 	if err := s.checkAssigned(r.Assignments, int(r.Partitions), replicas); err != nil {
 		return 0, err
 	}

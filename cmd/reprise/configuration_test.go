@@ -69,7 +69,7 @@ func TestLimitsPage(t *testing.T) {
 		"ACLs in one request":                access.MaxAtOnce,
 		"listeners of a node":                server.MaxListeners,
 		"connections to --monitor":           server.MaxMonitors,
-		"bytes of a record batch":            meta.HighestMessageBytes,
+		"bytes of a record batch":            meta.LargestBatchLimit,
 	} {
 		wantRows(t, configurationPage, fmt.Sprintf("| %s | %s |", what, grouped(limit)))
 	}

@@ -17,7 +17,7 @@ import (
 const (
 	// maxLine limits a line of standard input, in bytes. No topic accepts a larger record, whatever
 	// its max.message.bytes.
-	maxLine = 8 << 20
+	maxLine = 10 << 20
 	// maxJSONLine limits a line of JSON input. It fits a record of maxLine bytes even if each byte
 	// takes six (\u00XX), plus 1 MiB for the other fields.
 	maxJSONLine = 6*maxLine + 1<<20

@@ -54,7 +54,7 @@ type topicView struct {
 	Name         string `json:"name"`
 	ID           uint64 `json:"id"`
 	SegmentBytes uint64 `json:"segment_bytes"`
-	// Configs are all configs, by name.
+	// Configs are the limits of size and retention, and the other configs that are set; by name.
 	Configs []configView `json:"configs"`
 	// Partitions have start and end offsets only in 'topic describe'.
 	Partitions []partitionView `json:"partitions"`

@@ -19,6 +19,19 @@ func init() {
 	// The cluster and its topics.
 	serve(apiVersions, 0, 5)
 	serve(metadata, 0, 12)
+	serve(describeCluster, 0, 1)
+	serve(createTopics, 2, 7)
+	serve(deleteTopics, 1, 6)
+	serve(createPartitions, 0, 3)
+	serve(deleteRecords, 0, 2)
+	serve(describeConfigs, 1, 4)
+	serve(alterConfigs, 0, 2)
+	serve(incrementalAlterConfigs, 0, 1)
+	serve(describeLogDirs, 1, 4)
+	serve(describeProducers, 0, 0)
+	serve(electLeaders, 0, 2)
+	serve(alterPartitionReassignments, 0, 1)
+	serve(listPartitionReassignments, 0, 0)
 
 	// Security.
 }

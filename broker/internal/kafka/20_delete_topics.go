@@ -1,0 +1,56 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// topicToDelete is a topic as the request names it: by its name, or from version 6 on by its UUID.
+type topicToDelete struct {
+	name  string
+	named bool
+	uuid  [16]byte
+}
+
+// deleteTopics answers when meta has deleted the topics. Their files go in the background.
+func deleteTopics(x *exchange, q *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
+	topics := mapped(q.TopicNames, func(name string) topicToDelete { return topicToDelete{name: name, named: true} })
+	for _, t := range q.Topics {
+		topics = append(topics, topicToDelete{*cmp.Or(t.Topic, new("")), t.Topic != nil, t.TopicID})
+	}
+	topics, refusals := onceEach(topics, func(t topicToDelete) topicToDelete { return t })
+	out.Topics = defaults[kmsg.DeleteTopicsResponseTopic](len(topics))
+	var names []string // only the list of all topics finds one by its UUID
+	if !slices.ContainsFunc(topics, func(t topicToDelete) bool { return !t.named }) {
+		names = mapped(topics, func(t topicToDelete) string { return t.name })
+	}
+	x.latest(names, func(v *view) {
+		for i, t := range topics {
+			x.deleteTopic(v, t, refusals[i], &out.Topics[i])
+		}
+	})
+}
+
+func (x *exchange) deleteTopic(v *view, t topicToDelete, refusal *api.Error, out *kmsg.DeleteTopicsResponseTopic) {
+	if out.TopicID = t.uuid; t.named {
+		out.Topic = &t.name
+	}
+	ref := topicRef(t.name)
+	switch found := cmp.Or(v.byUUID[t.uuid], v.byName[t.name]); {
+	case refusal != nil:
+	case t.named == (t.uuid != [16]byte{}):
+		refusal = invalidRequest("give either the name of a topic or its id")
+	case found != nil:
+		ref, out.Topic, out.TopicID = &api.TopicRef{Name: found.Name, Id: found.Id}, new(topicName(found.Name)), x.topicUUID(found.Id)
+	case !t.named:
+		out.ErrorCode, out.ErrorMessage = codeUnknownTopicID, new("there is no topic with this id, or no longer")
+		return
+	}
+	x.changeUnless(refusal, &api.DeleteTopicRequest{Topic: ref}, func(r *api.Response) {
+		out.ErrorCode, out.ErrorMessage = errorCode(r.Error), errorMessage(r.Error)
+	})
+}

@@ -1,0 +1,30 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Types of endpoints.
+const (
+	brokerEndpoints     = 1
+	controllerEndpoints = 2
+)
+
+// describeCluster answers with the part of metadata that is not about topics.
+func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
+	if q.EndpointType != brokerEndpoints {
+		out.ErrorCode, out.ErrorMessage = codeUnsupportedEndpointType, new("every node is a broker; ask for the endpoints of brokers")
+		if q.EndpointType == controllerEndpoints {
+			out.ErrorCode = codeMismatchedEndpointType
+		}
+		return
+	}
+	x.topics(nil, func(v *view) {
+		var m kmsg.MetadataResponse
+		describeNodes(v, &m)
+		out.ClusterID, out.ControllerID = *m.ClusterID, m.ControllerID
+		for _, b := range m.Brokers {
+			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
+		}
+	})
+}
