@@ -28,6 +28,8 @@ type Config struct {
 	Mechanisms []string
 	// LoginRequired: the client has to authenticate by SASL before anything but ApiVersions.
 	LoginRequired bool
+	// EnforcesACLs: the node holds its clients to the ACLs. Otherwise requests about ACLs are refused.
+	EnforcesACLs bool
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
 	AutoCreateTopics bool
 	// Random gives tokens and member ids. No two connections may get the same numbers.
@@ -47,6 +49,7 @@ type Conn struct {
 	now env.Time
 	// cluster is the id of the node's cluster, known from the first successful answer on.
 	cluster string
+	login   login
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
@@ -88,6 +91,9 @@ func NewConn(cfg Config) *Conn {
 
 // HasRoom reports whether the caller may read another frame.
 func (c *Conn) HasRoom() bool {
+	if c.cfg.LoginRequired && len(c.exchanges) > 0 {
+		return false // the form and the limit of the next frame depend on how the login goes on
+	}
 	return c.out.Err == nil && c.started == len(c.exchanges) && c.started < maxExchanges && c.Held() < maxHeldBytes
 }
 

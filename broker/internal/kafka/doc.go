@@ -11,5 +11,6 @@
 //	request   size 4 | key 2 | version 2 | correlation id 4 | length 2, client id | tags | body
 //	response  size 4 |                     correlation id 4 |                       tags | body
 //
-// The size counts what follows it. Only flexible versions have tags.
+// The size counts what follows it. Only flexible versions have tags. After a SaslHandshake of
+// version 0, the messages of the login have only a size before them.
 package kafka

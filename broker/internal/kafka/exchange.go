@@ -25,6 +25,8 @@ type exchange struct {
 	correlation int32
 	clientID    string
 	request     kmsg.Request
+	// raw: request and response are bare SASL messages, without headers.
+	raw bool
 	// response is nil if the client gets none.
 	response kmsg.Response
 	// body, if not nil, encodes the response in place of kmsg. It appends to head, which stays the

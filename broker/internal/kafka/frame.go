@@ -33,6 +33,9 @@ func (c *Conn) FrameSize(prefix []byte) (int, error) {
 	if c.cfg.LoginRequired {
 		limit = maxLoginBytes
 	}
+	if c.login.raw && size >= 0 && size <= limit {
+		return sizeBytes + size, nil
+	}
 	if size < minRequestBytes || size > limit {
 		return 0, fmt.Errorf("a request claims %d bytes, and may have %d to %d", size, minRequestBytes, limit)
 	}
@@ -58,6 +61,10 @@ func IsProduce(prefix []byte) bool { return kmsg.Key(order.Uint16(prefix[sizeByt
 func (x *exchange) decode(frame []byte) error {
 	if _, err := x.conn.FrameSize(frame); err != nil {
 		return err
+	}
+	if x.conn.login.raw && len(frame) >= sizeBytes {
+		x.decodeRaw(frame)
+		return nil
 	}
 	s := scanner{rest: frame}
 	s.take(sizeBytes)
@@ -85,6 +92,9 @@ func (x *exchange) decode(frame []byte) error {
 
 // encode returns the frame of the response, in pieces.
 func (x *exchange) encode() (pieces [][]byte) {
+	if x.raw {
+		return [][]byte{x.encodeRaw()}
+	}
 	const usualBytes = 128
 	head := order.AppendUint32(make([]byte, sizeBytes, usualBytes), uint32(x.correlation))
 	// The header of ApiVersions never has tags, because the client reads it before it knows the version.

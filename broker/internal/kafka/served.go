@@ -34,6 +34,13 @@ func init() {
 	serve(listPartitionReassignments, 0, 0)
 
 	// Security.
+	serve(saslHandshake, 0, 1)
+	serve(saslAuthenticate, 0, 2)
+	serve(describeACLs, 1, 3)
+	serve(createACLs, 1, 3)
+	serve(deleteACLs, 1, 3)
+	serve(describeCredentials, 0, 0)
+	serve(alterCredentials, 0, 0)
 }
 
 // service is the handler of a request, and the versions that it answers.

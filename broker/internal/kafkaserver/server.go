@@ -121,13 +121,10 @@ func (s *Server) enter() bool {
 
 func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
-		Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, LoginRequired: c.session.IsAnonymous(),
+		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
 		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
-	if c.socket.Client.Secure {
-		cfg.Mechanisms = append(cfg.Mechanisms, "PLAIN") // it sends the password itself
-	}
 	return cfg
 }
 

@@ -9,6 +9,19 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
+// Mechanisms lists the SASL mechanisms to offer the client. A node that requires no login offers
+// them once there are users, so that clients can begin to use passwords before they have to.
+func (s *Session) Mechanisms() []string {
+	if view := s.gate.View(); !s.gate.Required && view != nil && len(view.Users) == 0 {
+		return nil
+	}
+	list := []string{string(access.ScramSHA256), string(access.ScramSHA512)}
+	if s.client.Secure {
+		list = append(list, string(access.Plain))
+	}
+	return list
+}
+
 // Authenticate handles one message of a client's authentication, and returns the answer to it.
 func (s *Session) Authenticate(mechanism string, message []byte) ([]byte, *api.Error) {
 	data, err := s.handleSasl(mechanism, message)

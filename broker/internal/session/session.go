@@ -118,6 +118,9 @@ func (s *Session) Submit(q *api.Request) (rejected *api.Error, running bool) {
 // IsAnonymous reports whether the client has yet to authenticate.
 func (s *Session) IsAnonymous() bool { return s.gate.Required && s.who.Load() == nil }
 
+// EnforcesACLs reports whether the node holds its clients to the ACLs.
+func (s *Session) EnforcesACLs() bool { return s.gate.Required }
+
 // Refused returns the error with which authentication has failed for good, or nil. Every further
 // request gets this error, so the transport should end the link once the client has been told.
 func (s *Session) Refused() *api.Error { return s.refused }

@@ -1,0 +1,47 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var errNoHandshake = errors.New("it has to follow a SaslHandshake")
+
+// saslAuthenticate passes one message of a login to the session.
+func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
+	c := x.conn
+	switch {
+	case !c.cfg.LoginRequired:
+		out.ErrorCode, out.ErrorMessage = codeIllegalSASLState, new("no login is in progress on this connection")
+		return
+	case c.login.mechanism == "":
+		x.hangUp(errNoHandshake)
+		return
+	}
+	x.ask(&api.SaslRequest{Mechanism: c.login.mechanism, Data: q.SASLAuthBytes}, func(r *api.Response) {
+		out.SASLAuthBytes = r.GetSasl().GetData()
+		switch e := r.GetError(); {
+		case r.GetSasl().GetDone():
+			c.cfg.LoginRequired, c.login.raw = false, false
+		case e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && !x.raw:
+			out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), e
+		case e != nil:
+			// A bare message cannot hold an error. And clients give up on any error of a login, but
+			// try again after a closed connection, which is right if the node is not ready.
+			x.hangUp(e)
+		}
+	})
+}
+
+// decodeRaw reads the frame of a bare SASL message.
+func (x *exchange) decodeRaw(frame []byte) {
+	x.key, x.raw, x.request = kmsg.SASLAuthenticate, true, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: frame[sizeBytes:]}
+}
+
+// encodeRaw returns the frame of a bare SASL message.
+func (x *exchange) encodeRaw() []byte {
+	message := x.response.(*kmsg.SASLAuthenticateResponse).SASLAuthBytes
+	return append(order.AppendUint32(nil, uint32(len(message))), message...)
+}
