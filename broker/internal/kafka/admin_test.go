@@ -172,7 +172,7 @@ func TestReassignments(t *testing.T) {
 func TestElectLeaders(t *testing.T) {
 	c := newTestCluster(t)
 	k := c.connect(2, Config{})
-	k.createTopics(topicOn("orders", []int32{3, 2, 1}, []int32{1, 2}))
+	k.createTopics(topicOn("orders", []int32{3, 2, 1}, []int32{1, 2, 3}))
 	elect := func(kind int8, topics ...kmsg.ElectLeadersRequestTopic) []int16 {
 		got := roundTrip[*kmsg.ElectLeadersResponse](k, &kmsg.ElectLeadersRequest{Version: 2, ElectionType: kind, TimeoutMillis: 60_000, Topics: topics})
 		return mapped(got.Topics[0].Partitions, func(p kmsg.ElectLeadersResponseTopicPartition) int16 { return p.ErrorCode })
@@ -186,5 +186,5 @@ func TestElectLeaders(t *testing.T) {
 	c.Run(10 * env.Second)
 	k.reassign(2, 1, 3)
 	wantText(t, "all", elect(preferredElection), "[0]")
-	wantText(t, "leaders", k.placesOf("orders"), "[2[2 1 3] 1[1 2]]")
+	wantText(t, "leaders", k.placesOf("orders"), "[2[2 1 3] 1[1 2 3]]")
 }
