@@ -115,8 +115,8 @@ func DefaultConfig() Config {
 		ReserveBytes:      256 << 20,
 		GroupShards:       8,
 		GroupSegmentBytes: 1 << 20,
-		MaxBatchBytes:     meta.DefaultMessageBytes,
-		Codecs:            batch.NewCodecs(batch.NewGzip()),
+		MaxBatchBytes:     meta.DefaultBatchBytes,
+		Codecs:            batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4()),
 		Level:             api.HighestLevel,
 	}
 }

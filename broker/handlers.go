@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/meta"
@@ -15,6 +16,7 @@ type handlers struct {
 	*self
 	network   env.Network
 	announcer *announcer
+	checker   batch.Checker
 	directory *directory
 	local     *localGroups
 	meta      *metaGroup

@@ -98,6 +98,7 @@ func assemble(me *self, world World) *Node {
 		self: me, network: world.Network, announcer: n.announcer, directory: directory, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
+	n.handlers.checker.Codecs = me.cfg.Codecs
 	return n
 }
 
@@ -166,6 +167,7 @@ func (n *Node) Lost(peer env.Endpoint) {
 // Flush implements env.Process. It lets the groups do their work, writes the journal and sends the
 // messages.
 func (n *Node) Flush() {
+	n.handlers.checker.EndBurst()
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
 		if g := n.local.groups[n.host.dirty[i].Group()]; g != nil {

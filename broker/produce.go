@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -25,9 +26,13 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	}
 	refuse := func(e *api.Error) { answer(&api.Response{Error: e}) }
 	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
-		info, err := batch.Validate(q.GetBatch(), h.cfg.Codecs, h.maxBatchBytes(g))
-		if err != nil {
-			refuse(h.batchError(g, q, err))
+		info, e := h.checkBatch(g, q)
+		if e != nil {
+			refuse(e)
+			return
+		}
+		if g.machine.level() < info.Compression.Level() {
+			h.refuseCompression(info.Compression, refuse)
 			return
 		}
 		if out, certain := g.partition().state.Past(info); certain && g.replica.Serves() {
@@ -49,17 +54,51 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	})
 }
 
-// batchError explains why a batch is not accepted.
-func (h *handlers) batchError(g *group, q *api.ProduceRequest, err error) *api.Error {
+// maxAhead is how far a timestamp may be ahead of the node's clock under Kafka's rules: the default
+// of its message.timestamp.after.max.ms.
+const maxAhead api.Milliseconds = 60 * 60 * 1000
+
+// checkBatch checks the batch of a request, and may correct it in place; see batch.Checker.
+func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api.Error) {
+	check, limit := h.checker.Check, h.maxBatchBytes(g)
+	if q.GetKafkaRules() {
+		check = h.checker.CheckKafka
+	}
+	info, err := check(q.GetBatch(), limit)
 	code := api.Code_CORRUPT_BATCH
 	switch {
+	case err == nil && q.GetKafkaRules() && info.MaxTimestamp > h.clock.now()+maxAhead:
+		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is more than an hour ahead of the node's clock, %d", info.MaxTimestamp, h.clock.now())
+	case err == nil:
+		return info, nil
+	case len(q.GetBatch()) > limit:
+		code, err = api.Code_BATCH_TOO_LARGE, fmt.Errorf("it is over the limit of %d; send smaller batches, or raise max.message.bytes", limit)
 	case errors.Is(err, batch.ErrTooLarge):
-		return api.Errorf(api.Code_BATCH_TOO_LARGE, "batch of %d bytes for %s/%d is over the limit of %d, with its records decompressed or without; send smaller batches, or raise max.message.bytes",
-			len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), h.maxBatchBytes(g))
+		code = api.Code_BATCH_TOO_LARGE
+	case errors.Is(err, batch.ErrBusy):
+		code = api.Code_OVERLOADED
 	case errors.Is(err, batch.ErrUnsupportedCompression):
 		code = api.Code_UNSUPPORTED_COMPRESSION
+	case errors.Is(err, batch.ErrInvalid) && q.GetKafkaRules():
+		code = api.Code_INVALID_RECORD
 	}
-	return api.Errorf(code, "batch of %d bytes for %s/%d: %v", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), err)
+	return info, api.Errorf(code, "batch of %d bytes for %s/%d: %v", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), err)
+}
+
+// refuseCompression refuses a batch whose compression needs a higher level than its partition has.
+// The refusal is final only if the cluster lacks that level, too: a client may hear of a new level
+// before the partition does.
+func (h *handlers) refuseCompression(c batch.Compression, refuse func(*api.Error)) {
+	h.meta.confirm(func(e *api.Error) {
+		switch level := h.meta.state.Level(); {
+		case e != nil:
+			refuse(e)
+		case level >= c.Level():
+			refuse(api.Errorf(api.Code_NOT_READY, "the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", c.Level(), c))
+		default:
+			refuse(api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd", c, c.Level(), level))
+		}
+	})
 }
 
 // deleteRecords raises the log start with a command in the partition's log.

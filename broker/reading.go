@@ -31,7 +31,7 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 // fetch passes a fetch to its partition, if this node leads it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
-		p.Fetch(c.endpoint, q, answer)
+		p.Fetch(c.endpoint, q, func(response *api.Response) { answer(h.reader.Transcode(q, response)) })
 	})
 }
 

@@ -30,27 +30,30 @@ const (
 type Code int32
 
 const (
-	Code_OK                           Code = 0
-	Code_NOT_LEADER                   Code = 1
-	Code_OVERLOADED                   Code = 2
-	Code_NOT_READY                    Code = 3
-	Code_SHUTTING_DOWN                Code = 4
-	Code_META_UNAVAILABLE             Code = 5
-	Code_STORAGE_FULL                 Code = 6
-	Code_LEADERSHIP_LOST              Code = 7
-	Code_TIMED_OUT                    Code = 8
-	Code_DISCONNECTED                 Code = 9
-	Code_UNKNOWN_TOPIC_OR_PARTITION   Code = 20
-	Code_TOPIC_ALREADY_EXISTS         Code = 21
-	Code_INVALID_TOPIC_NAME           Code = 22
-	Code_INVALID_PARTITIONS           Code = 23
-	Code_INVALID_REPLICATION_FACTOR   Code = 24
-	Code_INVALID_REPLICA_ASSIGNMENT   Code = 130
-	Code_NO_REASSIGNMENT_IN_PROGRESS  Code = 131
-	Code_INVALID_REQUEST              Code = 25
-	Code_CORRUPT_BATCH                Code = 26
-	Code_BATCH_TOO_LARGE              Code = 27
-	Code_UNSUPPORTED_COMPRESSION      Code = 28
+	Code_OK                          Code = 0
+	Code_NOT_LEADER                  Code = 1
+	Code_OVERLOADED                  Code = 2
+	Code_NOT_READY                   Code = 3
+	Code_SHUTTING_DOWN               Code = 4
+	Code_META_UNAVAILABLE            Code = 5
+	Code_STORAGE_FULL                Code = 6
+	Code_LEADERSHIP_LOST             Code = 7
+	Code_TIMED_OUT                   Code = 8
+	Code_DISCONNECTED                Code = 9
+	Code_UNKNOWN_TOPIC_OR_PARTITION  Code = 20
+	Code_TOPIC_ALREADY_EXISTS        Code = 21
+	Code_INVALID_TOPIC_NAME          Code = 22
+	Code_INVALID_PARTITIONS          Code = 23
+	Code_INVALID_REPLICATION_FACTOR  Code = 24
+	Code_INVALID_REPLICA_ASSIGNMENT  Code = 130
+	Code_NO_REASSIGNMENT_IN_PROGRESS Code = 131
+	Code_INVALID_REQUEST             Code = 25
+	Code_CORRUPT_BATCH               Code = 26
+	Code_BATCH_TOO_LARGE             Code = 27
+	Code_UNSUPPORTED_COMPRESSION     Code = 28
+	// Only with ProduceRequest.kafka_rules.
+	Code_INVALID_RECORD               Code = 155
+	Code_INVALID_TIMESTAMP            Code = 156
 	Code_OFFSET_OUT_OF_RANGE          Code = 29
 	Code_OUT_OF_ORDER_SEQUENCE        Code = 30
 	Code_UNKNOWN_PRODUCER             Code = 31
@@ -112,6 +115,8 @@ var (
 		26:  "CORRUPT_BATCH",
 		27:  "BATCH_TOO_LARGE",
 		28:  "UNSUPPORTED_COMPRESSION",
+		155: "INVALID_RECORD",
+		156: "INVALID_TIMESTAMP",
 		29:  "OFFSET_OUT_OF_RANGE",
 		30:  "OUT_OF_ORDER_SEQUENCE",
 		31:  "UNKNOWN_PRODUCER",
@@ -170,6 +175,8 @@ var (
 		"CORRUPT_BATCH":                26,
 		"BATCH_TOO_LARGE":              27,
 		"UNSUPPORTED_COMPRESSION":      28,
+		"INVALID_RECORD":               155,
+		"INVALID_TIMESTAMP":            156,
 		"OFFSET_OUT_OF_RANGE":          29,
 		"OUT_OF_ORDER_SEQUENCE":        30,
 		"UNKNOWN_PRODUCER":             31,
@@ -3568,7 +3575,10 @@ type ProduceRequest struct {
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Acks      Acks                   `protobuf:"varint,3,opt,name=acks,proto3,enum=reprise.api.v1.Acks" json:"acks,omitempty"`
 	// One record batch in Kafka's format v2.
-	Batch         []byte `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
+	Batch []byte `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
+	// Judge the batch as Kafka does. Its base offset must be 0, and no timestamp may be more than an
+	// hour ahead. A batch that is intact but breaks a rule gets INVALID_RECORD, not CORRUPT_BATCH.
+	KafkaRules    bool `protobuf:"varint,155,opt,name=kafka_rules,json=kafkaRules,proto3" json:"kafka_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3629,6 +3639,13 @@ func (x *ProduceRequest) GetBatch() []byte {
 		return x.Batch
 	}
 	return nil
+}
+
+func (x *ProduceRequest) GetKafkaRules() bool {
+	if x != nil {
+		return x.KafkaRules
+	}
+	return false
 }
 
 type ProduceResponse struct {
@@ -3695,6 +3712,9 @@ type FetchRequest struct {
 	// Wait until this many bytes are there, or max_wait_ms has passed. 0 is 1.
 	MinBytes  int32 `protobuf:"varint,5,opt,name=min_bytes,json=minBytes,proto3" json:"min_bytes,omitempty"`
 	MaxWaitMs int32 `protobuf:"varint,6,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	// Bit n says that the client reads compression n. Batches in snappy (2) or lz4 (3) are sent
+	// without compression unless their bit is set. Every client must read gzip and zstd.
+	Codecs uint32 `protobuf:"varint,155,opt,name=codecs,proto3" json:"codecs,omitempty"`
 	// The answer has the leader's term, and each batch the term in which it was appended, as its
 	// partition leader epoch.
 	WithTerms     bool `protobuf:"varint,100,opt,name=with_terms,json=withTerms,proto3" json:"with_terms,omitempty"`
@@ -3770,6 +3790,13 @@ func (x *FetchRequest) GetMinBytes() int32 {
 func (x *FetchRequest) GetMaxWaitMs() int32 {
 	if x != nil {
 		return x.MaxWaitMs
+	}
+	return 0
+}
+
+func (x *FetchRequest) GetCodecs() uint32 {
+	if x != nil {
+		return x.Codecs
 	}
 	return 0
 }
@@ -10359,23 +10386,26 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"partitions\x12=\n" +
 	"\vassignments\x18\x82\x01 \x03(\v2\x1a.reprise.api.v1.AssignmentR\vassignments\x12$\n" +
 	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\"\x17\n" +
-	"\x15AddPartitionsResponse\"\x9e\x01\n" +
+	"\x15AddPartitionsResponse\"\xc0\x01\n" +
 	"\x0eProduceRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
 	"\x04acks\x18\x03 \x01(\x0e2\x14.reprise.api.v1.AcksR\x04acks\x12\x14\n" +
-	"\x05batch\x18\x04 \x01(\fR\x05batch\"O\n" +
+	"\x05batch\x18\x04 \x01(\fR\x05batch\x12 \n" +
+	"\vkafka_rules\x18\x9b\x01 \x01(\bR\n" +
+	"kafkaRules\"O\n" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xed\x01\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\x86\x02\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\x05R\bmaxBytes\x12\x1b\n" +
 	"\tmin_bytes\x18\x05 \x01(\x05R\bminBytes\x12\x1e\n" +
-	"\vmax_wait_ms\x18\x06 \x01(\x05R\tmaxWaitMs\x12\x1d\n" +
+	"\vmax_wait_ms\x18\x06 \x01(\x05R\tmaxWaitMs\x12\x17\n" +
+	"\x06codecs\x18\x9b\x01 \x01(\rR\x06codecs\x12\x1d\n" +
 	"\n" +
 	"with_terms\x18d \x01(\bR\twithTerms\"\x8e\x01\n" +
 	"\rFetchResponse\x12\x18\n" +
@@ -10889,7 +10919,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"LeaderHint\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\x04R\x04node*\xf1\t\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node*\x9e\n" +
+	"\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -10913,7 +10944,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fINVALID_REQUEST\x10\x19\x12\x11\n" +
 	"\rCORRUPT_BATCH\x10\x1a\x12\x13\n" +
 	"\x0fBATCH_TOO_LARGE\x10\x1b\x12\x1b\n" +
-	"\x17UNSUPPORTED_COMPRESSION\x10\x1c\x12\x17\n" +
+	"\x17UNSUPPORTED_COMPRESSION\x10\x1c\x12\x13\n" +
+	"\x0eINVALID_RECORD\x10\x9b\x01\x12\x16\n" +
+	"\x11INVALID_TIMESTAMP\x10\x9c\x01\x12\x17\n" +
 	"\x13OFFSET_OUT_OF_RANGE\x10\x1d\x12\x19\n" +
 	"\x15OUT_OF_ORDER_SEQUENCE\x10\x1e\x12\x14\n" +
 	"\x10UNKNOWN_PRODUCER\x10\x1f\x12\x13\n" +

@@ -1,7 +1,7 @@
 // Package batch reads and writes record batches: the unit that a producer sends, a partition stores
 // and a consumer fetches. The bytes are Kafka's format v2 (KIP-98). They pass through the broker
-// unchanged, except for the base offset. The partition sets that field, which the CRC does not
-// cover.
+// unchanged, except for the base offset and for what Checker corrects. The partition sets the base
+// offset, which the CRC does not cover.
 //
 // A batch, with each field's position, name and size in bytes; all numbers are big-endian:
 //
@@ -46,6 +46,9 @@ const MaxBytes = 32 << 20
 var (
 	// ErrCorrupt: the bytes are not a valid batch. The client gets CORRUPT_BATCH.
 	ErrCorrupt = errors.New("corrupt record batch")
+	// ErrInvalid is the ErrCorrupt of a batch that has arrived intact, but breaks a rule of the
+	// format. Kafka's clients get INVALID_RECORD.
+	ErrInvalid = fmt.Errorf("%w", ErrCorrupt)
 	// ErrTooLarge: the batch is over the limit, as sent or decompressed. Send fewer records at a
 	// time. Answered as BATCH_TOO_LARGE.
 	ErrTooLarge = errors.New("record batch too large")
@@ -141,18 +144,18 @@ func parse(data []byte, checksum func([]byte) uint32) (Info, error) {
 	case err != nil:
 		return Info{}, err
 	case len(rest) > 0:
-		return Info{}, corruptError("bytes after the batch")
+		return Info{}, invalidError("bytes after the batch")
 	case data[atMagic] != magic:
 		return Info{}, corruptError("magic is not 2")
 	case order.Uint32(data[atCRC:]) != checksum(data):
 		return Info{}, corruptError("CRC does not match")
 	case order.Uint16(data[atAttributes:])&^compressionBits != 0:
-		return Info{}, corruptError("attributes of transactions, control records or append times")
+		return Info{}, invalidError("attributes of transactions, control records or append times")
 	}
 	info := Info{
 		BaseOffset:    api.Offset(order.Uint64(data)),
 		Length:        len(data),
-		Compression:   Compression(data[atAttributes+1] & compressionBits),
+		Compression:   CompressionOf(data),
 		Count:         int32(order.Uint32(data[atCount:])),
 		BaseTimestamp: api.Milliseconds(order.Uint64(data[atBaseTimestamp:])),
 		MaxTimestamp:  api.Milliseconds(order.Uint64(data[atMaxTimestamp:])),
@@ -181,13 +184,13 @@ func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderE
 func (info *Info) checkCount(lastDelta int32) error {
 	switch {
 	case info.Count < 1:
-		return corruptError("no records")
+		return invalidError("no records")
 	case lastDelta != info.Count-1:
-		return corruptError("count and last offset delta disagree")
+		return invalidError("count and last offset delta disagree")
 	case info.BaseOffset < 0 || info.BaseOffset > math.MaxInt64-api.Offset(info.Count):
-		return corruptError("base offset out of range")
+		return invalidError("base offset out of range")
 	case info.Compression == None && int(info.Count) > (info.Length-headerSize)/minRecordSize:
-		return corruptError("more records than bytes can hold")
+		return invalidError("more records than bytes can hold")
 	}
 	return nil
 }
@@ -201,7 +204,7 @@ func (info *Info) readProducer(data []byte) error {
 	info.Epoch = api.Epoch(order.Uint16(data[atProducerEpoch:]))
 	info.Sequence = api.Sequence(order.Uint32(data[atSequence:]))
 	if info.Producer < 1 || info.Epoch < 0 || info.Sequence < 0 {
-		return corruptError("producer id, epoch or sequence out of range")
+		return invalidError("producer id, epoch or sequence out of range")
 	}
 	return nil
 }
@@ -209,4 +212,8 @@ func (info *Info) readProducer(data []byte) error {
 // checksum returns the CRC that a batch should have in its CRC field.
 func checksum(data []byte) uint32 { return Sum(data[atAttributes:]) }
 
+// seal writes the CRC of a batch.
+func seal(data []byte) { order.PutUint32(data[atCRC:], checksum(data)) }
+
+func invalidError(what string) error { return fmt.Errorf("%w: %s", ErrInvalid, what) }
 func corruptError(what string) error { return fmt.Errorf("%w: %s", ErrCorrupt, what) }

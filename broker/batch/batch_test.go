@@ -154,7 +154,7 @@ func TestRefused(t *testing.T) {
 		"bytes left over":     func(b []byte) []byte { b = append(b, 0); order.PutUint32(b[atLength:], uint32(len(b)-12)); return b },
 	} {
 		data := change(encode(t, Plain{}, NoProducer, records...))
-		mend(data)
+		seal(data)
 		if info, err := Validate(data, plain, 1000); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: accepted as %+v, %v", name, info, err)
 		}
@@ -166,7 +166,7 @@ func TestRefused(t *testing.T) {
 func TestParseChecksCount(t *testing.T) {
 	data := encode(t, Plain{}, NoProducer, Record{}, Record{})
 	data[atCount+3]--
-	mend(data)
+	seal(data)
 	if info, err := Parse(data); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("accepted as %+v, %v", info, err)
 	}
@@ -205,7 +205,7 @@ func TestUnsupportedCompression(t *testing.T) {
 	data := encode(t, NewGzip(), NoProducer, Record{Value: []byte("v")})
 	for id, name := range map[Compression]string{Gzip: "gzip", 2: "snappy", 3: "lz4", Zstd: "zstd", 7: "compression 7"} {
 		data[atAttributes+1] = byte(id)
-		mend(data)
+		seal(data)
 		_, err := Validate(data, plain, 1000)
 		if !errors.Is(err, ErrUnsupportedCompression) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)
@@ -231,11 +231,6 @@ func TestTimestampsAtTheirEnds(t *testing.T) {
 	if got, err := Records(data, plain); err != nil || !sameRecords(got, records) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-}
-
-// mend corrects the CRC of a batch that was changed.
-func mend(data []byte) {
-	order.PutUint32(data[atCRC:], checksum(data))
 }
 
 // sameRecords compares records. A nil key or value differs from an empty one, but nil headers do

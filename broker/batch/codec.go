@@ -2,9 +2,10 @@ package batch
 
 import (
 	"bytes"
-	"compress/gzip"
 	"fmt"
 	"io"
+
+	"github.com/reprise-mq/reprise/broker/api"
 )
 
 // Compression is a way to compress the records of a batch. The numbers are Kafka's.
@@ -12,9 +13,11 @@ type Compression uint8
 
 // Compressions that Reprise knows.
 const (
-	None Compression = 0
-	Gzip Compression = 1
-	Zstd Compression = 4
+	None   Compression = 0
+	Gzip   Compression = 1
+	Snappy Compression = 2
+	LZ4    Compression = 3
+	Zstd   Compression = 4
 )
 
 // String returns the compression's name, as users write it.
@@ -24,14 +27,22 @@ func (c Compression) String() string {
 		return "none"
 	case Gzip:
 		return "gzip"
-	case 2:
+	case Snappy:
 		return "snappy"
-	case 3:
+	case LZ4:
 		return "lz4"
 	case Zstd:
 		return "zstd"
 	}
 	return fmt.Sprintf("compression %d", uint8(c))
+}
+
+// Level returns the cluster level from which logs may hold batches with this compression.
+func (c Compression) Level() api.Level {
+	if c == Snappy || c == LZ4 {
+		return api.KafkaLevel
+	}
+	return 0
 }
 
 // Codec compresses and decompresses. It may reuse buffers between calls, so goroutines must not
@@ -44,6 +55,15 @@ type Codec interface {
 	// Decompress returns the decompressed bytes. The error is ErrTooLarge if they are more than
 	// limit, and ErrCorrupt if src is not in the codec's format.
 	Decompress(src []byte, limit int) ([]byte, error)
+}
+
+// Appender is a Codec that can decompress into its caller's memory, which saves an allocation for
+// each batch.
+type Appender interface {
+	Codec
+	// AppendDecompressed is Decompress that appends to dst. With an error it returns dst and perhaps
+	// a part of the output, so that the caller keeps the memory.
+	AppendDecompressed(dst, src []byte, limit int) ([]byte, error)
 }
 
 // Codecs is the set of codecs that a process accepts, one for each compression.
@@ -59,11 +79,39 @@ func NewCodecs(codecs ...Codec) Codecs {
 	return set
 }
 
-func (set Codecs) decompress(id Compression, src []byte, limit int) ([]byte, error) {
-	if set.byID[id] == nil {
-		return nil, fmt.Errorf("%w: %s", ErrUnsupportedCompression, id)
+// Get returns the codec of a compression, or nil if the set has none.
+func (set Codecs) Get(id Compression) Codec {
+	if int(id) >= len(set.byID) {
+		return nil
 	}
-	return set.byID[id].Decompress(src, limit)
+	return set.byID[id]
+}
+
+// Bits returns the set as a fetch announces it: bit n stands for compression n.
+func (set Codecs) Bits() (bits uint32) {
+	for id, c := range set.byID {
+		if c != nil {
+			bits |= 1 << id
+		}
+	}
+	return bits
+}
+
+// decompress appends the decompressed records of a batch to dst. If dst is empty, the result may be
+// other memory, such as the batch's own.
+func (set Codecs) decompress(dst, data []byte, limit int) ([]byte, error) {
+	switch c := set.Get(CompressionOf(data)).(type) {
+	case nil:
+		return dst, fmt.Errorf("%w: %s", ErrUnsupportedCompression, CompressionOf(data))
+	case Appender:
+		return c.AppendDecompressed(dst, data[headerSize:], limit)
+	default:
+		plain, err := c.Decompress(data[headerSize:], limit)
+		if len(dst) > 0 {
+			plain = append(dst, plain...)
+		}
+		return plain, err
+	}
 }
 
 // Plain is the codec for batches without compression.
@@ -83,55 +131,41 @@ func (Plain) Decompress(src []byte, limit int) ([]byte, error) {
 	return src, nil
 }
 
-// gzipCodec uses the standard library's gzip. Its output is the same on every machine, which the
-// simulator needs.
-type gzipCodec struct {
-	writer *gzip.Writer
-	// reader is nil until the first use, because a gzip.Reader can only be created with a valid
-	// header.
-	reader *gzip.Reader
+// AppendAll appends all that a decompressing reader yields, and stops beyond limit bytes. It
+// allocates in proportion to the real output, not to the limit. The results are those of an
+// Appender.
+func AppendAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
+	for end := len(dst) + limit; len(dst) <= end; {
+		if len(dst) == cap(dst) {
+			dst = append(make([]byte, 0, min(2*len(dst)+bytes.MinRead, end+1)), dst...)
+		}
+		n, err := r.Read(dst[len(dst):min(cap(dst), end+1)])
+		switch dst = dst[:len(dst)+n]; {
+		case err == nil || len(dst) > end:
+		case err == io.EOF:
+			return dst, nil
+		default:
+			return dst, fmt.Errorf("%w: compressed records: %w", ErrCorrupt, err)
+		}
+	}
+	return dst, ErrTooLarge
 }
 
-// NewGzip makes a codec of Gzip.
-func NewGzip() Codec { return &gzipCodec{writer: gzip.NewWriter(io.Discard)} }
+// streamWriter is a compressor that can be used again.
+type streamWriter interface {
+	io.WriteCloser
+	Reset(io.Writer)
+}
 
-// ID returns Gzip.
-func (g *gzipCodec) ID() Compression { return Gzip }
-
-// Compress appends one gzip member without a file name or a time.
-func (g *gzipCodec) Compress(dst, src []byte) []byte {
+func appendCompressed(dst, src []byte, w streamWriter) []byte {
 	out := bytes.NewBuffer(dst)
-	g.writer.Reset(out)
-	_, err := g.writer.Write(src)
+	w.Reset(out)
+	_, err := w.Write(src)
 	if err == nil {
-		err = g.writer.Close()
+		err = w.Close()
 	}
 	if err != nil {
-		panic(fmt.Sprintf("batch: gzip into memory failed after %d of %d bytes", out.Len(), len(src)))
+		panic(fmt.Sprintf("batch: compressing %d bytes into memory: %v", len(src), err))
 	}
 	return out.Bytes()
-}
-
-// Decompress reads gzip members to the end of src.
-func (g *gzipCodec) Decompress(src []byte, limit int) ([]byte, error) {
-	if err := g.reset(bytes.NewReader(src)); err != nil {
-		return nil, corruptError("gzip header")
-	}
-	// ReadAll allocates in proportion to the real output, not to the limit.
-	plain, err := io.ReadAll(io.LimitReader(g.reader, int64(limit)+1))
-	switch {
-	case err != nil:
-		return nil, corruptError("gzip data")
-	case len(plain) > limit:
-		return nil, ErrTooLarge
-	}
-	return plain, nil
-}
-
-func (g *gzipCodec) reset(src io.Reader) (err error) {
-	if g.reader == nil {
-		g.reader, err = gzip.NewReader(src)
-		return err
-	}
-	return g.reader.Reset(src)
 }

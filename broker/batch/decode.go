@@ -34,6 +34,29 @@ func End(data []byte) api.Offset {
 	return api.Offset(order.Uint64(data)) + api.Offset(order.Uint32(data[atCount:]))
 }
 
+// CompressionOf returns the compression that a batch's header names, and None if data is too short
+// for a header.
+func CompressionOf(data []byte) Compression {
+	if len(data) < headerSize {
+		return None
+	}
+	return Compression(data[atAttributes+1] & compressionBits)
+}
+
+// AppendPlain appends a valid batch to dst without its compression. The error is ErrTooLarge if
+// its records take more than limit bytes then. With an error, nothing is appended.
+func AppendPlain(dst, data []byte, codecs Codecs, limit int) ([]byte, error) {
+	out, err := codecs.decompress(append(dst, data[:headerSize]...), data, limit)
+	if err != nil {
+		return dst, err
+	}
+	plain := out[len(dst):]
+	plain[atAttributes+1] &^= compressionBits
+	order.PutUint32(plain[atLength:], uint32(len(plain)-atLeaderEpoch))
+	seal(plain)
+	return out, nil
+}
+
 // Visit calls visit with each record of exactly one batch, in order. Keys and values alias data
 // unless the batch is compressed. After an error, the caller must discard the records that it got.
 func Visit(data []byte, codecs Codecs, visit func(api.Offset, Record)) error {
@@ -64,7 +87,7 @@ func NewDecoder(data []byte, codecs Codecs) (Decoder, error) {
 	if err != nil {
 		return Decoder{}, err
 	}
-	plain, err := codecs.decompress(info.Compression, data[headerSize:], MaxBytes)
+	plain, err := codecs.decompress(nil, data, MaxBytes)
 	if err != nil {
 		return Decoder{}, err
 	}
@@ -98,9 +121,9 @@ func (d *Decoder) Decode(r *Record) error {
 	d.decoded++
 	switch {
 	case !c.close():
-		return corruptError("malformed record")
+		return invalidError("malformed record")
 	case !d.More() && c.left() > 0:
-		return corruptError("bytes after the last record")
+		return invalidError("bytes after the last record")
 	}
 	return nil
 }

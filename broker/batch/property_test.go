@@ -168,7 +168,7 @@ func FuzzBatch(f *testing.F) {
 		if mended && len(data) >= headerSize {
 			order.PutUint32(data[atLength:], uint32(len(data)-atLeaderEpoch))
 			data[atMagic] = magic
-			mend(data)
+			seal(data)
 		}
 		for rest := data; len(rest) > 0; {
 			first, after, err := Next(rest)

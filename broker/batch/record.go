@@ -76,42 +76,6 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 	return data, nil
 }
 
-// Validate checks that data is exactly one valid batch, with a header that matches its records.
-// maxBytes limits both the batch and its decompressed records.
-func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
-	if len(data) > maxBytes {
-		return Info{}, ErrTooLarge
-	}
-	info, err := Parse(data)
-	if err != nil {
-		return Info{}, err
-	}
-	plain, err := codecs.decompress(info.Compression, data[headerSize:], min(maxBytes, MaxBytes))
-	if err != nil {
-		return Info{}, err
-	}
-	c := cursor{data: plain}
-	most := api.Milliseconds(math.MinInt64)
-	for i := range info.Count {
-		most = max(most, info.BaseTimestamp+c.open(i))
-		c.field() // the key
-		c.field() // the value
-		for range c.number() {
-			c.header()
-		}
-		if !c.close() {
-			return Info{}, corruptError("malformed record")
-		}
-	}
-	switch {
-	case c.left() > 0:
-		return Info{}, corruptError("bytes after the last record")
-	case most != info.MaxTimestamp:
-		return Info{}, corruptError("max timestamp is not the greatest")
-	}
-	return info, nil
-}
-
 // writeHeader fills in the rest of the header, when the timestamps and records are in place.
 func writeHeader(data []byte, count int, producer Producer, compression Compression) {
 	id, epoch, sequence := int64(producer.ID), producer.Epoch, producer.Sequence
@@ -127,7 +91,7 @@ func writeHeader(data []byte, count int, producer Producer, compression Compress
 	order.PutUint16(data[atProducerEpoch:], uint16(epoch))
 	order.PutUint32(data[atSequence:], uint32(sequence))
 	order.PutUint32(data[atCount:], uint32(count))
-	order.PutUint32(data[atCRC:], checksum(data))
+	seal(data)
 }
 
 // bodySize is the length of a record after its length field.

@@ -41,7 +41,8 @@ type Config struct {
 	// Bootstrap are addresses of nodes (HOST:PORT). It is enough if one of them answers, because
 	// that node names the others.
 	Bootstrap []string
-	// Compression of produced batches (default none).
+	// Compression of produced batches (default none). Snappy and lz4 need cluster level 4; until
+	// the cluster has it, batches are sent without compression.
 	Compression batch.Compression
 	// Linger is how long a record may wait for others to share its batch (default 0). Even at 0, a
 	// record may wait up to 10 ms for others while its partition has batches in flight.
@@ -147,7 +148,7 @@ func (c *Client) coreConfig(nodes []env.Endpoint, codec batch.Codec) core.Config
 	return core.Config{
 		Bootstrap:      nodes,
 		Codec:          codec,
-		Codecs:         batch.NewCodecs(batch.NewGzip(), zstd.New()),
+		Codecs:         newCodecs(),
 		Linger:         duration(c.config.Linger),
 		BatchBytes:     c.config.BatchBytes,
 		AttemptTimeout: duration(c.config.AttemptTimeout),
@@ -174,16 +175,15 @@ func coreBuffer(budget int) int {
 	return 2 * max(min(budget, math.MaxInt/2), batch.MaxBytes)
 }
 
+func newCodecs() batch.Codecs {
+	return batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
+}
+
 func codecOf(compression batch.Compression) (batch.Codec, error) {
-	switch compression {
-	case batch.None:
-		return batch.Plain{}, nil
-	case batch.Gzip:
-		return batch.NewGzip(), nil
-	case batch.Zstd:
-		return zstd.New(), nil
+	if codec := newCodecs().Get(compression); codec != nil {
+		return codec, nil
 	}
-	return nil, fmt.Errorf("compression %v is not known; use none, gzip or zstd", compression)
+	return nil, fmt.Errorf("compression %v is not known; use none, gzip, snappy, lz4 or zstd", compression)
 }
 
 // seed is random, so that clients that start together retry at different times.

@@ -398,7 +398,7 @@ func TestConfig(t *testing.T) {
 	if _, err := client.New(client.Config{}); err == nil {
 		t.Error("a client without a bootstrap address")
 	}
-	if _, err := client.New(client.Config{Bootstrap: []string{"x:1"}, Compression: 3}); err == nil {
+	if _, err := client.New(client.Config{Bootstrap: []string{"x:1"}, Compression: 9}); err == nil {
 		t.Error("a client with lz4")
 	}
 }

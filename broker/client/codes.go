@@ -33,6 +33,8 @@ const (
 	CodeCorruptBatch               Code = api.Code_CORRUPT_BATCH
 	CodeBatchTooLarge              Code = api.Code_BATCH_TOO_LARGE
 	CodeUnsupportedCompression     Code = api.Code_UNSUPPORTED_COMPRESSION
+	CodeInvalidRecord              Code = api.Code_INVALID_RECORD
+	CodeInvalidTimestamp           Code = api.Code_INVALID_TIMESTAMP
 	CodeOffsetOutOfRange           Code = api.Code_OFFSET_OUT_OF_RANGE
 	CodeOutOfOrderSequence         Code = api.Code_OUT_OF_ORDER_SEQUENCE
 	CodeUnknownProducer            Code = api.Code_UNKNOWN_PRODUCER

@@ -47,9 +47,11 @@ type Compression = batch.Compression
 
 // Values of Compression.
 const (
-	CompressionNone = batch.None
-	CompressionGzip = batch.Gzip
-	CompressionZstd = batch.Zstd
+	CompressionNone   = batch.None
+	CompressionGzip   = batch.Gzip
+	CompressionSnappy = batch.Snappy
+	CompressionLZ4    = batch.LZ4
+	CompressionZstd   = batch.Zstd
 )
 
 // OffsetSpec says which offset ListOffsets returns.

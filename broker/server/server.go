@@ -74,7 +74,7 @@ type Wire interface {
 func NodeConfig(version string) broker.Config {
 	cfg := broker.DefaultConfig()
 	cfg.Version = version
-	cfg.Codecs = batch.NewCodecs(batch.NewGzip(), zstd.New())
+	cfg.Codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 	return cfg
 }
 

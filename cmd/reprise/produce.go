@@ -78,7 +78,7 @@ Records wait in order for the end of an outage, but not longer than --timeout.`,
 	flags.StringArrayVar(&f.headers, "header", nil, "`NAME=VALUE` of a header of the records; may be given again")
 	flags.StringVar(&f.format, "format", "%v", "what a line has of a record, or json")
 	flags.StringVar(&f.acks, "acks", "all", "all, or none: do not wait and never know")
-	flags.StringVar(&f.compression, "compression", "none", "none, gzip or zstd")
+	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	return cmd
 }
 
@@ -91,12 +91,12 @@ func (f *produceFlags) check() (client.Mode, batch.Compression, error) {
 	if f.topic == "" {
 		return 0, 0, cli.Usagef("produce needs --topic")
 	}
-	for _, c := range []batch.Compression{batch.None, batch.Gzip, batch.Zstd} {
+	for _, c := range []batch.Compression{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd} {
 		if c.String() == f.compression {
 			return mode, c, nil
 		}
 	}
-	return 0, 0, cli.Usagef("--compression %q is none of none, gzip, zstd", f.compression)
+	return 0, 0, cli.Usagef("--compression %q is none of none, gzip, snappy, lz4, zstd", f.compression)
 }
 
 type producer struct {

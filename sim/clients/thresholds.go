@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -15,8 +16,9 @@ func tuneClient(t plan.Thresholds, config *core.Config) {
 	config.Limits = limits.DefaultClient()
 	testbed.Tune(t, "client", config)
 	testbed.Tune(t, "client", &config.Limits)
-	if t[plan.WithGzip] != 0 {
-		config.Codec = testbed.Gzip()
+	config.Codec = testbed.Codec(batch.Compression(t[plan.WithGzip]))
+	if t[plan.WithOldCodecs] != 0 {
+		config.Codecs = batch.NewCodecs(testbed.Gzip())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
@@ -96,7 +97,8 @@ type partitionReference struct{ *partition.State }
 
 func (r partitionReference) apply(data []byte) (int32, bool) {
 	out := r.Apply(data)
-	return out.Count, out.Above
+	records, _ := partition.Batch(data)
+	return out.Count, out.Above || batch.CompressionOf(records).Level() > r.Level()
 }
 
 func (r partitionReference) offsets(int) (start, next api.Offset) { return r.LogStart(), r.End() }

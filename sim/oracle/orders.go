@@ -65,7 +65,7 @@ func newOrders() orders {
 	return orders{
 		byTopic: make(map[string][]*order), waiting: make(map[callKey]*order),
 		defaults: map[string]int64{
-			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
+			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1<<20 + 12,
 			replicaCount: unlimited, partitionCount: unlimited,
 		},
 	}

@@ -24,8 +24,10 @@ const (
 	MaxBatchBytes = "node.MaxBatchBytes"
 	// WithFirstUser gives the nodes a first user to create.
 	WithFirstUser = "node.FirstUser"
-	// WithGzip makes the clients compress their batches.
+	// WithGzip makes the clients compress their batches: 1 is gzip, 2 snappy and 3 lz4.
 	WithGzip = "client.Codec"
+	// WithOldCodecs makes the clients read neither snappy nor lz4, like those of earlier releases.
+	WithOldCodecs = "client.Codecs"
 	// WithPattern makes the members of the consumer group subscribe by a pattern. Its value is the
 	// interval at which they match it against the topics.
 	WithPattern = "consumer.Refresh"
@@ -101,7 +103,8 @@ var thresholds = []threshold{
 	{"client.BackoffMax", 50 * ms, 250 * ms},
 	{"client.BatchBytes", 1, 8 * kibi},
 	{"client.BufferedBytes", 4 * kibi, 64 * kibi},
-	{WithGzip, 1, 1},
+	{WithGzip, 1, 3},
+	{WithOldCodecs, 1, 1},
 	{"client.Linger", ms / 10, 100 * ms},
 	{"client.OperationTimeout", 500 * ms, 8_000 * ms},
 	{waiting, 4, 32},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -16,7 +17,7 @@ import (
 var noThresholds = []string{
 	// These connect a process with its world.
 	"node.Address", "node.Init", "node.Join", "node.Codecs", "node.Version",
-	"client.Bootstrap", "client.Codecs", "client.Trouble", "client.Trace", "client.Observer", "client.Limits", "consumer.Group",
+	"client.Bootstrap", "client.Trouble", "client.Trace", "client.Observer", "client.Limits", "consumer.Group",
 	// plan.Config has these.
 	"node.SegmentBytes", "node.JournalFileBytes", "node.CheckpointBytes", "node.DirectBytes", "node.MemoryBytes",
 	"node.CopyBytes", "node.CopyRate", "node.HoldCommits", "node.Tick", "node.Level",
@@ -66,11 +67,13 @@ func TestTune(t *testing.T) {
 	}
 }
 
-func TestStoredGzipIsGzip(t *testing.T) {
+func TestStoredFormatsAreRead(t *testing.T) {
 	for _, size := range []int{0, 1, 65_535, 65_536, 200_000} {
 		data := bytes.Repeat([]byte("abc"), size)[:size]
-		if got, err := Gzip().Decompress(Gzip().Compress(nil, data), size); err != nil || !bytes.Equal(got, data) {
-			t.Errorf("%d bytes come back as %d: %v", size, len(got), err)
+		for _, c := range []batch.Compression{batch.Gzip, batch.Snappy, batch.LZ4} {
+			if got, err := Codec(c).Decompress(Codec(c).Compress(nil, data), size); err != nil || !bytes.Equal(got, data) {
+				t.Errorf("%s: %d bytes come back as %d: %v", c, size, len(got), err)
+			}
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -16,7 +16,7 @@ import (
 )
 
 // maxWindow bounds the memory of a decoder. Common producers stay at or below 8 MiB, which is also
-// the size that the zstd format asks decoders to support.
+// the size that the zstd format asks decoders to support. batch.Checker lowers larger ones.
 const maxWindow = 8 << 20
 
 type codec struct {
@@ -58,40 +58,37 @@ func (c *codec) ID() batch.Compression { return batch.Zstd }
 // Compress appends one frame without a checksum: the batch has its own.
 func (c *codec) Compress(dst, src []byte) []byte { return c.encoder.EncodeAll(src, dst) }
 
-// Decompress reads frames to the end of src.
+// Decompress implements batch.Codec.
 func (c *codec) Decompress(src []byte, limit int) ([]byte, error) {
+	return c.AppendDecompressed(nil, src, limit)
+}
+
+// AppendDecompressed reads frames to the end of src. It implements batch.Appender.
+func (c *codec) AppendDecompressed(dst, src []byte, limit int) ([]byte, error) {
 	var header zstd.Header
 	if header.Decode(src) != nil {
-		return nil, corruptError()
+		return dst, corruptError()
 	}
 	if header.HasFCS {
 		if header.FrameContentSize > uint64(limit) {
-			return nil, batch.ErrTooLarge
+			return dst, batch.ErrTooLarge
 		}
 		// The usual case: one frame that gives the length of its contents. The library writes no
 		// further than the capacity of the buffer.
-		plain, err := c.whole.DecodeAll(src, make([]byte, 0, header.FrameContentSize))
-		if err == nil {
-			return plain, nil
+		size := int(header.FrameContentSize)
+		dst = slices.Grow(dst, size)
+		if plain, err := c.whole.DecodeAll(src, dst[len(dst):len(dst):len(dst)+size]); err == nil {
+			return append(dst, plain...), nil
 		}
 	}
-	return c.read(src, limit)
-}
-
-// read decodes piece by piece and stops at the limit, so it allocates in proportion to the real
-// output.
-func (c *codec) read(src []byte, limit int) ([]byte, error) {
 	if c.stream.Reset(bytes.NewReader(src)) != nil {
-		return nil, corruptError()
+		return dst, corruptError()
 	}
-	plain, err := io.ReadAll(io.LimitReader(c.stream, int64(limit)+1))
-	switch {
-	case errors.Is(err, zstd.ErrWindowSizeExceeded), err == nil && len(plain) > limit:
-		return nil, batch.ErrTooLarge
-	case err != nil:
-		return nil, corruptError()
+	dst, err := batch.AppendAll(dst, c.stream, limit)
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) {
+		err = batch.ErrTooLarge
 	}
-	return plain, nil
+	return dst, err
 }
 
 func corruptError() error { return fmt.Errorf("%w: zstd data", batch.ErrCorrupt) }

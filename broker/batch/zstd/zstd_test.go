@@ -126,3 +126,26 @@ func TestInABatch(t *testing.T) {
 		t.Errorf("over the limit: %v", err)
 	}
 }
+
+// wideStream writes frames as a streaming compressor does at level 22: no size, and a window of
+// 128 MiB.
+type wideStream struct{ batch.Codec }
+
+func (wideStream) Compress(dst, src []byte) []byte {
+	const lastRawBlock = 1
+	return append(append(dst, 0x28, 0xb5, 0x2f, 0xfd, 0x00, 17<<3, byte(len(src))<<3|lastRawBlock, 0, 0), src...)
+}
+
+func TestLargeWindow(t *testing.T) {
+	checker := batch.Checker{Codecs: batch.NewCodecs(zstd.New())}
+	data, _ := batch.Encode([]batch.Record{{Value: []byte("v")}}, batch.NoProducer, wideStream{zstd.New()})
+	if _, err := batch.Records(data, checker.Codecs); !errors.Is(err, batch.ErrTooLarge) {
+		t.Fatalf("a client reads the batch as it was sent: %v", err)
+	}
+	if _, err := checker.Check(data, len(data)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := batch.Records(data, checker.Codecs); err != nil || string(got[0].Value) != "v" {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

@@ -65,7 +65,7 @@ func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options F
 func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
-		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes,
+		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(),
 	}
 	c.start(&operation{
 		request: api.NewRequest(request),

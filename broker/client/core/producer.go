@@ -81,7 +81,11 @@ func (p *producer) encode(calls []*produceCall, bytes int, identity batch.Produc
 	if buffer != nil {
 		p.client.config.traceMark("client recycled the buffer of a batch")
 	}
-	data, err := batch.EncodeInto(buffer, records, identity, p.client.config.Codec)
+	codec := p.client.config.Codec
+	if p.client.cluster.level < codec.ID().Level() {
+		codec = batch.Plain{} // some nodes may not know the codec yet
+	}
+	data, err := batch.EncodeInto(buffer, records, identity, codec)
 	if err != nil {
 		panic(fmt.Sprintf("core: a batch of %d bytes, bounded by %d, is too large", encodedSize(records), maxProduceBytes))
 	}

@@ -27,7 +27,8 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			answer.Partition, answer.BaseOffset = p.Partition, -1
 			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
 			if answer.ErrorCode == codeNone {
-				x.ask(&api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records}, func(r *api.Response) { produced(r, q.Version, answer) })
+				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true}
+				x.ask(request, func(r *api.Response) { produced(r, q.Version, answer) })
 			}
 		}
 	}

@@ -131,7 +131,7 @@ func (f *fetcher) read(c *cursor, limit int) {
 	first := f.bytes == 0 && f.reads == 0
 	f.reads++
 	f.room -= limit
-	q := &api.FetchRequest{Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), WithTerms: true}
+	q := &api.FetchRequest{Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), WithTerms: true, Codecs: allCodecs}
 	f.x.ask(q, func(r *api.Response) {
 		f.reads--
 		f.room += limit

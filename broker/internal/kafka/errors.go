@@ -100,6 +100,8 @@ var codes = map[api.Code]int16{
 	api.Code_NO_REASSIGNMENT_IN_PROGRESS:  codeNoReassignmentInProgress,
 	api.Code_INVALID_CONFIG:               codeInvalidConfig,
 	api.Code_INVALID_REQUEST:              codeInvalidRequest,
+	api.Code_INVALID_RECORD:               codeInvalidRecord,
+	api.Code_INVALID_TIMESTAMP:            codeInvalidTimestamp,
 	api.Code_CORRUPT_BATCH:                codeCorruptMessage,
 	api.Code_BATCH_TOO_LARGE:              codeMessageTooLarge,
 	api.Code_UNSUPPORTED_COMPRESSION:      codeUnsupportedCompressionType,

@@ -1,0 +1,177 @@
+package batch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// MaxUnpackedBytes limits the decompressed records of a batch that a node accepts. It is well below
+// MaxBytes, so that the batch fits into the answer to a fetch without its compression, too.
+const MaxUnpackedBytes = 16 << 20
+
+// burstBytes is how much a Checker decompresses in a burst before it refuses batches that grow
+// beyond their topic's limit. 600 bytes of zstd can hold 16 MiB, so a few requests could otherwise
+// keep a node from its heartbeats for seconds.
+const burstBytes = 4 * MaxUnpackedBytes
+
+// ErrBusy: the Checker has decompressed too much in this burst. Send the batch again.
+var ErrBusy = errors.New("too many highly compressed batches at a time")
+
+// Checker checks the batches that producers send. It decompresses all of them into one buffer.
+type Checker struct {
+	Codecs Codecs
+	buffer []byte
+	// unpacked counts the bytes that were decompressed since EndBurst.
+	unpacked int
+}
+
+// Check checks that data is exactly one valid batch of at most maxBytes, whose records take at most
+// MaxUnpackedBytes when decompressed.
+//
+// It corrects two things in data, and the CRC with them. One is a wrong max timestamp, on which
+// searches by time rely: some clients leave it out, or give that of the last record. The other is a
+// needlessly large zstd window.
+func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
+	if len(data) > maxBytes {
+		return Info{}, ErrTooLarge
+	}
+	info, err := Parse(data)
+	if err != nil {
+		return Info{}, err
+	}
+	plain, err := c.unpack(data, maxBytes)
+	if err != nil {
+		return Info{}, err
+	}
+	most, err := checkRecords(plain, info)
+	if err != nil {
+		return Info{}, err
+	}
+	if most != info.MaxTimestamp {
+		info.MaxTimestamp = most
+		order.PutUint64(data[atMaxTimestamp:], uint64(most))
+		seal(data)
+	}
+	return info, nil
+}
+
+// CheckKafka is Check with the rules that Kafka has for its producers.
+//
+// It also makes -1 of every producer id below 1. No node gives out such an id, but Kafka accepts
+// them, and a client that leaves the field unset sends 0.
+func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
+	switch {
+	case len(data) <= atMagic:
+		return Info{}, invalidError("no batch")
+	case data[atMagic] < magic:
+		return Info{}, invalidError("a message format from before Kafka 0.11")
+	case order.Uint64(data) != 0:
+		return Info{}, invalidError("base offset is not 0")
+	case hasUnsetProducer(data) && order.Uint32(data[atCRC:]) == checksum(data):
+		order.PutUint64(data[atProducerID:], math.MaxUint64)
+		seal(data)
+	}
+	return c.Check(data, maxBytes)
+}
+
+// EndBurst says that the caller has had time for other work; see ErrBusy.
+func (c *Checker) EndBurst() { c.unpacked = 0 }
+
+func hasUnsetProducer(data []byte) bool {
+	if len(data) < headerSize {
+		return false
+	}
+	id := int64(order.Uint64(data[atProducerID:]))
+	return id == 0 || id < -1
+}
+
+// unpack returns the records of a batch, which are valid until the next call.
+func (c *Checker) unpack(data []byte, maxBytes int) (_ []byte, err error) {
+	switch CompressionOf(data) {
+	case None:
+		return data[headerSize:], nil
+	case Zstd:
+		lowerWindow(data)
+	}
+	limit := MaxUnpackedBytes
+	if c.unpacked >= burstBytes {
+		limit = min(limit, maxBytes)
+	}
+	c.buffer, err = c.Codecs.decompress(c.buffer[:0], data, limit)
+	c.unpacked += len(c.buffer)
+	switch {
+	case !errors.Is(err, ErrTooLarge):
+		return c.buffer, err
+	case limit < MaxUnpackedBytes:
+		return nil, ErrBusy
+	}
+	return nil, fmt.Errorf("%w: its records take more than %d bytes when decompressed", err, limit)
+}
+
+// lowerWindow limits the window that a batch's zstd frame asks for to 8 MiB; see RFC 8878, 3.1.1.1.
+//
+// At its highest levels a streaming compressor asks for up to 128 MiB, however little it then
+// writes. Each reader would have to allocate that, and released clients refuse to. A frame that
+// really refers further back no longer decompresses, and is refused.
+func lowerWindow(data []byte) {
+	const (
+		frameMagic    = "\x28\xb5\x2f\xfd"
+		singleSegment = 1 << 5 // the frame names no window
+		window8MiB    = 13 << 3
+	)
+	header, ok := bytes.CutPrefix(data[headerSize:], []byte(frameMagic))
+	if ok && len(header) >= 2 && header[0]&singleSegment == 0 && header[1] > window8MiB {
+		header[1] = window8MiB
+		seal(data)
+	}
+}
+
+// Validate checks that data is exactly one valid batch, with a header that matches its records.
+// maxBytes limits both the batch and its decompressed records. Unlike a Checker, it never changes
+// data.
+func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
+	if len(data) > maxBytes {
+		return Info{}, ErrTooLarge
+	}
+	info, err := Parse(data)
+	if err != nil {
+		return Info{}, err
+	}
+	plain, err := codecs.decompress(nil, data, min(maxBytes, MaxBytes))
+	if err != nil {
+		return Info{}, err
+	}
+	switch most, err := checkRecords(plain, info); {
+	case err != nil:
+		return Info{}, err
+	case most != info.MaxTimestamp:
+		return Info{}, invalidError("max timestamp is not the greatest")
+	}
+	return info, nil
+}
+
+// checkRecords checks that plain has exactly the records that a header counts. It returns their
+// highest timestamp.
+func checkRecords(plain []byte, info Info) (api.Milliseconds, error) {
+	c := cursor{data: plain}
+	most := api.Milliseconds(math.MinInt64)
+	for i := range info.Count {
+		most = max(most, info.BaseTimestamp+c.open(i))
+		c.field() // the key
+		c.field() // the value
+		for range c.number() {
+			c.header()
+		}
+		if !c.close() {
+			return 0, invalidError("malformed record")
+		}
+	}
+	if c.left() > 0 {
+		return 0, invalidError("bytes after the last record")
+	}
+	return most, nil
+}

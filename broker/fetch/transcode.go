@@ -1,0 +1,66 @@
+package fetch
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+)
+
+// Transcode returns the answer to a fetch in a form that its client can read. Batches whose codec
+// the fetch has not announced lose their compression; compressing them again would cost the node
+// several times as much. The answer keeps its first batch, and as many others as still fit.
+func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Response {
+	answer := response.GetFetch()
+	if readsAll(q, answer.GetBatches()) {
+		return response
+	}
+	limit := bound(int(q.GetMaxBytes()), r.Limits.FetchBytes)
+	out := make([]byte, 0, len(answer.Batches))
+	for data, rest := cutBatch(answer.Batches); data != nil; data, rest = cutBatch(rest) {
+		room := batch.MaxBytes
+		if len(out) > 0 {
+			room = limit - len(out)
+		}
+		var err error
+		if out, err = r.appendReadable(out, q, data, room); err != nil && len(out) == 0 {
+			return &api.Response{Error: api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", q.GetOffset(), err)}
+		} else if err != nil {
+			break
+		}
+	}
+	answer.Batches = out
+	return response
+}
+
+// appendReadable appends a batch in a form that the client reads, if that takes at most room bytes.
+func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, room int) ([]byte, error) {
+	switch {
+	case len(data) > room:
+		return out, batch.ErrTooLarge
+	case reads(q, data):
+		return append(out, data...), nil
+	}
+	return batch.AppendPlain(out, data, r.Codecs, room-batch.Overhead)
+}
+
+func readsAll(q *api.FetchRequest, batches []byte) bool {
+	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
+		if !reads(q, data) {
+			return false
+		}
+	}
+	return true
+}
+
+// reads reports whether a client reads a batch. All clients know the codecs of the first release.
+func reads(q *api.FetchRequest, data []byte) bool {
+	c := batch.CompressionOf(data)
+	return c.Level() == 0 || q.GetCodecs()&(1<<c) != 0
+}
+
+// cutBatch splits off the first batch of an answer. It returns nil at the end.
+func cutBatch(batches []byte) (first, rest []byte) {
+	if len(batches) > 0 {
+		first, rest, _ = batch.Next(batches) // stored batches are whole
+	}
+	return first, rest
+}
