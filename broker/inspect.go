@@ -163,7 +163,7 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 			case state.Rebalancing(s.Name):
 				v.State = GroupRebalancing
 			}
-			v.Lag, v.Unknown = n.lagOf(state, s.Name)
+			v.Lag, v.Unknown = n.lagOf(g.shard(), s.Name)
 			views = append(views, v)
 		}
 	}

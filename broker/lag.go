@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/coordinator"
 	"github.com/reprise-mq/reprise/broker/replica"
 )
 
@@ -37,10 +38,13 @@ func followerLag(r *replica.Replica, s replica.Status) uint64 {
 // lagOf returns how many records a consumer group has yet to read. unknown is the number of
 // partitions for which this node cannot tell: it has no replica of the partition, or the group has
 // committed no offset there.
-func (n *Node) lagOf(state *consumergroup.State, name string) (lag uint64, unknown int) {
-	d, _ := state.Describe(name)
+func (n *Node) lagOf(shard *coordinator.Shard, name string) (lag uint64, unknown int) {
+	d, _ := shard.Describe(name)
 	committed := make(map[consumergroup.Partition]bool, len(d.Offsets))
 	for _, o := range d.Offsets {
+		if o.Offset < 0 {
+			continue // a Kafka client may commit that it has no position
+		}
 		committed[o.Partition] = true
 		switch start, end, place := n.logOf(o.Partition); place {
 		case logHere:

@@ -85,7 +85,7 @@ func TestOneGenerationForAllThatComeTogether(t *testing.T) {
 func TestCommitsSpareNobody(t *testing.T) {
 	s := apply(plainJoin("a"), EncodeTopics(tag, now, "g", Catalogue{Version: 1, Topics: []Topic{{"t", 1, 1, 0}}}))
 	known := s.Sessions("g")[0]
-	c := Commit{Member: 1, Epoch: known.Epoch, Sequence: 1, Offsets: []Offset{{Partition{1, 0}, 5, ""}}}
+	c := Commit{Member: 1, Epoch: known.Epoch, Sequence: 1, Offsets: []Offset{{Partition{1, 0}, 5, "", 0}}}
 	if out := s.Apply(EncodeCommit(tag, now, "g", c)); out.Code != api.Code_OK {
 		t.Fatalf("the commit is answered %+v", out)
 	}
@@ -103,7 +103,7 @@ func TestCoordinatorIsFull(t *testing.T) {
 	commit := func(group string, from, n int, metadata string) Outcome {
 		c := Commit{}
 		for i := range n {
-			c.Offsets = append(c.Offsets, Offset{Partition{1, api.Partition(from + i)}, 1, metadata})
+			c.Offsets = append(c.Offsets, Offset{Partition{1, api.Partition(from + i)}, 1, metadata, 0})
 		}
 		return s.Apply(EncodeCommit(tag, now, group, c))
 	}
@@ -154,12 +154,12 @@ func TestWhatIsGoneGoesFromAFullCoordinator(t *testing.T) {
 	for n := range MaxBytes/MaxMetadata/100 - 1 {
 		c := Commit{}
 		for i := range 100 {
-			c.Offsets = append(c.Offsets, Offset{Partition{9, api.Partition(i)}, 1, strings.Repeat("m", MaxMetadata)})
+			c.Offsets = append(c.Offsets, Offset{Partition{9, api.Partition(i)}, 1, strings.Repeat("m", MaxMetadata), 0})
 		}
 		s.Apply(EncodeCommit(tag, now, fmt.Sprint("other", n), c))
 	}
 	view, _ := s.View("g", 1)
-	c := Commit{Member: 1, Epoch: view.Epoch, Offsets: []Offset{{Partition{1, 0}, 1, "m"}}}
+	c := Commit{Member: 1, Epoch: view.Epoch, Offsets: []Offset{{Partition{1, 0}, 1, "m", 0}}}
 	if out := s.Apply(EncodeCommit(tag, now, "g", c)); out.Code != api.Code_OK {
 		t.Fatalf("answered %+v", out)
 	}
@@ -217,7 +217,7 @@ func TestHeirCountsItsCommitsAnew(t *testing.T) {
 	commit := func(member MemberID, sequence uint64, offset api.Offset) {
 		t.Helper()
 		view, _ := s.View("g", member)
-		c := Commit{Member: member, Epoch: view.Epoch, Sequence: sequence, Offsets: []Offset{{Partition{1, 0}, offset, ""}}}
+		c := Commit{Member: member, Epoch: view.Epoch, Sequence: sequence, Offsets: []Offset{{Partition{1, 0}, offset, "", 0}}}
 		if out := s.Apply(EncodeCommit(tag, now, "g", c)); out.Code != api.Code_OK {
 			t.Errorf("commit %d of member %d is answered %v: %s", sequence, member, out.Code, out.Message)
 		}

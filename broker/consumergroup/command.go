@@ -19,6 +19,14 @@ const (
 	kindReset
 	kindDelete
 	kindCatalogue // replaces kindTopics from cluster level 1 on
+	// The other kinds need api.KafkaLevel.
+	kindClassicJoin
+	kindClassicSync
+	kindTimeout
+	kindRemoveMembers
+	kindKafkaCommit
+	kindDeleteOffsets
+	kindConsumerBeat
 )
 
 // MemberID names a member of a group. A coordinator never uses an id for two members. 0 means no
@@ -77,7 +85,12 @@ type Offset struct {
 	Offset api.Offset
 	// Metadata is the text that the client committed with the offset.
 	Metadata string
+	// LeaderEpoch is kept only for the commits of Kafka's clients.
+	LeaderEpoch LeaderEpoch
 }
+
+// LeaderEpoch is the leader epoch of a committed offset plus one, so that 0 means none.
+type LeaderEpoch uint32
 
 // Commit is a request to commit offsets.
 type Commit struct {
@@ -244,7 +257,7 @@ func appendOffsets(b []byte, list []Offset) []byte {
 func readOffsets(r *codec.Reader) []Offset {
 	var list []Offset
 	for range r.Count(4) {
-		list = append(list, Offset{readPartition(r), api.Offset(r.Uvarint()), r.String()})
+		list = append(list, Offset{Partition: readPartition(r), Offset: api.Offset(r.Uvarint()), Metadata: r.String()})
 	}
 	return list
 }
@@ -298,6 +311,8 @@ type decoded struct {
 	commit    Commit
 	offsets   []Offset
 	level     api.Level
+	// kafka applies a command that needs api.KafkaLevel. It is nil for the others.
+	kafka func(*State, *Outcome)
 }
 
 // decode reads a command. It returns the head even if the rest is malformed, so that the proposer
@@ -336,7 +351,8 @@ func decode(data []byte) (decoded, bool) {
 		}
 	case kindDelete:
 	default:
-		return c, false
+		c.kafka = decodeKafka(r, head.Kind, c.group)
+		ok = ok && c.kafka != nil
 	}
 	return c, ok && r.Close() == nil
 }

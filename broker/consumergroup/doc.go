@@ -58,6 +58,22 @@
 // notes the highest raft group id when it begins (from cluster level 1 on). Each partition is a
 // raft group, and newer ones have higher ids.
 //
+// # Kafka's clients
+//
+// A client of KIP-848 is a member like the others, and may share a group with them. heartbeat.go
+// translates its one request. Its member id is the member's token, and its epoch is the member's
+// epoch in 31 bits.
+//
+// In a classic group a member assigns, and the coordinator only runs the barrier (phases.go):
+//
+//	empty --first join--> gathering --timeout--> completing --leader's sync--> stable
+//	                                              ^      |                       |
+//	                  all have joined, or timeout |      v   a join or a leave   |
+//	                                             preparing <---------------------+
+//
+// Every join, sync and timeout is a command, so a rebalance goes on under the next coordinator. A
+// group is classic or not from its first member until it is empty. Its offsets outlive both.
+//
 // # Formats
 //
 // A command is the common header (command.Head), the group's name in bytes, then by kind
@@ -87,11 +103,29 @@
 // takes an offset of the log, as a record does in a partition's log. So the log can be trimmed by
 // the count of commands (State.LogStart).
 //
+// These commands need api.KafkaLevel:
+//
+//	10 classic join    sender; byte admission; client; int32 session, int32 rebalance, in
+//	                   milliseconds; bytes protocol type; list of bytes protocol, bytes metadata
+//	11 classic sync    sender; bytes protocol type; bytes protocol;
+//	                   list of bytes member id, bytes assignment
+//	12 timeout         uvarint generation; byte 1 for its joins, 0 for its syncs
+//	13 remove members  list of senders
+//	14 Kafka's commit  sender; list of partition, uvarint offset in two's complement, bytes metadata;
+//	                   of each the uvarint leader epoch + 1
+//	15 delete offsets  list of partition, bytes topic
+//	16 heartbeat       sender; client; int32 rebalance; then four fields, each after a byte that is
+//	                   1 if it is there: int32 assignor; list of bytes topic; bytes pattern with a
+//	                   list of bytes topic; list of owned partition, bytes topic
+//
+// A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
+// member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
+//
 // A saved state is as follows. Everything in it is in ascending order.
 //
 //	byte     'G'; the saved state of a partition never begins with it
-//	byte     format version: 3 at cluster level 0, and 4 above it
-//	uvarint  level, in version 4
+//	byte     format version: 3 at cluster level 0, 4 above it, and 5 from api.KafkaLevel on
+//	uvarint  level, from version 4 on
 //	uvarint  segment bytes
 //	uvarint  number of commands so far
 //	uvarint  start: offset of the first command that retention by size keeps
@@ -99,7 +133,7 @@
 //	uvarint  tail: bytes of the commands from half on
 //	clock    of package logclock
 //	uvarint  last id of a member given out
-//	uvarint  last epoch given out, in version 4
+//	uvarint  last epoch given out, from version 4 on
 //	uvarint  number of groups, then of each
 //	  bytes    name
 //	  uvarint  generation
@@ -123,9 +157,21 @@
 //	    uvarint its epoch when it was last told to keep it
 //	  uvarint  number of offsets, then of each
 //	    partition, uvarint offset, bytes metadata
-//	  uvarint  in version 4, the newest raft group that there was when the group began, 0 if
+//	  uvarint  from version 4 on, the newest raft group that there was when the group began, 0 if
 //	           that is not known; then of each topic the uvarint number of its partitions
 //	           that came later
+//	  and in version 5
+//	  uvarint  of each offset its leader epoch + 1
+//	  byte     kind: 0 our own, 1 with members by KIP-848, 2 classic
+//	  in a classic group
+//	    byte     phase: 0 empty, 1 gathering, 2 preparing, 3 completing, 4 stable
+//	    bytes    protocol type, bytes protocol, uvarint leader
+//	    list     of bytes reserved member id, uvarint its end, by the clock
+//	  byte     of each member: 1 for a Kafka client, which is followed by its client, and
+//	    in a classic group  list of bytes protocol, bytes metadata, the preferred one first;
+//	                        bytes assignment; byte 1 if it has joined or synced in this phase
+//	    in others           list of bytes named topic; list of bytes matched topic; bytes pattern;
+//	                        uvarint newest epoch that it has used; byte 1 if it is away
 //
 // Package codec has the encoding of uvarint and bytes. Equal states give equal bytes.
 package consumergroup

@@ -13,7 +13,7 @@ func TestGroupThatRunsForMonths(t *testing.T) {
 	const day, offset = 24 * 60 * 60_000, 1<<40 + 5
 	p := Partition{3, 0}
 	s := apply(
-		EncodeCommit(tag, now, "g", Commit{Offsets: []Offset{{p, offset, ""}}}),
+		EncodeCommit(tag, now, "g", Commit{Offsets: []Offset{{p, offset, "", 0}}}),
 		EncodeJoin(tag, now, "g", Join{Token: "x", Session: 10_000, Rebalance: 60_000, Topics: []string{"t"}}),
 	)
 	wall := api.Milliseconds(now)

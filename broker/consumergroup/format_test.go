@@ -24,8 +24,8 @@ func example() [][]byte {
 		EncodeJoin(tag, now+1, "g", Join{Token: "y", Session: 10_000, Rebalance: 60_000, Topics: []string{"t"}}),
 		EncodeTopics(tag, now+1, "g", Catalogue{Version: 7, Topics: []Topic{{"t", 3, 2, 0}}}),
 		EncodeJoin(tag, now+1, "g", Join{Member: 2, Session: 10_000, Rebalance: 60_000, Topics: []string{"t", "u"}}),
-		EncodeCommit(tag, now+2, "g", Commit{Member: 1, Epoch: 2, Sequence: 4, Offsets: []Offset{{Partition{3, 0}, 300, "meta"}}}),
-		EncodeCommit(tag, now+3, "alone", Commit{Offsets: []Offset{{Partition{3, 1}, 5, ""}}}),
+		EncodeCommit(tag, now+2, "g", Commit{Member: 1, Epoch: 2, Sequence: 4, Offsets: []Offset{{Partition{3, 0}, 300, "meta", 0}}}),
+		EncodeCommit(tag, now+3, "alone", Commit{Offsets: []Offset{{Partition{3, 1}, 5, "", 0}}}),
 	}
 }
 
@@ -51,9 +51,9 @@ func TestGolden(t *testing.T) {
 		{"expire", EncodeExpire(tag, now, "g", 1, 300), "010401ac02e807" + "0167" + "01" + "ac02"},
 		{"topics", EncodeTopics(tag, now, "g", Catalogue{7, 0, []Topic{{"t", 3, 2, 0}}, []api.TopicID{300}}),
 			"010501ac02e807" + "0167" + "07" + "01" + "0174" + "03" + "02" + "01" + "ac02"},
-		{"commit", EncodeCommit(tag, now, "g", Commit{1, 2, 9, []Offset{{Partition{3, 2}, 300, "m"}}}),
+		{"commit", EncodeCommit(tag, now, "g", Commit{1, 2, 9, []Offset{{Partition{3, 2}, 300, "m", 0}}}),
 			"010601ac02e807" + "0167" + "01" + "02" + "09" + "01" + "0302" + "ac02" + "016d"},
-		{"reset", EncodeReset(tag, now, "g", []Offset{{Partition{3, 2}, 0, ""}, {Partition{3, 1}, Forget, ""}}),
+		{"reset", EncodeReset(tag, now, "g", []Offset{{Partition{3, 2}, 0, "", 0}, {Partition{3, 1}, Forget, "", 0}}),
 			"010701ac02e807" + "0167" + "02" + "030201" + "030100"},
 		{"delete", EncodeDelete(tag, now, "g"), "010801ac02e807" + "0167"},
 		{"new state", New(0, 1<<20).Save(), "4703" + "808040" + "00" + "000000" + "0000" + "00" + "00"},

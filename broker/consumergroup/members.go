@@ -14,28 +14,25 @@ func (s *State) join(name string, j *Join, out *Outcome) {
 	if !s.checkJoin(name, j, out) {
 		return
 	}
-	g := s.groups[name]
-	if g == nil {
-		g = newGroup(s.epochs)
-		s.groups[name] = g
+	g := s.create(name)
+	if len(g.members) == 0 {
+		g.become(ownGroup)
 	}
 	m := g.members[j.Member]
 	if m == nil {
-		m = g.byToken(j.Token)
+		m = g.tokens[j.Token]
 	}
 	switch static := g.staticMember(j.Instance); {
 	case m == nil && static != nil:
 		g.replace(static, s.nextMember())
 		m = static
-		m.token = j.Token
+		g.setToken(m, j.Token)
 	case m == nil:
-		m = &member{id: s.nextMember(), token: j.Token, instance: j.Instance, owned: map[Partition]bool{}}
-		s.epochs.giveNewEpoch(m)
-		g.members[m.id] = m
+		m = g.addMember(s.nextMember(), j.Token, j.Instance)
 	}
-	wants := slices.Compact(slices.Sorted(slices.Values(j.Topics)))
+	wants := sortedSet(j.Topics)
 	changed := m.beats == 0 || m.assignor != j.Assignor || !slices.Equal(m.topics, wants)
-	m.session, m.rebalance, m.assignor = j.Session, j.Rebalance, j.Assignor
+	m.session, m.rebalance, m.assignor, m.kafka = j.Session, j.Rebalance, j.Assignor, nil
 	g.setTopics(m, wants)
 	m.beats++
 	if changed {
@@ -63,14 +60,15 @@ func (j *Join) Check() *api.Error {
 
 // checkJoin reports whether a join is allowed. If not, it puts the reason into out.
 func (s *State) checkJoin(name string, j *Join, out *Outcome) bool {
-	if e := j.Check(); e != nil {
-		out.Code, out.Message = e.GetCode(), e.GetMessage()
+	if out.refused(j.Check()) {
 		return false
 	}
 	g := s.groups[name]
 	switch {
 	case j.Member != 0 && (g == nil || g.members[j.Member] == nil):
 		out.refuseUnknownMember(name, j.Member)
+	case g.hasClassicMembers():
+		out.refuse(api.Code_GROUP_NOT_EMPTY, "the members of group %q use Kafka's classic protocol; stop them first, or use another group", name)
 	case j.Member != 0 && g.members[j.Member].instance != j.Instance:
 		out.refuse(api.Code_INVALID_REQUEST, "member %d of group %q is not of instance %q; join as a new one", j.Member, name, j.Instance)
 	case g != nil && g.fencesJoin(j):
@@ -97,7 +95,7 @@ func (g *group) joiner(j *Join) *member {
 	if g == nil {
 		return nil
 	}
-	return cmp.Or(g.members[j.Member], g.byToken(j.Token), g.staticMember(j.Instance))
+	return cmp.Or(g.members[j.Member], g.tokens[j.Token], g.staticMember(j.Instance))
 }
 
 // Joiner returns the id of the existing member that a join changes or replaces. It returns 0 if
@@ -124,6 +122,24 @@ func wrongName(name string) bool { return !validName(name) }
 func (s *State) nextMember() MemberID {
 	s.lastMember++
 	return s.lastMember
+}
+
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func (g *group) addMember(id MemberID, token, instance string) *member {
+	m := &member{id: id, instance: instance, owned: map[Partition]bool{}}
+	g.epochs.giveNewEpoch(m)
+	g.members[id] = m
+	g.setToken(m, token)
+	return m
+}
+
+func (g *group) setToken(m *member, token string) {
+	delete(g.tokens, m.token)
+	m.token, m.bytes = token, stringsSize(token, m.instance, m.topics)
+	if token != "" {
+		g.tokens[token] = m
+	}
 }
 
 // setTopics changes the topics that a member wants.
@@ -153,26 +169,12 @@ func (g *group) topicsWith(j *Join) int {
 		}
 	}
 	n := len(others)
-	for _, t := range slices.Compact(slices.Sorted(slices.Values(j.Topics))) {
+	for _, t := range sortedSet(j.Topics) {
 		if others[t] == 0 {
 			n++
 		}
 	}
 	return n
-}
-
-// byToken returns the member that joined with the given idempotency token (Join.Token), or nil.
-func (g *group) byToken(token string) *member {
-	if token == "" {
-		return nil
-	}
-	//detvet:allow maporder a token has one member
-	for _, m := range g.members {
-		if m.token == token {
-			return m
-		}
-	}
-	return nil
 }
 
 // staticMember returns the static member with the given instance name, nil if there is none.
@@ -198,7 +200,7 @@ func (g *group) fences(instance string, id MemberID) bool {
 // fencesJoin reports whether a join comes from a former static member whose instance name another
 // client has since taken over.
 func (g *group) fencesJoin(j *Join) bool {
-	return j.Former != 0 && g.byToken(j.Token) == nil && g.fences(j.Instance, j.Former)
+	return j.Former != 0 && g.tokens[j.Token] == nil && g.fences(j.Instance, j.Former)
 }
 
 // Fenced returns an error message if the static member with the given id was replaced by another
@@ -242,15 +244,23 @@ func (s *State) sync(c *decoded, out *Outcome) {
 	var freed []Partition
 	for _, p := range c.given {
 		if o, owned := g.owners[p]; owned && o.member == m.id && g.targets[p] != m && o.kept <= c.epoch {
-			g.removeOwner(p)
 			freed = append(freed, p)
 		}
+	}
+	slices.SortFunc(freed, comparePartitions)
+	g.release(m, slices.Compact(freed))
+	out.Member = g.view(m)
+}
+
+// release passes partitions that a member has given up on to their targets.
+func (g *group) release(m *member, freed []Partition) {
+	for _, p := range freed {
+		g.removeOwner(p)
 	}
 	if len(freed) > 0 {
 		g.epochs.giveNewEpoch(m)
 		g.grantFreed(freed)
 	}
-	out.Member = g.view(m)
 }
 
 // leave removes a member that has asked to leave, or whose session ran out. The member's partitions
@@ -265,7 +275,12 @@ func (s *State) leave(c *decoded, out *Outcome) {
 	if c.head.Kind == kindExpire && g.members[c.member].beats != c.beats {
 		return
 	}
-	m := g.members[c.member]
+	g.removeMember(g.members[c.member])
+	s.afterLeave(c.group, out)
+}
+
+// removeMember removes a member and frees its partitions. The caller calls afterLeave.
+func (g *group) removeMember(m *member) {
 	freed := m.partitions()
 	for _, p := range freed {
 		g.removeOwner(p)
@@ -278,16 +293,27 @@ func (s *State) leave(c *decoded, out *Outcome) {
 	}
 	g.setTopics(m, nil)
 	delete(g.members, m.id)
+	delete(g.tokens, m.token)
 	g.grantFreed(freed)
+}
+
+// afterLeave starts the rebalance of a group that has lost members.
+func (s *State) afterLeave(name string, out *Outcome) {
+	g := s.groups[name]
+	if g.hasClassicMembers() {
+		g.prepare()
+		g.completeIfReady()
+		return
+	}
 	g.due = len(g.members) > 0
 	out.Topics, out.Due = true, g.due
-	if len(g.members) == 0 && len(g.offsets) == 0 {
-		s.drop(c.group) // nothing is left to keep
+	if len(g.members) == 0 && len(g.offsets) == 0 && g.kind == ownGroup {
+		s.drop(name) // nothing is left to keep
 		return
 	}
 	if len(g.members) == 0 {
 		g.emptied = s.clock.Elapsed()
-		g.topics = nil
+		g.topics, g.classic.phase, g.classic.protocol = nil, empty, ""
 		g.beginGeneration()
 	}
 }

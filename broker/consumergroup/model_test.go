@@ -276,7 +276,7 @@ func (m *machine) Commit(t *rapid.T) {
 	pool := append(append([]Partition{{1, 0}, {2, 1}}, view.Keeps...), view.Gives...)
 	want := api.Code_OK
 	for _, p := range rapid.SliceOfNDistinct(rapid.SampledFrom(pool), 1, 2, rapid.ID).Draw(t, "partitions") {
-		c.Offsets = append(c.Offsets, Offset{p, api.Offset(rapid.Int64Range(0, 99).Draw(t, "offset")), "m"})
+		c.Offsets = append(c.Offsets, Offset{p, api.Offset(rapid.Int64Range(0, 99).Draw(t, "offset")), "m", 0})
 		if o := m.since[p]; o.member != c.Member || o.since > c.Epoch || c.Epoch > view.Epoch {
 			want = api.Code_MEMBER_FENCED
 		}
@@ -308,7 +308,7 @@ func (m *machine) Commit(t *rapid.T) {
 // CommitAsNobody commits as a client outside the group. The coordinator must refuse that while the
 // group has members. The same applies to Reset and Delete.
 func (m *machine) CommitAsNobody(t *rapid.T) {
-	offsets := []Offset{{Partition{1, 1}, 7, ""}}
+	offsets := []Offset{{Partition{1, 1}, 7, "", 0}}
 	busy := len(m.live.Sessions(name)) > 0
 	out := m.apply(t, EncodeCommit(m.tag(), m.wall, name, Commit{Offsets: offsets}))
 	if (out.Code == api.Code_GROUP_NOT_EMPTY) != busy {
@@ -318,7 +318,7 @@ func (m *machine) CommitAsNobody(t *rapid.T) {
 }
 
 func (m *machine) Reset(t *rapid.T) {
-	out := m.apply(t, EncodeReset(m.tag(), m.wall, name, []Offset{{Partition{1, 0}, 3, ""}, {Partition{1, 1}, Forget, ""}}))
+	out := m.apply(t, EncodeReset(m.tag(), m.wall, name, []Offset{{Partition{1, 0}, 3, "", 0}, {Partition{1, 1}, Forget, "", 0}}))
 	if out.Code == api.Code_OK {
 		m.committed[Partition{1, 0}] = 3
 		delete(m.committed, Partition{1, 1})

@@ -11,13 +11,9 @@ func (s *State) commit(name string, c *Commit, out *Outcome) {
 	if !s.checkCommit(name, c, out) {
 		return
 	}
-	g := s.groups[name]
+	g := s.create(name)
 	if c.Member != 0 && c.Sequence != 0 {
 		g.members[c.Member].sequence = c.Sequence
-	}
-	if g == nil {
-		g = newGroup(s.epochs)
-		s.groups[name] = g
 	}
 	out.Topics = g.setOffsets(c.Offsets)
 	if c.Member == 0 {
@@ -39,7 +35,7 @@ func (s *State) checkCommit(name string, c *Commit, out *Outcome) bool {
 	case c.Member != 0 && c.Sequence != 0 && c.Sequence <= g.members[c.Member].sequence:
 		g.members[c.Member].answerCopy(name, c, out)
 	default:
-		return s.checkOffsets(name, c.Offsets, out) && (c.Member == 0 || g.checkOwnership(name, c, out))
+		return s.checkOffsets(name, c.Offsets, 0, out) && (c.Member == 0 || g.checkOwnership(name, c, out))
 	}
 	return false
 }
@@ -62,12 +58,12 @@ func (g *group) setOffsets(offsets []Offset) bool {
 }
 
 // checkOffsets reports whether a group can store these offsets. If not, it puts the reason into
-// out. The group need not exist yet.
-func (s *State) checkOffsets(name string, offsets []Offset, out *Outcome) bool {
+// out. The group need not exist yet. No offset may be below least.
+func (s *State) checkOffsets(name string, offsets []Offset, least api.Offset, out *Outcome) bool {
 	g := s.groups[name]
 	bytes, more := 0, make(map[Partition]bool)
 	for _, o := range offsets {
-		if o.Offset < 0 || len(o.Metadata) > MaxMetadata {
+		if o.Offset < least || len(o.Metadata) > MaxMetadata {
 			out.refuse(api.Code_INVALID_REQUEST, "offset %d with metadata of %d bytes: offsets begin at 0, and metadata ends at %d bytes",
 				o.Offset, len(o.Metadata), MaxMetadata)
 			return false
@@ -120,7 +116,7 @@ func (s *State) reset(c *decoded, out *Outcome) {
 		return
 	}
 	set := slices.DeleteFunc(slices.Clone(c.offsets), func(o Offset) bool { return o.Offset == Forget })
-	if !s.checkOffsets(c.group, set, out) {
+	if !s.checkOffsets(c.group, set, 0, out) {
 		return
 	}
 	out.Topics = g.setOffsets(set)
@@ -145,7 +141,7 @@ func (s *State) emptyGroup(name string, out *Outcome) *group {
 	g := s.groups[name]
 	switch {
 	case g == nil:
-		out.refuse(api.Code_UNKNOWN_GROUP, "there is no group %q", name)
+		out.refused(unknownGroup(name))
 	case len(g.members) > 0:
 		out.refuse(api.Code_GROUP_NOT_EMPTY, "group %q has %d members; stop them first", name, len(g.members))
 	default:

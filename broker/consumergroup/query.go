@@ -31,6 +31,9 @@ func (s *State) Rebalancing(name string) bool {
 	if g == nil {
 		return false
 	}
+	if g.hasClassicMembers() {
+		return g.classic.phase != stable
+	}
 	if g.due || len(g.targets) != len(g.owners) {
 		return true
 	}
@@ -53,6 +56,11 @@ type MemberInfo struct {
 	// Beats counts the member's joins, and those of its heartbeats that were written to the log
 	// (see EncodeSync).
 	Beats uint64
+	// Kafka is nil unless the member is a Kafka client.
+	Kafka *api.KafkaMemberInfo
+	// Assigned has the partitions of a consumer in a classic group, by the name of the topic. Keeps is
+	// empty there, because the coordinator knows neither the topics' ids nor whether they exist.
+	Assigned map[string][]api.Partition
 }
 
 // Description describes a group for administrators.
@@ -77,9 +85,38 @@ func (s *State) Describe(name string) (Description, bool) {
 		if i == 0 {
 			d.Assignor = m.assignor
 		}
-		d.Members = append(d.Members, MemberInfo{g.view(m), m.instance, m.session, m.rebalance, m.topics, m.beats})
+		info := MemberInfo{g.view(m), m.instance, m.session, m.rebalance, m.topics, m.beats, g.kafkaInfo(m), nil}
+		if g.kind == classicGroup {
+			info.Topics, _ = g.classicTopics(m)
+			info.Assigned = g.classicPartitions(m)
+		}
+		d.Members = append(d.Members, info)
 	}
 	return d, true
+}
+
+// Targets lists the partitions that each member of a group is to own, ascending.
+func (s *State) Targets(name string) map[MemberID][]Partition {
+	if g := s.groups[name]; g != nil {
+		return g.targetLists()
+	}
+	return nil
+}
+
+func (g *group) targetLists() map[MemberID][]Partition {
+	lists := make(map[MemberID][]Partition)
+	for _, p := range slices.SortedFunc(maps.Keys(g.targets), comparePartitions) {
+		lists[g.targets[p].id] = append(lists[g.targets[p].id], p)
+	}
+	return lists
+}
+
+// KafkaWants reports whether a member by KIP-848 subscribes to a topic.
+func (s *State) KafkaWants(name, topic string) bool {
+	g := s.groups[name]
+	return g != nil && slices.ContainsFunc(g.sortedMembers(), func(m *member) bool {
+		return m.kafka != nil && slices.Contains(m.topics, topic)
+	})
 }
 
 // Has reports whether a group has the given member.

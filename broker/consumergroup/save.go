@@ -17,7 +17,8 @@ const (
 	// an ordinary partition's, which begins with a small version number.
 	stateMark           = 'G'
 	versionWithoutLevel = 3
-	stateVersion        = 4
+	versionWithoutKafka = 4
+	stateVersion        = 5
 )
 
 // ErrState means that some bytes are not a saved state of this version. The log that holds them is
@@ -32,8 +33,11 @@ func IsState(data []byte) bool { return len(data) > 0 && data[0] == stateMark }
 func (s *State) Save() []byte {
 	b := []byte{stateMark, versionWithoutLevel}
 	if s.level > 0 {
-		b[1] = stateVersion
+		b[1] = versionWithoutKafka
 		b = codec.AppendUvarint(b, uint64(s.level))
+	}
+	if s.level >= api.KafkaLevel {
+		b[1] = stateVersion
 	}
 	b = codec.AppendUvarint(b, s.segmentBytes)
 	b = codec.AppendUvarint(b, uint64(s.commands))
@@ -51,6 +55,9 @@ func (s *State) Save() []byte {
 		if s.level > 0 {
 			b = appendBeginning(b, s.groups[name].began, s.groups[name].topics)
 		}
+		if s.level >= api.KafkaLevel {
+			b = s.groups[name].appendKafka(b)
+		}
 	}
 	return b
 }
@@ -61,13 +68,10 @@ func (g *group) append(b []byte) []byte {
 	b = codec.AppendUvarint(b, uint64(g.emptied))
 	b = codec.AppendUvarint(b, uint64(g.catalogue))
 	b = appendTopics(b, g.topics)
-	targets := make(map[*member][]Partition)
-	for _, p := range slices.SortedFunc(maps.Keys(g.targets), comparePartitions) {
-		targets[g.targets[p]] = append(targets[g.targets[p]], p)
-	}
+	targets := g.targetLists()
 	b = codec.AppendUvarint(b, uint64(len(g.members)))
 	for _, m := range g.sortedMembers() {
-		b = appendPartitions(m.append(b), targets[m])
+		b = appendPartitions(m.append(b), targets[m.id])
 	}
 	b = codec.AppendUvarint(b, uint64(len(g.owners)))
 	for _, p := range slices.SortedFunc(maps.Keys(g.owners), comparePartitions) {
@@ -118,6 +122,9 @@ func (s *State) Restore(data []byte) error {
 		if level > 0 {
 			g.began = readBeginning(r, g.topics)
 		}
+		if level >= api.KafkaLevel {
+			g.readKafka(r)
+		}
 		ok = ok && r.Err() == nil && validTopics(g.topics)
 		if !ok || !validName(name) || len(in.groups) >= MaxGroups || !in.isValid(g) {
 			return ErrState
@@ -143,7 +150,7 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 		return 0, nil
 	case version > stateVersion:
 		return 0, command.ErrNewer
-	case version != stateVersion:
+	case version < versionWithoutKafka:
 		return 0, ErrState
 	}
 	level := api.Level(r.Uvarint())
@@ -159,7 +166,11 @@ func readGroup(r *codec.Reader, e *epochs) (*group, bool) {
 	g.catalogue, g.topics = api.Index(r.Uvarint()), readTopics(r)
 	for range r.Count(11) {
 		m, topics := readMember(r)
+		if g.tokens[m.token] != nil {
+			return g, false
+		}
 		g.members[m.id] = m
+		g.setToken(m, m.token)
 		g.setTopics(m, topics)
 		for _, p := range readPartitions(r) {
 			g.targets[p] = m
@@ -192,11 +203,11 @@ func readMember(r *codec.Reader) (*member, []string) {
 // isValid reports whether a restored group satisfies the limits and invariants that Apply keeps.
 func (s *State) isValid(g *group) bool {
 	if g.emptied < 0 || g.emptied > s.clock.Elapsed() || len(g.members) > MaxMembers ||
-		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics {
+		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics || g.kind > classicGroup || g.kind == classicGroup && !g.isValidClassic() {
 		return false
 	}
 	for _, m := range g.sortedMembers() {
-		if m.id == 0 || m.id > s.lastMember || s.epochs.last > 0 && m.epoch > s.epochs.last || !m.isValid() {
+		if m.id == 0 || m.id > s.lastMember || s.epochs.last > 0 && m.epoch > s.epochs.last || g.kind != classicGroup && !m.isValid() {
 			return false
 		}
 	}
@@ -208,7 +219,7 @@ func (s *State) isValid(g *group) bool {
 	}
 	//detvet:allow maporder whether all are sound does not depend on the order
 	for _, o := range g.offsets {
-		if o.Offset < 0 || len(o.Metadata) > MaxMetadata {
+		if o.Offset < 0 && s.level < api.KafkaLevel || len(o.Metadata) > MaxMetadata {
 			return false
 		}
 	}

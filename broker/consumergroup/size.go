@@ -13,6 +13,7 @@ const (
 	topicBytes     = 64
 	partitionBytes = 64 // per entry in group.targets and in group.owners
 	offsetBytes    = 96
+	namedBytes     = 96
 )
 
 // Bytes is about how much memory the state takes.
@@ -23,11 +24,37 @@ func (o *Offset) size() int { return offsetBytes + len(o.Metadata) }
 func (j *Join) size() int { return stringsSize(j.Token, j.Instance, j.Topics) }
 
 func stringsSize(token, instance string, topics []string) int {
-	n := memberBytes + len(token) + len(instance)
+	return memberBytes + len(token) + len(instance) + namesSize(topics)
+}
+
+func namesSize(topics []string) (n int) {
 	for _, t := range topics {
 		n += topicBytes + len(t)
 	}
 	return n
+}
+
+func (k *kafkaMember) size() int {
+	if k == nil {
+		return 0
+	}
+	return clientSize(k.client) + listSize(k.protocols) + len(k.assignment) + k.subscriptionBytes
+}
+
+func clientSize(c *api.KafkaClient) int {
+	return memberBytes + len(c.GetId()) + len(c.GetHost()) + len(c.GetRack())
+}
+
+func listSize(list []*api.NamedBytes) (n int) {
+	for _, one := range list {
+		n += namedBytes + len(one.GetName()) + len(one.GetData())
+	}
+	return n
+}
+
+// measure updates subscriptionBytes.
+func (k *kafkaMember) measure() {
+	k.subscriptionBytes = namesSize(k.named) + namesSize(k.matched) + len(k.pattern)
 }
 
 // size is the estimated memory of a group without its offsets.
@@ -35,8 +62,9 @@ func (g *group) size(name string) int {
 	n := groupBytes + len(name) + topicBytes*len(g.topics) + partitionBytes*(len(g.owners)+len(g.targets))
 	//detvet:allow maporder a sum does not depend on the order
 	for _, m := range g.members {
-		n += m.bytes
+		n += m.bytes + m.kafka.size()
 	}
+	n += len(g.classic.protocolType) + len(g.classic.protocol) + memberBytes*len(g.classic.reserved)
 	return n
 }
 

@@ -86,11 +86,15 @@ func (s *State) LogStart(commands int) api.Offset {
 
 // group is one consumer group. This package always says "raft group" for the other kind.
 type group struct {
+	kind       groupKind
+	classic    classicState
 	generation Generation
 	// due: a new generation has to begin, because members have joined, left or changed their
 	// subscription.
 	due     bool
 	members map[MemberID]*member
+	// tokens has the members that have a token, by token.
+	tokens map[string]*member
 	// catalogue is the index in the meta log at which g.topics was copied from the metadata.
 	catalogue api.Index
 	// began is the highest raft group id that existed when this consumer group was created, 0 if
@@ -118,8 +122,16 @@ type group struct {
 func newGroup(e *epochs) *group {
 	return &group{
 		epochs: e, members: map[MemberID]*member{}, wants: map[string]int{}, targets: map[Partition]*member{},
-		owners: map[Partition]owner{}, offsets: map[Partition]Offset{},
+		owners: map[Partition]owner{}, offsets: map[Partition]Offset{}, tokens: map[string]*member{},
 	}
+}
+
+// create returns a group, and creates it if it does not exist.
+func (s *State) create(name string) *group {
+	if s.groups[name] == nil {
+		s.groups[name] = newGroup(s.epochs)
+	}
+	return s.groups[name]
 }
 
 type owner struct {
@@ -147,6 +159,8 @@ type member struct {
 	// sequence is the sequence number of the member's last accepted offset commit, 0 if no commit
 	// had one.
 	sequence uint64
+	// kafka is nil unless the member is a Kafka client, as all members of a classic group are.
+	kafka *kafkaMember
 }
 
 // Outcome is the result of a command.
@@ -165,6 +179,8 @@ type Outcome struct {
 	Message string
 	// Member is the answer to a join or a sync.
 	Member MemberView
+	// Response is the answer to a Kafka client, if the command has one at once.
+	Response *api.Response
 	// Topics is set if the command may have changed which topics the group uses: those that it
 	// subscribes to, owns partitions of, or has committed offsets in.
 	Topics bool
@@ -203,7 +219,7 @@ func (s *State) Apply(data []byte) Outcome {
 		s.raise(c.level)
 		return out
 	}
-	if !ok || !validName(c.group) || c.head.Kind == kindCatalogue && s.level == 0 {
+	if !ok || !validName(c.group) || c.head.Kind == kindCatalogue && s.level == 0 || c.kafka != nil && s.level < api.KafkaLevel {
 		out.refuse(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 		return out
 	}
@@ -228,8 +244,10 @@ func (s *State) Apply(data []byte) Outcome {
 		s.reset(&c, &out)
 	case kindDelete:
 		s.remove(c.group, &out)
+	default:
+		c.kafka(s, &out)
 	}
-	s.updateSize(c.group, c.head.Kind != kindCommit)
+	s.updateSize(c.group, c.head.Kind != kindCommit && c.head.Kind != kindKafkaCommit)
 	return out
 }
 
@@ -245,11 +263,11 @@ func (s *State) countCommand(bytes int) {
 
 func validName(name string) bool { return name != "" && len(name) <= MaxName }
 
-// expireGroups forgets groups that have had no members for Retention.
+// expireGroups forgets groups that have had no members for their retention.
 func (s *State) expireGroups() {
 	//detvet:allow maporder each is looked at by itself
 	for name, g := range s.groups {
-		if len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= Retention {
+		if len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention() {
 			s.drop(name)
 		}
 	}

@@ -20,6 +20,9 @@ func (s *State) updateTopics(c *decoded, out *Outcome) {
 	if g == nil || c.catalogue.Version < g.catalogue {
 		return
 	}
+	if g.kind == classicGroup {
+		c.catalogue.Topics = nil // any that it has were proposed for members that have left
+	}
 	lost := g.removeTopics(c.catalogue.Gone)
 	s.updateSize(c.group, true)
 	partitions := 0

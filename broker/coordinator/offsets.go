@@ -8,6 +8,10 @@ import (
 )
 
 func (s *Shard) commit(c client, q *api.CommitOffsetsRequest) {
+	if q.GetKafka() != nil {
+		s.kafkaCommit(c, q)
+		return
+	}
 	s.withOffsets(c, q.GetOffsets(), 0, func(offsets []consumergroup.Offset) {
 		commit := consumergroup.Commit{
 			Member: consumergroup.MemberID(q.GetMember()), Epoch: consumergroup.Epoch(q.GetEpoch()), Sequence: q.GetSequence(), Offsets: offsets,
@@ -45,7 +49,11 @@ func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset,
 			c.refuse(e)
 			return
 		}
-		offsets = append(offsets, consumergroup.Offset{Partition: at[0], Offset: api.Offset(o.GetOffset()), Metadata: o.GetMetadata()})
+		offset := consumergroup.Offset{Partition: at[0], Offset: api.Offset(o.GetOffset()), Metadata: o.GetMetadata()}
+		if o.LeaderEpoch != nil {
+			offset.LeaderEpoch = consumergroup.LeaderEpoch(o.GetLeaderEpoch()) + 1
+		}
+		offsets = append(offsets, offset)
 	}
 	if len(offsets) == 0 {
 		c.refuse(api.Errorf(api.Code_INVALID_REQUEST, "no offset is given; name a partition and its offset at least"))
@@ -108,6 +116,9 @@ func (s *Shard) fetchOffsets(c client, q *api.FetchOffsetsRequest) {
 		return
 	}
 	s.read(c.answer, func() *api.Response {
+		if e := s.state.CheckReader(q.GetGroup(), q.GetKafka()); e != nil {
+			return &api.Response{Error: e}
+		}
 		offsets := s.state.Offsets(q.GetGroup())
 		if len(asked) > 0 {
 			offsets = nil

@@ -41,6 +41,18 @@ func Parse(q *api.Request) (Request, bool) {
 		return about(body.DeleteGroup, (*Shard).deleteGroup), true
 	case *api.Request_DescribeGroup:
 		return about(body.DescribeGroup, (*Shard).describeGroup), true
+	case *api.Request_ClassicJoin:
+		return about(body.ClassicJoin, (*Shard).classicJoin), true
+	case *api.Request_ClassicSync:
+		return about(body.ClassicSync, (*Shard).classicSync), true
+	case *api.Request_ClassicBeat:
+		return about(body.ClassicBeat, (*Shard).classicBeat), true
+	case *api.Request_ConsumerBeat:
+		return about(body.ConsumerBeat, (*Shard).consumerBeat), true
+	case *api.Request_RemoveMembers:
+		return about(body.RemoveMembers, (*Shard).removeMembers), true
+	case *api.Request_DeleteOffsets:
+		return about(body.DeleteOffsets, (*Shard).deleteOffsets), true
 	case *api.Request_ListGroups:
 		return Request{Topic: body.ListGroups.GetShard(), Partition: body.ListGroups.GetPartition(), handle: (*Shard).listGroups}, true
 	}

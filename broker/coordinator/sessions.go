@@ -26,15 +26,25 @@ type memberSession struct {
 	rebalanceTimedOut bool
 	// expireProposed: an entry that removes the member is proposed and not applied yet.
 	expireProposed bool
+	// The member's pattern was matched when meta had counted topicChanges, and is due at rematchAt.
+	topicChanges uint64
+	rematchAt    api.Milliseconds
 }
 
 // checkSessions proposes to remove each member that has not been heard from within its session
 // timeout. A member that misses its rebalance timeout is removed the same way: touchSession ignores
 // its heartbeats, so its session runs out.
 func (s *Shard) checkSessions() {
+	//detvet:allow maporder each is looked at by itself
+	for _, list := range s.waiters {
+		for _, w := range list {
+			s.touch(w.sender) // a client sends no heartbeats while it waits for an answer
+		}
+	}
 	before, now := s.sessions, s.cluster.Uptime()
 	s.sessions = make(map[memberKey]*memberSession)
 	for _, g := range s.state.Groups() {
+		s.noteWait(g.Name)
 		for _, m := range s.state.Sessions(g.Name) {
 			key := memberKey{g.Name, m.Member}
 			known := before[key]

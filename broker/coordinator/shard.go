@@ -64,12 +64,15 @@ type Shard struct {
 	sessions map[memberKey]*memberSession
 	ticks    int
 	topics   topicNews
+	// waiters and timers are kept by group, and only for groups that have one.
+	waiters map[string][]waiter
+	timers  map[string]*waitTimer
 }
 
 // New returns the coordinator of the groups in a state. maxCommand limits the size of a command, in
 // bytes.
 func New(state *consumergroup.State, log Log, cluster Cluster, maxCommand int) *Shard {
-	s := &Shard{log: log, cluster: cluster, state: state, maxCommand: maxCommand}
+	s := &Shard{log: log, cluster: cluster, state: state, maxCommand: maxCommand, waiters: make(map[string][]waiter)}
 	s.reset()
 	return s
 }
@@ -77,6 +80,7 @@ func New(state *consumergroup.State, log Log, cluster Cluster, maxCommand int) *
 // reset clears the sessions and pending topic updates from this node's previous term as leader.
 func (s *Shard) reset() {
 	s.sessions = make(map[memberKey]*memberSession)
+	s.timers = make(map[string]*waitTimer)
 	s.topics.forget()
 }
 
@@ -90,7 +94,10 @@ func (s *Shard) Lead() {
 }
 
 // StepDown is called when this node no longer leads.
-func (s *Shard) StepDown() { s.leads = false }
+func (s *Shard) StepDown() {
+	s.leads = false
+	s.dismissWaiters()
+}
 
 // Apply applies a command. It returns the command's tag, the response to the request that caused
 // the command, and the number of offsets that the command takes in the log.
@@ -99,6 +106,7 @@ func (s *Shard) Apply(data []byte) (tag command.Tag, answer func() *api.Response
 	if s.leads && out.Topics {
 		s.topics.noteChange(out.Group, out.Due)
 	}
+	s.wake(out.Group)
 	return out.Tag, func() *api.Response { return s.outcome(out) }, out.Count
 }
 
@@ -108,6 +116,8 @@ func (s *Shard) outcome(out consumergroup.Outcome) *api.Response {
 	switch {
 	case out.Code != api.Code_OK:
 		return &api.Response{Error: &api.Error{Code: out.Code, Message: out.Message}}
+	case out.Response != nil:
+		return out.Response
 	case out.Member.ID != 0:
 		return s.membership(out.Member)
 	}
@@ -128,6 +138,7 @@ const sessionTicks = 5
 // Tick is called regularly while this node leads.
 func (s *Shard) Tick() {
 	s.refreshTopics()
+	s.checkWaits()
 	if s.ticks++; s.ticks%sessionTicks == 0 {
 		s.checkSessions()
 		s.retryTopics()

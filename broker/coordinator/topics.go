@@ -116,7 +116,8 @@ func (s *Shard) catalogue(name string) consumergroup.Catalogue {
 		says.Began = state.LastGroup() // later partitions get higher raft group ids
 	}
 	for _, wanted := range s.state.Wanted(name) {
-		if t := state.TopicByName(wanted); t != nil && wanted != api.GroupsTopic {
+		// Kafka's clients see the topic of the groups as an internal topic, which they may subscribe to.
+		if t := state.TopicByName(wanted); t != nil && (wanted != api.GroupsTopic || s.state.KafkaWants(name, wanted)) {
 			says.Topics = append(says.Topics, consumergroup.Topic{
 				Name: wanted, ID: t.ID, Partitions: int32(len(t.Partitions)), Added: addedSince(says.Began, t),
 			})

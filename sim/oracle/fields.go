@@ -231,16 +231,19 @@ func (r *fieldReader) consumerGroup(of string) {
 		topics[i] = " of topic " + r.in.String() + of
 		r.numbers(topics[i], "id", "partition count")
 	}
-	for range r.count("members" + of) {
-		r.member(fmt.Sprintf(" of member %d", r.in.Uvarint()))
+	members := make([]string, r.count("members"+of))
+	for i := range members {
+		members[i] = fmt.Sprintf(" of member %d", r.in.Uvarint())
+		r.member(members[i])
 	}
 	for range r.count("owned partitions" + of) {
 		r.numbers(of+" in "+r.partitionName(), "owning member", "owner's first epoch", "owner's last confirmed epoch")
 	}
-	for range r.count("committed offsets" + of) {
-		of := of + " in " + r.partitionName()
-		r.numbers(of, "committed offset")
-		r.texts(of, "commit metadata")
+	offsets := make([]string, r.count("committed offsets"+of))
+	for i := range offsets {
+		offsets[i] = of + " in " + r.partitionName()
+		r.numbers(offsets[i], "committed offset")
+		r.texts(offsets[i], "commit metadata")
 	}
 	if r.stateLevel > 0 {
 		r.numbers(of, "last raft group id at the beginning")
@@ -248,6 +251,51 @@ func (r *fieldReader) consumerGroup(of string) {
 			r.numbers(topic, "number of added partitions")
 		}
 	}
+	if r.stateLevel >= api.KafkaLevel {
+		for _, offset := range offsets {
+			r.numbers(offset, "committed leader epoch")
+		}
+		r.kafkaGroup(of, members)
+	}
+}
+
+func (r *fieldReader) kafkaGroup(of string, members []string) {
+	const classic = 2
+	kind := r.in.Byte()
+	r.add("kind"+of, kind)
+	if kind == classic {
+		r.numbers(of, "phase")
+		r.texts(of, "protocol type", "protocol")
+		r.numbers(of, "leading member")
+		for range r.count("reserved member ids" + of) {
+			r.millis(fmt.Sprintf(" of %q%s", r.in.String(), of), "end of the reservation")
+		}
+	}
+	for _, member := range members {
+		if r.in.Bool() {
+			r.kafkaMember(member, kind == classic)
+		}
+	}
+}
+
+func (r *fieldReader) kafkaMember(of string, classic bool) {
+	r.texts(of, "client id", "client host", "client rack")
+	if classic {
+		for i := range r.count("protocols" + of) {
+			r.texts(fmt.Sprintf(" of protocol %d%s", i+1, of), "name", "metadata")
+		}
+		r.texts(of, "assignment")
+		r.flags(of, `"has joined or synced"`)
+		return
+	}
+	for _, list := range []string{"named topic", "matched topic"} {
+		for i := range r.count(list + "s" + of) {
+			r.texts(of, fmt.Sprint(list, " ", i+1))
+		}
+	}
+	r.texts(of, "pattern")
+	r.numbers(of, "last used epoch")
+	r.flags(of, `"is away"`)
 }
 
 func (r *fieldReader) member(of string) {
