@@ -84,7 +84,7 @@ func (s *State) findBeater(name string, q *api.ConsumerBeatRequest) (*member, *a
 }
 
 func (m *member) wrongEpoch(who *api.KafkaMember) *api.Error {
-	return api.Errorf(api.Code_MEMBER_FENCED, "member %q is in epoch %d, not %d", m.token, m.epoch.kafka(), who.GetGeneration())
+	return api.Errorf(api.Code_MEMBER_FENCED, "member %q is in epoch %d, not %d", m.token, m.epoch.Kafka(), who.GetGeneration())
 }
 
 // subscribe applies the heartbeat of a client that joins or stays. old is the result of findBeater.
@@ -175,7 +175,7 @@ func (s *State) Beaten(name string, who *api.KafkaMember) *api.Response {
 		return nil
 	}
 	view := g.view(m)
-	out := &api.ConsumerBeatResponse{Epoch: m.epoch.kafka(), Revoking: len(view.Gives) > 0, Rematch: m.kafka.pattern}
+	out := &api.ConsumerBeatResponse{Epoch: m.epoch.Kafka(), Revoking: len(view.Gives) > 0, Rematch: m.kafka.pattern}
 	for _, p := range view.Keeps {
 		out.Keeps = append(out.Keeps, &api.GroupPartition{TopicId: uint64(p.Topic), Partition: int32(p.Number)})
 	}

@@ -65,11 +65,12 @@ func narrow(n uint64) int32 {
 // Kafka returns the generation as Kafka's clients know it.
 func (g Generation) Kafka() int32 { return narrow(uint64(g)) }
 
-func (e Epoch) kafka() int32 { return narrow(uint64(e - api.FencingEpochs)) }
+// Kafka returns an epoch from api.FencingEpochs on as Kafka's clients know it.
+func (e Epoch) Kafka() int32 { return narrow(uint64(e - api.FencingEpochs)) }
 
 // widen returns the epoch that a Kafka client means, or 0 if the member cannot have had it yet.
 func (m *member) widen(epoch int32) Epoch {
-	behind := (int64(m.epoch.kafka()) - int64(epoch) + math.MaxInt32) % math.MaxInt32
+	behind := (int64(m.epoch.Kafka()) - int64(epoch) + math.MaxInt32) % math.MaxInt32
 	if epoch <= 0 || behind > math.MaxInt32/2 || Epoch(behind) >= m.epoch-api.FencingEpochs {
 		return 0
 	}
@@ -245,7 +246,7 @@ func (g *group) kafkaInfo(m *member) *api.KafkaMemberInfo {
 	if k == nil {
 		return nil
 	}
-	who := &api.KafkaMember{Id: m.token, Instance: m.instance, Generation: m.epoch.kafka()}
+	who := &api.KafkaMember{Id: m.token, Instance: m.instance, Generation: m.epoch.Kafka()}
 	switch {
 	case g.kind == classicGroup:
 		who.Generation = g.generation.Kafka()

@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"math"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
@@ -125,7 +123,7 @@ func (s *Shard) removeMembers(c client, q *api.RemoveMembersRequest) {
 
 // kafkaCommit commits any offsets, negative ones too, and counts as a heartbeat, as in Kafka.
 func (s *Shard) kafkaCommit(c client, q *api.CommitOffsetsRequest) {
-	s.withOffsets(c, q.GetOffsets(), math.MinInt64, func(offsets []consumergroup.Offset) {
+	s.withOffsets(c, q.GetOffsets(), anyOffset, func(offsets []consumergroup.Offset) {
 		s.proposeKafka(func(tag command.Tag, now api.Milliseconds) []byte {
 			return consumergroup.EncodeKafkaCommit(tag, now, q, offsets)
 		}, func(r *api.Response) {

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"math"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
@@ -34,6 +36,10 @@ func (s *Shard) resetOffsets(c client, q *api.ResetOffsetsRequest) {
 	})
 }
 
+// anyOffset is the lowest offset that a Kafka client may commit. It may also commit in the topic of
+// the groups, which it sees as an empty topic.
+const anyOffset api.Offset = math.MinInt64
+
 // withOffsets checks the offsets of a request, and passes them to the callback if all are valid. It
 // refuses the request if a partition does not exist, or if an offset is below the given minimum.
 // Before it reports a missing partition, it confirms that this node's metadata is up to date.
@@ -60,7 +66,7 @@ func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset,
 		return
 	}
 	missing := func() *api.Error {
-		return missingPartition(s.cluster.Meta(), offsets, list)
+		return missingPartition(s.cluster.Meta(), offsets, list, least)
 	}
 	if missing() == nil {
 		then(offsets)
@@ -84,17 +90,17 @@ func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset,
 // missingPartition returns an error for the first partition that does not exist, unless its offset
 // is being deleted (Forget). It also rejects a topic name that does not match the topic id, because
 // the request was authorized by name.
-func missingPartition(state *meta.State, offsets []consumergroup.Offset, list []*api.GroupOffset) *api.Error {
+func missingPartition(state *meta.State, offsets []consumergroup.Offset, list []*api.GroupOffset, least api.Offset) *api.Error {
 	for i, o := range offsets {
 		name := list[i].GetPartition().GetTopic()
 		t := state.TopicByID(o.Partition.Topic)
 		switch there := t != nil && int(o.Partition.Number) < len(t.Partitions); {
-		case !there && o.Offset != consumergroup.Forget:
+		case !there && (o.Offset != consumergroup.Forget || least == anyOffset):
 			return api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "there is no partition %d of a topic with the id %d, or no longer; see topic list",
 				o.Partition.Number, o.Partition.Topic)
 		case there && name != "" && name != t.Name:
 			return api.Errorf(api.Code_UNKNOWN_TOPIC_OR_PARTITION, "the topic with the id %d is not %+q; see topic list", t.ID, name)
-		case there && t.Name == api.GroupsTopic:
+		case there && t.Name == api.GroupsTopic && least != anyOffset:
 			return api.Errorf(api.Code_INVALID_REQUEST, "topic %s has no records, so nobody has an offset in it", t.Name)
 		}
 	}

@@ -15,6 +15,19 @@ func init() {
 	serve(offsetForLeaderEpoch, 2, 4)
 
 	// Consumer groups.
+	serve(findCoordinator, 0, 4)
+	serve(joinGroup, 0, 9)
+	serve(syncGroup, 0, 5)
+	serve(heartbeat, 0, 4)
+	serve(leaveGroup, 0, 5)
+	serve(consumerGroupHeartbeat, 0, 1)
+	serve(offsetCommit, 2, 9)
+	serve(offsetFetch, 1, 9)
+	serve(offsetDelete, 0, 0)
+	serve(listGroups, 0, 5)
+	serve(describeGroups, 0, 5)
+	serve(consumerGroupDescribe, 0, 1)
+	serve(deleteGroups, 0, 2)
 
 	// The cluster and its topics.
 	serve(apiVersions, 0, 5)

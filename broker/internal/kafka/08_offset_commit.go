@@ -1,0 +1,61 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// offsetCommit refuses partitions one by one, and commits the others together.
+func offsetCommit(x *exchange, q *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
+	var names []string
+	for _, t := range q.Topics {
+		names = append(names, t.Topic)
+	}
+	x.withOffsetTopics(api.Acl_READ, names, func(v *view) {
+		commit := &api.CommitOffsetsRequest{Shard: groupsRef, Group: q.Group, Kafka: groupMember(q.MemberID, q.InstanceID, q.Generation)}
+		for _, t := range q.Topics {
+			out.Topics = append(out.Topics, addOffsets(commit, v, t))
+		}
+		// Even a commit without offsets is sent, because the group's ACLs go before all other errors.
+		x.askGroup(commit, func(_ *api.Response, code int16) { setCommitCode(out, commitCode(code, q.Version)) })
+	})
+}
+
+// addOffsets adds the valid offsets of a topic to a commit, and returns the errors of the others.
+func addOffsets(commit *api.CommitOffsetsRequest, v *view, t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
+	out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic}
+	for _, p := range t.Partitions {
+		at, code := v.groupPartition(t.Topic, p.Partition)
+		switch metadata := emptyIfNull(p.Metadata); {
+		case code != codeNone:
+		case len(metadata) > consumergroup.MaxMetadata:
+			code = codeOffsetMetadataTooLarge
+		default:
+			commit.Offsets = append(commit.Offsets, &api.GroupOffset{Partition: at, Offset: p.Offset, Metadata: metadata, LeaderEpoch: new(p.LeaderEpoch)})
+		}
+		out.Partitions = append(out.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+	}
+	return out
+}
+
+func commitCode(code, version int16) int16 {
+	switch {
+	case code == codeGroupIDNotFound && version < 9:
+		return codeIllegalGeneration
+	case code == codeInvalidRequest, code == codeGroupMaxSizeReached:
+		return codeInvalidCommitOffsetSize // all else was checked here
+	}
+	return code
+}
+
+func setCommitCode(out *kmsg.OffsetCommitResponse, code int16) {
+	for _, t := range out.Topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.ErrorCode == codeNone || code == codeGroupAuthorizationFailed {
+				p.ErrorCode = code
+			}
+		}
+	}
+}

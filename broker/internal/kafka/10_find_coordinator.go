@@ -1,0 +1,62 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// The types of a coordinator's key.
+const groupKey, transactionKey = 0, 1
+
+// findCoordinator names the leader of each key's shard. A transactional id gets a coordinator, too,
+// because clients give up only when InitProducerId refuses them.
+func findCoordinator(x *exchange, q *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
+	keys := q.CoordinatorKeys
+	if q.Version < 4 {
+		keys = []string{q.CoordinatorKey}
+	}
+	refused := make([]*api.Error, len(keys))
+	for i, key := range keys {
+		switch q.CoordinatorType {
+		case groupKey:
+			x.retry(&api.AuthorizeRequest{Resource: api.Acl_GROUP, Names: []string{clipName(key)}, Operation: api.Acl_DESCRIBE},
+				func(r *api.Response) { refused[i] = r.GetError() })
+		case transactionKey:
+		default:
+			refused[i] = api.Errorf(api.Code_INVALID_REQUEST, "there are no coordinators of type %d", q.CoordinatorType)
+		}
+	}
+	var leaders []*api.NodeInfo
+	x.shards(func(leaders []*api.NodeInfo) bool {
+		return !slices.ContainsFunc(keys, func(key string) bool { return coordinatorOf(key, leaders) == nil })
+	}, func(found []*api.NodeInfo) { leaders = found })
+	x.then(func() {
+		for i, key := range keys {
+			c := describeCoordinator(key, coordinatorOf(key, leaders), refused[i])
+			out.Coordinators = append(out.Coordinators, c)
+			out.NodeID, out.Host, out.Port, out.ErrorCode, out.ErrorMessage = c.NodeID, c.Host, c.Port, c.ErrorCode, c.ErrorMessage
+		}
+	})
+}
+
+func coordinatorOf(key string, leaders []*api.NodeInfo) *api.NodeInfo {
+	if len(leaders) == 0 {
+		return nil
+	}
+	return leaders[api.GroupShard(key, len(leaders))]
+}
+
+func describeCoordinator(key string, node *api.NodeInfo, e *api.Error) kmsg.FindCoordinatorResponseCoordinator {
+	if e == nil && node == nil {
+		e = api.Errorf(api.Code_NOT_READY, "the group's partition of %s has no leader; retry after a pause", offsetsTopic)
+	}
+	out := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: errorCodeOr(e, codeCoordinatorNotAvailable), ErrorMessage: errorMessage(e)}
+	if e == nil {
+		out.NodeID = int32(node.GetId())
+		out.Host, out.Port = splitAddress(node.GetAddress())
+	}
+	return out
+}

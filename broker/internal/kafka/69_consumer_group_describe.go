@@ -1,0 +1,80 @@
+package kafka
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// consumerGroupDescribe describes groups whose coordinator assigns, those of our own clients too.
+func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, out *kmsg.ConsumerGroupDescribeResponse) {
+	names := distinct(q.Groups)
+	out.Groups = defaults[kmsg.ConsumerGroupDescribeResponseGroup](len(names))
+	for i, name := range names {
+		g := &out.Groups[i]
+		g.Group = name
+		x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
+			switch d := r.GetDescribeGroup(); {
+			case d == nil:
+				g.ErrorCode, g.ErrorMessage = code, errorMessage(r.GetError())
+			case d.Mode.GetClassic():
+				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a classic group", name))
+			default:
+				x.describeConsumers(d, g)
+			}
+		})
+	}
+}
+
+// describeConsumers describes a group only to a client that may describe all its assigned topics.
+func (x *exchange) describeConsumers(d *api.DescribeGroupResponse, out *kmsg.ConsumerGroupDescribeResponseGroup) {
+	var topics []string
+	var members []kmsg.ConsumerGroupDescribeResponseGroupMember
+	for _, m := range d.Members {
+		member := x.describeConsumer(m)
+		members = append(members, member)
+		for _, t := range member.TargetAssignment.TopicPartitions {
+			topics = append(topics, topicRef(t.Topic).Name)
+		}
+	}
+	for _, topic := range distinct(topics) {
+		x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}, Operation: api.Acl_DESCRIBE}, func(r *api.Response) {
+			out.ErrorCode = cmp.Or(out.ErrorCode, groupCode(r.GetError()))
+		})
+	}
+	x.then(func() {
+		if epoch := consumergroup.Generation(d.Generation).Kafka(); out.ErrorCode == codeNone {
+			out.State, out.Epoch, out.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
+			out.AssignorName, out.Members = assignorNames[d.Assignor], members
+		}
+	})
+}
+
+func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescribeResponseGroupMember {
+	const consumerMember = 1
+	k := m.GetKafka()
+	if k == nil {
+		k = &api.KafkaMemberInfo{
+			Member: groupMember(fmt.Sprint(m.Member), nil, consumergroup.Epoch(m.Epoch).Kafka()),
+			Client: &api.KafkaClient{Id: "reprise", Host: m.Client}, Topics: m.Topics,
+		}
+	}
+	assignment := func(list []*api.GroupPartition) kmsg.Assignment {
+		isDeleted := func(t kmsg.AssignmentTopicPartition) bool { return t.Topic == "" }
+		return kmsg.Assignment{TopicPartitions: slices.DeleteFunc(x.assignedTopics(list), isDeleted)}
+	}
+	out := kmsg.ConsumerGroupDescribeResponseGroupMember{
+		MemberID: k.Member.GetId(), InstanceID: nullIfEmpty(m.Instance), MemberEpoch: k.Member.GetGeneration(), MemberType: consumerMember,
+		ClientID: k.Client.GetId(), ClientHost: k.Client.GetHost(), RackID: nullIfEmpty(k.Client.GetRack()),
+		SubscribedTopicRegex: &k.Pattern, Assignment: assignment(m.Keeps), TargetAssignment: assignment(m.Target),
+	}
+	for _, name := range k.Topics {
+		out.SubscribedTopics = append(out.SubscribedTopics, topicName(name))
+	}
+	return out
+}
