@@ -1,14 +1,15 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxAutoCreated limits the topics that one request creates. The client's next request creates more.
@@ -26,8 +27,14 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 			names = append(names, *t.Topic)
 		}
 	}
+	if q.IncludeClusterAuthorizedOperations {
+		x.fillOperations(api.Acl_CLUSTER, access.ClusterName, &out.AuthorizedOperations)
+	}
+	if q.IncludeTopicAuthorizedOperations || x.conn.cfg.EnforcesACLs {
+		x.then(func() { x.authorizeTopics(q, out) })
+	}
 	switch {
-	case q.Topics == nil || q.Version == 0 && len(q.Topics) == 0:
+	case wantsAllTopics(q):
 		x.allTopics(func(v *view) {
 			describeNodes(v, out)
 			for _, t := range v.Topics {
@@ -46,6 +53,30 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 			if x.conn.cfg.AutoCreateTopics && (q.AllowAutoTopicCreation || q.Version < 4) {
 				x.createUnknown(out.Topics)
 			}
+		})
+	}
+}
+
+func wantsAllTopics(q *kmsg.MetadataRequest) bool {
+	return q.Topics == nil || q.Version == 0 && len(q.Topics) == 0
+}
+
+// authorizeTopics adds the authorized operations, and hides the topics that the client may not
+// describe. The node shows more than these, such as offsetsTopic, because other requests need them.
+func (x *exchange) authorizeTopics(q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
+	names := mapped(out.Topics, func(t kmsg.MetadataResponseTopic) string { return topicRef(*cmp.Or(t.Topic, new(""))).Name })
+	x.operationsOn(api.Acl_TOPIC, names, func(i int, set operationSet) {
+		switch t := &out.Topics[i]; {
+		case t.Topic == nil, t.ErrorCode == codeLeaderNotAvailable: // the node could not tell
+		case !mayDescribe(set):
+			t.ErrorCode, t.TopicID, t.IsInternal, t.Partitions = codeTopicAuthorizationFailed, [16]byte{}, false, nil
+		case q.IncludeTopicAuthorizedOperations:
+			t.AuthorizedOperations = set
+		}
+	})
+	if wantsAllTopics(q) {
+		x.then(func() {
+			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == codeTopicAuthorizationFailed })
 		})
 	}
 }

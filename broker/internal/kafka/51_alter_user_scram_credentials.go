@@ -29,8 +29,7 @@ func alterCredentials(x *exchange, q *kmsg.AlterUserSCRAMCredentialsRequest, out
 		changes[u.Name] = append(changes[u.Name], credentialChange{u.Mechanism, &u})
 	}
 	out.Results = make([]kmsg.AlterUserSCRAMCredentialsResponseResult, len(changes))
-	x.retry(&api.AuthorizeRequest{Resource: api.Acl_CLUSTER, Names: []string{access.ClusterName}, Operation: api.Acl_ALTER}, func(r *api.Response) {
-		e := r.GetError()
+	x.checkCluster(api.Acl_ALTER, func(e *api.Error) {
 		if len(changes) > access.MaxUsers {
 			e = api.Errorf(api.Code_INVALID_REQUEST, "a cluster has at most %d users", access.MaxUsers)
 		}

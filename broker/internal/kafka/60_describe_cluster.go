@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -18,6 +20,9 @@ func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.Desc
 			out.ErrorCode = codeMismatchedEndpointType
 		}
 		return
+	}
+	if q.IncludeClusterAuthorizedOperations {
+		x.fillOperations(api.Acl_CLUSTER, access.ClusterName, &out.ClusterAuthorizedOperations)
 	}
 	x.topics(nil, func(v *view) {
 		var m kmsg.MetadataResponse

@@ -110,8 +110,8 @@ func (x *exchange) withACLs(o api.Acl_Operation, refuse aclRefusal, done func())
 		refuse(codeSecurityDisabled, new("this node enforces no ACLs; start it with --auth, or prepare them with reprise acl add"))
 		return
 	}
-	x.retry(&api.AuthorizeRequest{Resource: api.Acl_CLUSTER, Names: []string{access.ClusterName}, Operation: o}, func(r *api.Response) {
-		if e := r.GetError(); e != nil {
+	x.checkCluster(o, func(e *api.Error) {
+		if e != nil {
 			refuse(errorCode(e), errorMessage(e))
 			return
 		}

@@ -3,11 +3,9 @@ package kafka
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -62,11 +60,6 @@ func (x *exchange) changeUnless(refusal *api.Error, body api.RequestBody, done f
 		return
 	}
 	x.change(body, done)
-}
-
-// checkCluster finds out whether the client may do something to the cluster.
-func (x *exchange) checkCluster(o api.Acl_Operation, done func(denied *api.Error)) {
-	x.retry(&api.AuthorizeRequest{Resource: api.Acl_CLUSTER, Names: []string{access.ClusterName}, Operation: o}, func(r *api.Response) { done(r.Error) })
 }
 
 // latest is topics, or allTopics for nil, with the changes that other nodes have acknowledged. While

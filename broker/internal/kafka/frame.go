@@ -29,21 +29,22 @@ func (c *Conn) FrameSize(prefix []byte) (int, error) {
 	if len(prefix) < sizeBytes {
 		return 0, nil
 	}
-	size, limit := int(int32(order.Uint32(prefix))), MaxProduceBytes
+	size, least, limit := int(int32(order.Uint32(prefix))), minRequestBytes, MaxProduceBytes
 	if c.cfg.LoginRequired {
 		limit = maxLoginBytes
 	}
-	if c.login.raw && size >= 0 && size <= limit {
-		return sizeBytes + size, nil
+	if c.login.raw {
+		least = PrefixBytes - sizeBytes // no mechanism has a shorter message
 	}
-	if size < minRequestBytes || size > limit {
-		return 0, fmt.Errorf("a request claims %d bytes, and may have %d to %d", size, minRequestBytes, limit)
+	if size < least || size > limit {
+		return 0, fmt.Errorf("a request claims %d bytes, and may have %d to %d", size, least, limit)
 	}
 	if len(prefix) < PrefixBytes {
 		return 0, nil
 	}
 	key, version := kmsg.Key(order.Uint16(prefix[4:])), int16(order.Uint16(prefix[6:]))
 	switch s, ok := served[key]; {
+	case c.login.raw: // it has neither key nor version
 	case !ok:
 		return 0, fmt.Errorf("request %d (%s) is not served", key, key.Name())
 	case !s.has(version) && key != kmsg.ApiVersions:
