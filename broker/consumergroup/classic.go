@@ -139,7 +139,8 @@ func (s *State) admit(name string, q *api.ClassicJoinRequest, out *Outcome) (*me
 // member, and a removed member cannot return under its id (KIP-394).
 func (g *group) reserve(id string, now, session api.Milliseconds, out *Outcome) {
 	c := &g.classic
-	maps.DeleteFunc(c.reserved, func(_ string, until api.Milliseconds) bool { return until < now })
+	//detvet:allow maporder each is looked at by itself
+	maps.DeleteFunc(c.reserved, func(_ string, until api.Milliseconds) bool { return until <= now })
 	if len(c.reserved) >= MaxMembers {
 		out.refuse(api.Code_OVERLOADED, "%d clients are about to join the group; retry after a pause", MaxMembers)
 		return

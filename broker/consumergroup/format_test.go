@@ -198,25 +198,23 @@ func TestLogStartOfLargeCommands(t *testing.T) {
 }
 
 func FuzzApply(f *testing.F) {
-	for _, c := range example() {
+	for _, c := range append(example(), kafkaExample()...) {
 		f.Add(c)
 	}
-	before := apply(example()...).Save()
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := New(0, 0)
-		if err := s.Restore(before); err != nil {
-			t.Fatal(err)
-		}
-		s.Apply(data)
-		again := New(0, 0)
-		if err := again.Restore(s.Save()); err != nil || !bytes.Equal(again.Save(), s.Save()) {
-			t.Fatalf("what %x makes does not come back: %v", data, err)
+		for _, s := range []*State{apply(example()...), apply(kafkaExample()...)} {
+			s.Describe(s.Apply(data).Group) // reads a classic member's metadata and assignment
+			again := New(0, 0)
+			if err := again.Restore(s.Save()); err != nil || !bytes.Equal(again.Save(), s.Save()) {
+				t.Fatalf("what %x makes does not come back: %v", data, err)
+			}
 		}
 	})
 }
 
 func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 1).Save())
+	f.Add(apply(kafkaExample()...).Save())
 	f.Add(apply(example()...).Save())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := New(0, 0)

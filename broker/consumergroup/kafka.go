@@ -38,7 +38,7 @@ type kafkaMember struct {
 // become changes the kind of a group. Only a group without members may become classic, or cease to.
 func (g *group) become(kind groupKind) {
 	if (g.kind == classicGroup) != (kind == classicGroup) {
-		g.classic, g.topics = classicState{}, nil
+		g.classic, g.topics, g.generation = classicState{}, nil, 0
 	}
 	g.kind = kind
 }

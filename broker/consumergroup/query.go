@@ -87,6 +87,7 @@ func (s *State) Describe(name string) (Description, bool) {
 		}
 		info := MemberInfo{g.view(m), m.instance, m.session, m.rebalance, m.topics, m.beats, g.kafkaInfo(m), nil}
 		if g.kind == classicGroup {
+			info.Epoch = Epoch(g.generation)
 			info.Topics, _ = g.classicTopics(m)
 			info.Assigned = g.classicPartitions(m)
 		}

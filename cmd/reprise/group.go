@@ -27,6 +27,15 @@ type groupSummary struct {
 	Group      string `json:"group"`
 	Members    int32  `json:"members"`
 	Generation uint64 `json:"generation"`
+	// Classic is the protocol type of a group of Kafka's classic protocol, such as "consumer".
+	Classic string `json:"classic,omitempty"`
+}
+
+func classicType(mode *api.GroupMode) string {
+	if mode.GetClassic() {
+		return mode.GetProtocolType()
+	}
+	return ""
 }
 
 func newGroupList() *cobra.Command {
@@ -42,7 +51,7 @@ func newGroupList() *cobra.Command {
 				}
 				groups := []groupSummary{}
 				for _, g := range list {
-					groups = append(groups, groupSummary{g.Group, g.Members, g.Generation})
+					groups = append(groups, groupSummary{g.Group, g.Members, g.Generation, classicType(g.Mode)})
 				}
 				return show(cmd.OutOrStdout(), asJSON, groups, func(out io.Writer) error {
 					table := newTable(out, "GROUP", "MEMBERS", "GENERATION")
@@ -66,6 +75,8 @@ type groupView struct {
 	Assignor   string            `json:"assignor"`
 	Members    []groupMemberView `json:"members"`
 	Partitions []groupOffsetView `json:"partitions"`
+	// Classic is as in groupSummary. Assignor is then the protocol that the members have agreed on.
+	Classic string `json:"classic,omitempty"`
 }
 
 type groupMemberView struct {
@@ -78,6 +89,8 @@ type groupMemberView struct {
 	Partitions []string `json:"partitions"`
 	// Giving lists the partitions that the member has to give up.
 	Giving []string `json:"giving,omitempty"`
+	// KafkaMember is the member id of a Kafka client.
+	KafkaMember string `json:"kafka_member,omitempty"`
 }
 
 // groupOffsetView is a partition with a committed offset or an owner.
@@ -134,12 +147,16 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 		return nil, err
 	}
 	v := &groupView{Group: name, Generation: d.Generation, Assignor: assignorName(d.Assignor), Members: []groupMemberView{}}
+	if d.Mode.GetClassic() {
+		v.Classic, v.Assignor = classicType(d.Mode), cmp.Or(d.Mode.GetProtocol(), "none")
+	}
 	names := topicNames(m)
 	v.Partitions = viewOffsets(d, names)
 	for _, g := range d.Members {
 		v.Members = append(v.Members, groupMemberView{
-			Member: g.Member, Instance: g.Instance, Client: g.Client, Epoch: g.Epoch, Topics: g.Topics,
+			Member: g.Member, Instance: g.Instance, Client: cmp.Or(kafkaClient(g.Kafka.GetClient()), g.Client), Epoch: g.Epoch, Topics: g.Topics,
 			Partitions: partitionList(slices.Concat(g.Keeps, g.Gives), names), Giving: partitionList(g.Gives, names),
+			KafkaMember: g.Kafka.GetMember().GetId(),
 		})
 	}
 	var wg sync.WaitGroup
@@ -160,6 +177,9 @@ func describeGroup(ctx context.Context, cl *client.Client, o *explanation, name 
 	}
 	return v, nil
 }
+
+// kafkaClient returns the id and host of a Kafka client, such as "billing/10.0.0.7", or "" for nil.
+func kafkaClient(c *api.KafkaClient) string { return c.GetId() + c.GetHost() }
 
 // maxAsked is the maximum number of concurrent requests for partitions' end offsets.
 const maxAsked = 1024
@@ -261,7 +281,11 @@ func viewOffsets(d *api.DescribeGroupResponse, names map[uint64]string) []groupO
 }
 
 func (v *groupView) table(out io.Writer) error {
-	fmt.Fprintf(out, "group %s, generation %d, %s, %d members\n", v.Group, v.Generation, v.Assignor, len(v.Members))
+	how := v.Assignor
+	if v.Classic != "" {
+		how = fmt.Sprintf("classic (%s), protocol %s", v.Classic, v.Assignor)
+	}
+	fmt.Fprintf(out, "group %s, generation %d, %s, %d members\n", v.Group, v.Generation, how, len(v.Members))
 	if len(v.Members) > 0 {
 		table := newTable(out, "MEMBER", "INSTANCE", "CLIENT", "EPOCH", "PARTITIONS")
 		for _, m := range v.Members {

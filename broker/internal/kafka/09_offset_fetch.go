@@ -91,9 +91,10 @@ func askedOffsets(v *view, topics []kmsg.OffsetFetchRequestGroupTopic, out *kmsg
 			}
 			seen[topicPartition{t.Topic, number}] = true
 			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: number, Offset: -1, LeaderEpoch: -1, Metadata: new("")}
-			switch at, code := v.groupPartition(t.Topic, number); code {
+			// Only the topic is looked up, because a former coordinator may have known more partitions.
+			switch at, code := v.groupPartition(t.Topic, min(number, 0)); code {
 			case codeNone:
-				ask = append(ask, at)
+				at.Partition, ask = number, append(ask, at)
 			case codeUnknownTopicOrPartition:
 			case codeTopicAuthorizationFailed:
 				p.ErrorCode = code

@@ -8,6 +8,10 @@ import (
 
 // syncGroup returns a member's assignment, once the leader's own sync has brought all of them.
 func syncGroup(x *exchange, q *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse) {
+	if q.Version >= 5 && (q.ProtocolType == nil || q.Protocol == nil) {
+		out.ErrorCode = codeInconsistentGroupProtocol
+		return
+	}
 	request := &api.ClassicSyncRequest{
 		Shard: groupsRef, Group: q.Group, Member: groupMember(q.MemberID, q.InstanceID, q.Generation),
 		ProtocolType: emptyIfNull(q.ProtocolType), Protocol: emptyIfNull(q.Protocol),

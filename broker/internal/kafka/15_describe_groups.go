@@ -26,16 +26,17 @@ func describeGroups(x *exchange, q *kmsg.DescribeGroupsRequest, out *kmsg.Descri
 	}
 }
 
-// describeClassic leaves out what a rebalance is about to change.
+// describeClassic names the protocol only in a stable group, as Kafka does.
 func describeClassic(d *api.DescribeGroupResponse, out *kmsg.DescribeGroupsResponseGroup) {
 	out.State, out.ProtocolType = d.Mode.State, d.Mode.ProtocolType
 	for _, m := range d.Members {
 		k := m.GetKafka()
 		member := kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: k.GetMember().GetId(), InstanceID: nullIfEmpty(m.Instance), ClientID: k.GetClient().GetId(), ClientHost: k.GetClient().GetHost(),
+			MemberAssignment: k.GetAssignment(),
 		}
 		if out.State == "Stable" {
-			out.Protocol, member.ProtocolMetadata, member.MemberAssignment = d.Mode.Protocol, k.GetMetadata(), k.GetAssignment()
+			out.Protocol, member.ProtocolMetadata = d.Mode.Protocol, k.GetMetadata()
 		}
 		out.Members = append(out.Members, member)
 	}

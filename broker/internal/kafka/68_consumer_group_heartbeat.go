@@ -141,7 +141,7 @@ func (b consumerBeat) sendWith(pattern *api.ConsumerBeatRequest_Pattern) {
 		}
 		switch told := r.GetConsumerBeat(); {
 		case told == nil:
-			b.out.ErrorCode, b.out.ErrorMessage = code, errorMessage(r.GetError())
+			b.out.ErrorCode, b.out.ErrorMessage = code, groupMessage(r.GetError())
 		case told.Rematch != "":
 			b.matchAndSend(told.Rematch)
 		default:

@@ -21,7 +21,7 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 		x.askGroup(&api.DescribeGroupRequest{Shard: groupsRef, Group: name, WithoutOffsets: true}, func(r *api.Response, code int16) {
 			switch d := r.GetDescribeGroup(); {
 			case d == nil:
-				g.ErrorCode, g.ErrorMessage = code, errorMessage(r.GetError())
+				g.ErrorCode, g.ErrorMessage = code, groupMessage(r.GetError())
 			case d.Mode.GetClassic():
 				g.ErrorCode, g.ErrorMessage = codeGroupIDNotFound, new(fmt.Sprintf("group %q is a classic group", name))
 			default:
@@ -38,7 +38,7 @@ func (x *exchange) describeConsumers(d *api.DescribeGroupResponse, out *kmsg.Con
 	for _, m := range d.Members {
 		member := x.describeConsumer(m)
 		members = append(members, member)
-		for _, t := range member.TargetAssignment.TopicPartitions {
+		for _, t := range slices.Concat(member.Assignment.TopicPartitions, member.TargetAssignment.TopicPartitions) {
 			topics = append(topics, topicRef(t.Topic).Name)
 		}
 	}
@@ -71,7 +71,7 @@ func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescri
 	out := kmsg.ConsumerGroupDescribeResponseGroupMember{
 		MemberID: k.Member.GetId(), InstanceID: nullIfEmpty(m.Instance), MemberEpoch: k.Member.GetGeneration(), MemberType: consumerMember,
 		ClientID: k.Client.GetId(), ClientHost: k.Client.GetHost(), RackID: nullIfEmpty(k.Client.GetRack()),
-		SubscribedTopicRegex: &k.Pattern, Assignment: assignment(m.Keeps), TargetAssignment: assignment(m.Target),
+		SubscribedTopicRegex: &k.Pattern, Assignment: assignment(slices.Concat(m.Keeps, m.Gives)), TargetAssignment: assignment(m.Target),
 	}
 	for _, name := range k.Topics {
 		out.SubscribedTopics = append(out.SubscribedTopics, topicName(name))

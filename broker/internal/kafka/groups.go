@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,6 +42,14 @@ func groupCode(e *api.Error) int16 {
 		return codeCoordinatorNotAvailable
 	}
 	return errorCode(e)
+}
+
+// groupMessage returns the message of an error, unless the client only has to ask another node.
+func groupMessage(e *api.Error) *string {
+	if groupCode(e) == codeNotCoordinator {
+		return nil
+	}
+	return errorMessage(e)
 }
 
 // shards looks up the coordinators: the node that leads each shard, or nil. It waits for some seconds
@@ -98,8 +108,11 @@ func (v *view) groupPartition(topic string, number int32) (*api.GroupPartition, 
 	return nil, codeUnknownTopicOrPartition
 }
 
-// assignedTopics gathers a sorted list of partitions by topic.
+// assignedTopics sorts a list of partitions, and gathers them by topic.
 func (x *exchange) assignedTopics(list []*api.GroupPartition) (topics []kmsg.AssignmentTopicPartition) {
+	slices.SortStableFunc(list, func(a, b *api.GroupPartition) int {
+		return cmp.Or(cmp.Compare(a.GetTopicId(), b.GetTopicId()), cmp.Compare(a.GetPartition(), b.GetPartition()))
+	})
 	for i, p := range list {
 		if i == 0 || p.GetTopicId() != list[i-1].GetTopicId() {
 			topics = append(topics, kmsg.AssignmentTopicPartition{TopicID: x.topicUUID(p.GetTopicId()), Topic: topicName(p.GetTopic())})
