@@ -54,10 +54,6 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 	})
 }
 
-// maxAhead is how far a timestamp may be ahead of the node's clock under Kafka's rules: the default
-// of its message.timestamp.after.max.ms.
-const maxAhead api.Milliseconds = 60 * 60 * 1000
-
 // checkBatch checks the batch of a request, and may correct it in place; see batch.Checker.
 func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api.Error) {
 	check, limit := h.checker.Check, h.maxBatchBytes(g)
@@ -67,8 +63,8 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	info, err := check(q.GetBatch(), limit)
 	code := api.Code_CORRUPT_BATCH
 	switch {
-	case err == nil && q.GetKafkaRules() && info.MaxTimestamp > h.clock.now()+maxAhead:
-		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is more than an hour ahead of the node's clock, %d", info.MaxTimestamp, h.clock.now())
+	case err == nil && h.isTooFarAhead(g, q, info.MaxTimestamp):
+		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is further ahead of the node's clock, %d, than message.timestamp.after.max.ms allows", info.MaxTimestamp, h.clock.now())
 	case err == nil:
 		return info, nil
 	case len(q.GetBatch()) > limit:
@@ -113,6 +109,17 @@ func (h *handlers) deleteRecords(c caller, q *api.DeleteRecordsRequest) {
 			return partition.EncodeTrim(tag, now, api.Offset(q.GetBefore())), nil
 		}, func(response *api.Response) { h.reply(c, response) })
 	})
+}
+
+// isTooFarAhead applies message.timestamp.after.max.ms. Its default holds only under Kafka's rules,
+// because other clients may rely on having no limit.
+func (h *handlers) isTooFarAhead(g *group, q *api.ProduceRequest, timestamp api.Milliseconds) bool {
+	p, now := h.meta.state.PartitionOf(g.id), h.clock.now()
+	if p == nil || timestamp <= now {
+		return false
+	}
+	most, set := h.meta.state.Config(p.Topic, meta.TimestampAhead)
+	return (set || q.GetKafkaRules()) && int64(timestamp-now) > most
 }
 
 // maxBatchBytes is the limit for a batch: the topic's, or else the node's.

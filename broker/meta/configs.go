@@ -257,7 +257,7 @@ func unknownConfig(name string) *api.Error {
 	return api.Errorf(api.Code_INVALID_CONFIG, "there is no config %s of a topic; there are %s, and Kafka's other topic configs", quote(name), configNames())
 }
 
-// configNames names the configs that the node reads.
+// configNames names the most important configs.
 func configNames() string {
 	var names []string
 	for _, c := range byName {

@@ -1,6 +1,9 @@
 package meta
 
-import "math"
+import (
+	"math"
+	"strconv"
+)
 
 // Config identifies a topic config by its place in the table kinds. The values are stored on disk,
 // so they must never change.
@@ -27,9 +30,19 @@ const (
 	// minInSync is the least number of replicas that have a record when it is acknowledged. Raft waits
 	// for a majority, so meta refuses numbers of replicas whose majority is smaller.
 	minInSync
+	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
+	TimestampAhead Config = 34
 )
 
 const configCount = Config(len(kinds))
+
+// String returns the name of the config, or its number if there is no such config.
+func (c Config) String() string {
+	if c >= configCount {
+		return strconv.Itoa(int(c))
+	}
+	return kinds[c].name
+}
 
 // NoLimit is the value of a retention that keeps everything.
 const NoLimit = -1
@@ -66,7 +79,6 @@ const (
 	noteFiles      = "no effect: it tunes Kafka's files"
 	noteCodec      = "no effect: batches stay as their producer has compressed them"
 	noteTiers      = "no effect without tiered storage"
-	noteTimestamps = "records keep the timestamps that their producer gave them"
 	noteThrottle   = "the flag --copy-rate of each node limits the copying of all replicas"
 )
 
@@ -110,9 +122,10 @@ var kinds = [...]configKind{
 
 	{"remote.storage.enable", oneOf(BooleanConfig, "false"), 0, "there is no tiered storage"},
 	{"errors.deadletterqueue.group.enable", oneOf(BooleanConfig, "false"), 0, "there are no share groups"},
-	{"message.timestamp.type", oneOf(StringConfig, "CreateTime"), 0, noteTimestamps},
-	{"message.timestamp.before.max.ms", longs(forever, ""), forever, noteTimestamps},
-	{"message.timestamp.after.max.ms", longs(forever, ""), forever, noteTimestamps},
+	{"message.timestamp.type", oneOf(StringConfig, "CreateTime"), 0, "records keep the timestamps that their producer gave them"},
+	{"message.timestamp.before.max.ms", longs(forever, ""), forever, "no timestamp is too old, because retention counts from the append"},
+	TimestampAhead: {"message.timestamp.after.max.ms", longs(0, "milliseconds"), 3_600_000,
+		"how far a timestamp may be ahead of the leader's clock; the default holds only for Kafka's clients"},
 	{"max.decompressed.message.bytes", ints(2_147_483_639, 2_147_483_639, ""), 2_147_483_639, "the node bounds the unpacked size of every batch by itself"},
 	{"leader.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},
 	{"follower.replication.throttled.replicas", oneOf(ListConfig, ""), 0, noteThrottle},

@@ -304,6 +304,7 @@ func FuzzApply(f *testing.F) {
 		history = codec.AppendBytes(history, encode(f, 9, request))
 	}
 	f.Add(history)
+	f.Add(assigningHistory(f))
 	f.Add([]byte{0, 1, 1})
 	f.Fuzz(func(t *testing.T, history []byte) {
 		live, saved := founded(t), founded(t)

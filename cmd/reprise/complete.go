@@ -32,7 +32,7 @@ var (
 	completedNodes = []string{"node", "from", "to"}
 )
 
-// topicConfigs are the names of the configs that have an effect.
+// topicConfigs are the names of the most important configs of a topic.
 var topicConfigs = []string{"cleanup.policy", "max.message.bytes", "min.insync.replicas", "replication.factor", "retention.bytes", "retention.ms", "segment.bytes"}
 
 // addCompletions lets a shell complete names in the arguments of a command and its subcommands.

@@ -95,3 +95,11 @@ func TestRetentionNeedsThePolicyDelete(t *testing.T) {
 	k.cluster.Run(5 * env.Second)
 	wantText(t, "code and start", k.deleteBefore(0), "[0 1]")
 }
+
+func TestTopicAllowsLateTimestamps(t *testing.T) {
+	k := newTestCluster(t).createTopic("orders", 1)
+	late := func() int16 {
+		return roundTrip[*kmsg.ProduceResponse](k, produceRecord(0, batch.NoProducer, batch.Record{Timestamp: 1 << 50})).Topics[0].Partitions[0].ErrorCode
+	}
+	wantText(t, "codes", []int16{late(), k.editConfigs(ordersConfigs, setting("message.timestamp.after.max.ms", "9223372036854775807")), late()}, "[32 0 0]")
+}
