@@ -57,7 +57,7 @@ func ignore(core.Result) {}
 var configNames = map[plan.Kind]string{
 	plan.RetainTime: testbed.RetentionTime, plan.RetainBytes: testbed.RetentionBytes,
 	plan.SegmentBytes: testbed.SegmentBytes, plan.MessageBytes: testbed.MessageBytes,
-	plan.SetReplicas: "replication.factor",
+	plan.SetReplicas: "replication.factor", plan.CleanupPolicy: "cleanup.policy",
 }
 
 // changeTopic changes a config of a topic, or adds partitions.
@@ -72,11 +72,23 @@ func (a administration) changeTopic(f *plan.Fault) bool {
 		a.admin.Do(func(c *core.Client) { c.AddPartitions(f.Target.Topic, partitions, testbed.AdminTimeout, ignore) })
 		return true
 	}
-	name := configNames[f.Kind]
-	q := &api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: name, Value: strconv.FormatInt(f.Strength, 10)}}}
-	if f.Strength == 0 {
-		q = &api.AlterTopicRequest{Unset: []string{name}}
-	}
-	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, q, testbed.AdminTimeout, ignore) })
+	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, alterationOf(f), testbed.AdminTimeout, ignore) })
 	return true
+}
+
+// alterationOf returns the change of configs that a fault stands for. A policy comes with a config
+// that is only stored.
+func alterationOf(f *plan.Fault) *api.AlterTopicRequest {
+	name := configNames[f.Kind]
+	switch {
+	case f.Strength == 0:
+		return &api.AlterTopicRequest{Unset: []string{name}}
+	case f.Kind != plan.CleanupPolicy:
+		return &api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: name, Value: strconv.FormatInt(f.Strength, 10)}}}
+	}
+	policy := "compact"
+	if f.Strength > 1 {
+		policy += ",delete"
+	}
+	return &api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: name, Value: policy}, {Name: "delete.retention.ms", Value: strconv.FormatInt(int64(f.At), 10)}}}
 }

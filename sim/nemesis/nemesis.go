@@ -103,7 +103,9 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.elect(f)
 	case plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.CancelMove:
 		return n.admin.changeReplicas(f)
-	case plan.RetainTime, plan.RetainBytes, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas:
+	case plan.Reassign:
+		return n.admin.reassign(f)
+	case plan.RetainTime, plan.RetainBytes, plan.CleanupPolicy, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas:
 		return n.admin.changeTopic(f)
 	case plan.Permit:
 		return n.operator.Permit(f)

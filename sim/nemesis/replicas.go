@@ -30,6 +30,27 @@ func (a administration) changeReplicas(f *plan.Fault) bool {
 	return true
 }
 
+// reassign gives a partition as many replicas as it has on random nodes, or cancels that.
+func (a administration) reassign(f *plan.Fault) bool {
+	p := a.run.Partition(f.Target)
+	if p == nil {
+		return false
+	}
+	var target *api.Assignment
+	if f.Strength == 0 {
+		target = &api.Assignment{}
+		nodes := slices.Clone(a.run.Oracle.Meta().Nodes())
+		for i := range uint64(len(p.Wanted())) {
+			at := int(draw(a.run, f, drawPeer+i, int64(len(nodes))))
+			target.Nodes = append(target.Nodes, uint64(nodes[at].ID))
+			nodes = slices.Delete(nodes, at, at+1)
+		}
+	}
+	a.run.LogFault(f, p.String(), histories.Point)
+	a.admin.Do(func(c *core.Client) { c.Reassign(f.Target.Topic, p.Number, target, testbed.AdminTimeout, ignore) })
+	return true
+}
+
 // chooseNodes returns the node that gives a replica up and the node that gets one; 0 is none.
 func (a administration) chooseNodes(f *plan.Fault, p *meta.Partition) (from, to api.NodeID, possible bool) {
 	from = a.anyReplica(f, p)

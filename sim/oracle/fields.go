@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // field is one value in a saved state. No two fields of a state have the same name.
@@ -161,9 +162,6 @@ func (r *fieldReader) meta() {
 	}
 }
 
-// configNames are the configs of a topic, by their numbers in a saved state.
-var configNames = map[byte]string{0: "max.message.bytes", 1: "retention.bytes", 2: "retention.ms", 3: "segment.bytes", 4: "replication.factor"}
-
 func (r *fieldReader) topic() {
 	id, name := r.in.Uvarint(), r.in.String()
 	of := " of topic " + name
@@ -173,7 +171,7 @@ func (r *fieldReader) topic() {
 	}
 	r.numbers(of, "first segment size", "config version")
 	for range r.count("configs" + of) {
-		r.limit("config " + configNames[r.in.Byte()] + of)
+		r.limit("config " + meta.Config(r.in.Byte()).String() + of)
 	}
 	for p := range r.count("partitions" + of) {
 		of := fmt.Sprintf(" of %s/%d", name, p)

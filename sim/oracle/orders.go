@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -21,7 +22,9 @@ const (
 	messageBytes   = "max.message.bytes"
 	replicaCount   = "replication.factor"
 	partitionCount = "the number of partitions"
-	// moved is 1 for a command that adds or removes one replica, and 0 for one that moves it.
+	// cleanupPolicy is 1 for a policy that suspends retention, and 0 for one with "delete".
+	cleanupPolicy = "cleanup.policy"
+	// moved is 1 for a command that may add or remove replicas of a partition, and 0 for one that moves one.
 	moved = "moved"
 )
 
@@ -66,7 +69,7 @@ func newOrders() orders {
 		byTopic: make(map[string][]*order), waiting: make(map[callKey]*order),
 		defaults: map[string]int64{
 			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1<<20 + 12,
-			replicaCount: unlimited, partitionCount: unlimited,
+			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0,
 		},
 	}
 }
@@ -103,7 +106,7 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	case *api.Request_CreateTopic:
 		c, values := body.CreateTopic, make(map[string]int64)
 		given := map[string]int64{partitionCount: int64(c.GetPartitions()), replicaCount: int64(c.GetReplicationFactor()), segmentBytes: int64(c.GetSegmentBytes())}
-		for _, subject := range []string{retentionTime, retentionBytes, segmentBytes, messageBytes, replicaCount, partitionCount} {
+		for _, subject := range []string{retentionTime, retentionBytes, segmentBytes, messageBytes, replicaCount, partitionCount, cleanupPolicy} {
 			if values[subject] = given[subject]; values[subject] <= 0 {
 				values[subject] = s.defaults[subject]
 			}
@@ -123,6 +126,8 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	case *api.Request_DeleteRecords:
 		d := body.DeleteRecords
 		return d.GetTopic(), map[string]int64{trimmed(int(d.GetPartition())): orUnlimited(d.GetBefore())}
+	case *api.Request_Reassign:
+		return body.Reassign.GetTopic(), map[string]int64{moved: 1}
 	case *api.Request_MoveReplica:
 		if m := body.MoveReplica; m.GetFrom() == 0 || m.GetTo() == 0 {
 			return m.GetTopic(), map[string]int64{moved: 1}
@@ -134,7 +139,12 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 
 func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string]int64 {
 	for _, c := range configs {
-		if value, err := strconv.ParseInt(c.GetValue(), 10, 64); err == nil {
+		switch value, err := strconv.ParseInt(c.GetValue(), 10, 64); {
+		case c.GetName() == cleanupPolicy && strings.Contains(c.GetValue(), "delete"):
+			values[cleanupPolicy] = 0
+		case c.GetName() == cleanupPolicy:
+			values[cleanupPolicy] = 1
+		case err == nil:
 			values[c.GetName()] = orUnlimited(value)
 		}
 	}
@@ -217,8 +227,9 @@ func (l *logs) checkTopics() {
 			continue // the cluster creates it
 		}
 		l.checkOrdered(t, partitionCount, int64(len(have.Partitions)))
+		l.checkOrdered(t, cleanupPolicy, withConfigs(map[string]int64{}, l.Meta().Configs(have))[cleanupPolicy]) // listed only when set
 		for _, c := range l.Meta().Configs(have) {
-			if c.GetName() != replicaCount {
+			if c.GetName() != replicaCount && c.GetName() != cleanupPolicy {
 				l.checkOrdered(t, c.GetName(), withConfigs(map[string]int64{}, []*api.TopicConfig{c})[c.GetName()])
 			}
 		}

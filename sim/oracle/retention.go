@@ -83,8 +83,20 @@ func (l *logs) Disturbed() { l.disturbed = l.world.Now() }
 // first, and the mildest. The partition's own settings only say which orders have reached it.
 func (l *logs) rules(t *Topic, p *partition.State) (strictest, mildest rule, segments int64) {
 	known := func(o *order) bool { return o.settled && o.version <= p.Settings().Version }
-	times, sizes := l.possible(t, retentionTime, known), l.possible(t, retentionBytes, known)
+	times, sizes := l.limits(t, retentionTime, known), l.limits(t, retentionBytes, known)
 	return rule{times[0], sizes[0]}, rule{slices.Max(times), slices.Max(sizes)}, slices.Max(l.possible(t, segmentBytes, known))
+}
+
+// limits is possible for a limit of retention, which the topic's cleanup.policy may suspend.
+func (l *logs) limits(t *Topic, subject string, known func(*order) bool) (values []int64) {
+	for _, suspended := range l.possible(t, cleanupPolicy, known) {
+		if suspended == 0 {
+			values = l.possible(t, subject, known)
+		} else {
+			values = append(values, unlimited)
+		}
+	}
+	return values
 }
 
 // checkRetention checks that an entry deletes the records that have expired, and no others unless a
@@ -192,7 +204,7 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	if len(g.kept.batches) == 0 {
 		return ""
 	}
-	want := rule{millis: slices.Max(l.possible(l.topic(p.Topic.ID), retentionTime, acknowledged))}
+	want := rule{millis: slices.Max(l.limits(l.topic(p.Topic.ID), retentionTime, acknowledged))}
 	if age := millis(l.world.Now() - g.kept.batches[0].applied); expired(age-int64(ageSlack), want) {
 		return fmt.Sprintf("group %d still has records that are %d ms old, although retention.ms is %d", id, age, want.millis)
 	}

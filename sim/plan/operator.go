@@ -15,6 +15,9 @@ const (
 	CancelMove Kind = "cancel-move"
 	// SetReplicas: Strength becomes a topic's replication factor.
 	SetReplicas Kind = "set-replicas"
+	// Reassign: a partition gets a new list of as many replicas, on any nodes. With a Strength above 0,
+	// the reassignment that is under way is cancelled instead.
+	Reassign Kind = "reassign"
 )
 
 // addCommands adds an operator who changes replicas, takes changes back, and picks bad moments.
@@ -23,6 +26,7 @@ func (g *generator) addCommands() {
 	g.maybeAddScenario("second thoughts", f.Membership, play.secondThoughts)
 	g.maybeAddScenario("bad moment", f.Membership && (f.Process || f.Network), play.badMoment)
 	g.maybeAddScenario("removal at a bad moment", f.Membership && f.Process, play.removalAtBadMoment)
+	g.maybeAddScenario("reassignments", f.Membership, play.reassignments)
 }
 
 // command draws a command that changes the replicas of the target partition. A plan that damages
@@ -51,6 +55,16 @@ func (g script) secondThoughts(s *prng.Stream, at Milliseconds) {
 			f.At += between(s, 150, 600)
 			g.schedule(Fault{Kind: CancelMove, At: f.At, Target: target})
 		}
+	}
+}
+
+// reassignments gives a partition new replicas, and replaces or cancels that at any of its steps.
+func (g script) reassignments(s *prng.Stream, at Milliseconds) {
+	g.joinNode()
+	f := Fault{Kind: Reassign, At: max(at, g.scaled(12_000)), Target: g.partition(s)}
+	for range s.Between(1, 5) {
+		g.schedule(f)
+		f.At, f.Strength = f.At+between(s, 50, 900), s.Below(2)
 	}
 }
 

@@ -246,6 +246,9 @@ const (
 	// RetainTime and RetainBytes: Strength becomes a topic's retention limit. 0 means no limit.
 	RetainTime  Kind = "retain-time"
 	RetainBytes Kind = "retain-bytes"
+	// CleanupPolicy sets a topic's cleanup.policy: to compact with Strength 1, which suspends retention,
+	// to compact,delete with a higher one, and back to the default with 0.
+	CleanupPolicy Kind = "cleanup-policy"
 	// SegmentBytes sets the size of a topic's segments to Strength, and MessageBytes the limit of
 	// its batches. 0 sets the default.
 	SegmentBytes Kind = "segment-bytes"
@@ -271,7 +274,7 @@ var Kinds = []Kind{
 	Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Join, Move, Leave, Elect,
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
-	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets,
+	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -290,9 +293,9 @@ func (k Kind) Family() string {
 		return "load"
 	case RogueMember, SetOffsets:
 		return "groups"
-	case RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions:
+	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions:
 		return "topics"
-	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas:
+	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, Reassign:
 		return "membership"
 	}
 	return "" // k is not a valid Kind

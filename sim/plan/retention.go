@@ -34,6 +34,7 @@ func (g *generator) setRetention() {
 	act(SegmentBytes, orNone(segmentBytes))
 	act(MessageBytes, orNone(messageBytes))
 	act(AddPartitions, func(s *prng.Stream) int64 { return s.Between(1, 2) })
+	g.maybeAddFaults(CleanupPolicy, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = target, s.Below(3) })
 	for i := range g.plan.Faults {
 		if f := &g.plan.Faults[i]; f.Kind == AddPartitions {
 			w.Added += int(f.Strength)

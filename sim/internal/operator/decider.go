@@ -83,7 +83,7 @@ func (d decider) decisions(topic, group string) []decision {
 		{&api.DescribeGroupRequest{Group: group}, d.group(api.Acl_DESCRIBE, group)},
 		{&api.ListGroupsRequest{}, true},
 		{&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}, Operation: api.Acl_READ}, reads},
-		{&api.MoveReplicaRequest{}, alters}, {&api.ElectLeaderRequest{}, alters}, {&api.RemoveNodeRequest{}, alters},
+		{&api.MoveReplicaRequest{}, alters}, {&api.ReassignRequest{}, alters}, {&api.ElectLeaderRequest{}, alters}, {&api.RemoveNodeRequest{}, alters},
 		{&api.PutUserRequest{}, alters}, {&api.AlterCredentialRequest{}, alters}, {&api.DeleteUserRequest{}, alters},
 		{&api.CreateAclsRequest{}, alters}, {&api.DeleteAclsRequest{}, alters},
 		{&api.DescribeNodeRequest{}, inspects}, {&api.DescribeUsersRequest{}, inspects}, {&api.DescribeAclsRequest{}, inspects},
