@@ -31,8 +31,8 @@ type budget struct {
 	// waiting is empty unless the budget is used up; oldest first. turn counts those that were served.
 	waiting []*waiter
 	turn    int
-	// short: memory was wanted since the budget was used up. sweeping: a call of sweep is due.
-	short, sweeping bool
+	// overrun: a lease has grown since the budget was used up. sweeping: a call of sweep is due.
+	overrun, sweeping bool
 }
 
 // lease is one connection's part of a budget. The budget's mutex guards it.
@@ -86,7 +86,7 @@ func (b *budget) acquire(bytes int, evict func(), cancel <-chan struct{}) *lease
 // resize changes a lease without waiting, for memory that is already taken.
 func (l *lease) resize(bytes int) {
 	l.change(func(b *budget) {
-		b.short = b.short || bytes > l.bytes && b.used >= b.limit
+		b.overrun = b.overrun || bytes > l.bytes && b.used >= b.limit
 		b.set(l, bytes)
 		b.settle()
 	})
@@ -134,12 +134,14 @@ func (b *budget) settle() {
 		b.set(w.lease, w.bytes)
 		close(w.granted)
 	}
-	b.short = len(b.waiting) > 0 || b.short && b.used >= b.limit
-	if b.short && !b.sweeping {
+	b.overrun = b.overrun && b.used >= b.limit
+	if b.isShort() && !b.sweeping {
 		b.sweeping = true
 		time.AfterFunc(sweepPause, b.sweep)
 	}
 }
+
+func (b *budget) isShort() bool { return len(b.waiting) > 0 || b.overrun }
 
 // next returns the index of the waiter to serve: the newest, the smallest and the oldest take turns.
 // The first two let a client pass a crowd of others, each of which will stall for stallTime. The third
@@ -169,7 +171,7 @@ func (b *budget) sweep() {
 // budget, so that mere load does not cut off a consumer that pauses.
 func (b *budget) victims() (stalled []*lease) {
 	for l := range b.holders {
-		if b.short && !l.pinned && time.Since(l.since) >= stallTime {
+		if b.isShort() && !l.pinned && time.Since(l.since) >= stallTime {
 			stalled = append(stalled, l)
 		}
 	}
