@@ -179,11 +179,17 @@ func TestHalfSentRequestsStarveNobody(t *testing.T) {
 
 func TestUnreadAnswersStarveNobody(t *testing.T) {
 	onBench(t, func(t *testing.T, b *bench) {
-		q := fetch(0, 0)
+		q, known := fetch(0, 0), b.dial(nil)
+		for range 8 {
+			known.ask(q)
+		}
 		for range 200 {
 			b.dial(encode(q, q, q, q, q))
 		}
 		w, begun := b.dial(nil), time.Now()
+		if len(fetched(known.ask(q))) == 0 {
+			t.Error("a known consumer gets no records")
+		}
 		if first := fetched(w.ask(q)); len(first) > 0 || b.HeldBytes() > 6<<20 {
 			t.Errorf("%d bytes are fetched, and %d are held", len(first), b.HeldBytes())
 		}

@@ -16,12 +16,17 @@ const (
 	maxDecodedBytes = 64 << 20
 )
 
+// growthFactor is the step by which the buffer of an unusually large frame grows.
+const growthFactor = 8
+
 // errEnded: the connection has ended, and that is nobody's fault.
 var errEnded = errors.New("the connection has ended")
 
 // frame is the memory of one request.
 type frame struct {
+	// bytes has the length size once the frame is complete.
 	bytes []byte
+	size  int
 	// lease is nil for a small frame.
 	lease   *lease
 	produce bool
@@ -29,7 +34,7 @@ type frame struct {
 
 // free is called when the request is answered. By then the node has copied the batches of a produce.
 // It may keep parts of other requests.
-func (f frame) free(pool *bufferpool.Pool) {
+func (f *frame) free(pool *bufferpool.Pool) {
 	if f.produce {
 		pool.Put(new(f.bytes))
 	}
@@ -99,19 +104,20 @@ func (c *conn) mustPause() bool {
 	return c.phase == serving && (!c.gateway.HasRoom() || c.out.unwritten > freeBytes)
 }
 
-// readFrame reads the rest of a frame that begins with head, as soon as there is memory for it.
-func (c *conn) readFrame(head []byte, size int) (f frame, err error) {
-	f.produce = kafka.IsProduce(head)
+// readFrame reads the rest of a frame, as soon as there is memory for it. A mere claim gets none: if the
+// frame is far larger than the client's earlier ones, its buffer grows with the bytes that arrive.
+func (c *conn) readFrame(prefix []byte, size int) (frame, error) {
+	f := frame{bytes: prefix, size: size, produce: kafka.IsProduce(prefix)}
 	from, cost := c.server.produces, size
-	if size > max(2*c.largest, freeBytes) {
-		// A mere claim gets no memory: the client has to send the frame's beginning first.
-		from = c.server.untried
-		if head, err = c.fill(make([]byte, freeBytes), head, nil); err != nil {
-			return f, err
-		}
-	}
-	if !f.produce {
+	unproven := size > max(2*c.largest, freeBytes)
+	switch {
+	case !f.produce:
 		from, cost = c.server.others, min(decodedFactor*size, maxDecodedBytes)
+	case unproven:
+		from = c.server.firstProduces
+	}
+	if unproven && !f.extend(make([]byte, freeBytes), c.socket.Reader) {
+		return f, errCut
 	}
 	// Unauthenticated clients are few and send little. They must not compete with the others.
 	if cost > freeBytes && !c.session.IsAnonymous() {
@@ -119,35 +125,49 @@ func (c *conn) readFrame(head []byte, size int) (f frame, err error) {
 			return f, errEnded
 		}
 	}
-	if f.produce {
-		f.bytes = *c.server.pool.Get(size)
-	} else {
-		f.bytes = make([]byte, size)
+	for len(f.bytes) < size {
+		next := size
+		if unproven {
+			next = min(growthFactor*len(f.bytes), size)
+		}
+		if !f.extend(c.allocate(next, f.produce && next == size), c.socket.Reader) {
+			return f, errCut
+		}
 	}
 	c.largest = max(c.largest, size)
-	_, err = c.fill(f.bytes, head, f.lease)
-	return f, err
+	return f, nil
 }
 
-// fill fills a buffer with head and then from the socket, and returns it.
-func (c *conn) fill(buffer, head []byte, l *lease) ([]byte, error) {
-	for rest := buffer[copy(buffer, head):]; len(rest) > 0; {
-		n, err := io.ReadAtLeast(c.socket, rest, 1)
+func (c *conn) allocate(length int, pooled bool) []byte {
+	if pooled {
+		return *c.server.pool.Get(length)
+	}
+	return make([]byte, length)
+}
+
+// extend moves the frame into a larger buffer, and fills that. It returns false if the connection ends.
+func (f *frame) extend(buffer []byte, from io.Reader) bool {
+	rest := buffer[copy(buffer, f.bytes):]
+	for f.bytes = buffer; len(rest) > 0; {
+		n, err := io.ReadAtLeast(from, rest, 1)
 		if err != nil {
-			return nil, errCut
+			return false
 		}
-		l.progress(n, len(buffer))
+		f.lease.progress(n, f.size)
 		rest = rest[n:]
 	}
-	return buffer, nil
+	return true
 }
 
 func (c *conn) receive(f frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.frames = append(c.frames, f); c.phase != serving {
+	// If no answer can reach the client, only its produces are still worth the work.
+	if c.phase != serving || c.out.broken && !f.produce {
+		f.lease.release()
 		return
 	}
+	c.frames = append(c.frames, f)
 	// Behind another kind of request, a produce waits for as long as the client likes.
 	if f.produce && c.frames[0].produce {
 		f.lease.pin()

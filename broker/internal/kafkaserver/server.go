@@ -48,9 +48,10 @@ type Server struct {
 	cfg    Config
 	origin time.Time
 	pool   bufferpool.Pool
-	// The budgets are separate, so that one kind of client cannot hold up the others. untried is for a
-	// produce that is far larger than anything that its connection has sent in full.
-	produces, untried, others, answers *budget
+	// The budgets are separate, so that one kind of client cannot hold up the others.
+	produces, others, answers *budget
+	// These two take the place of produces and answers until a client has shown that it completes them.
+	firstProduces, firstAnswers *budget
 
 	open    atomic.Int64
 	mu      sync.Mutex // orders stop and running.Add
@@ -63,8 +64,9 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, origin: time.Now(),
-		produces: newBudget(cfg.MemoryBytes / 2), untried: newBudget(cfg.MemoryBytes / 4),
-		others: newBudget(cfg.MemoryBytes), answers: newBudget(cfg.MemoryBytes / 2),
+		produces: newBudget(cfg.MemoryBytes / 2), firstProduces: newBudget(cfg.MemoryBytes / 4),
+		answers: newBudget(cfg.MemoryBytes / 2), firstAnswers: newBudget(cfg.MemoryBytes / 4),
+		others: newBudget(cfg.MemoryBytes),
 	}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
@@ -106,7 +108,7 @@ func (s *Server) Connections() int { return int(s.open.Load()) }
 
 // HeldBytes returns how much of the budgets is in use.
 func (s *Server) HeldBytes() int {
-	return s.produces.inUse() + s.untried.inUse() + s.others.inUse() + s.answers.inUse()
+	return s.produces.inUse() + s.firstProduces.inUse() + s.others.inUse() + s.answers.inUse() + s.firstAnswers.inUse()
 }
 
 func (s *Server) enter() bool {

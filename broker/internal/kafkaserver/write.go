@@ -10,6 +10,10 @@ import (
 // maxWrite limits the bytes of one write, because a client's progress shows only between writes.
 const maxWrite = 256 << 10
 
+// provenBytes is more than the buffers of a connection usually hold. So a client that has taken so much
+// does read.
+const provenBytes = 8 << 20
+
 // outgoing is what a connection holds for its client.
 type outgoing struct {
 	// writes wait for the writer. spent returns to the pool after them.
@@ -17,6 +21,9 @@ type outgoing struct {
 	// unwritten counts the bytes of writes, and of those that the writer has taken and not finished.
 	// gathered counts the records that the gateway keeps for an incomplete answer.
 	unwritten, gathered int
+	// written counts all bytes that the writer has finished. broken: a write has failed.
+	written int64
+	broken  bool
 	// lease has charged bytes: the sum of both counts, or 0 if that is small.
 	lease   *lease
 	charged int
@@ -59,7 +66,7 @@ func (c *conn) lend(length int) []byte {
 func (c *conn) withinBudget(r *api.Response) *api.Response {
 	f, o := r.GetFetch(), &c.out
 	size := len(f.GetBatches())
-	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.turn != nil || c.server.answers.hasRoom() {
+	if size == 0 || o.unwritten+o.gathered+size <= freeBytes || o.turn != nil || o.lease.budget.hasRoom() {
 		return r
 	}
 	o.withheld = size
@@ -70,11 +77,14 @@ func (c *conn) withinBudget(r *api.Response) *api.Response {
 
 // awaitTurn makes the reader wait until there is memory for the records that were withheld.
 func (c *conn) awaitTurn() {
-	var size int
-	if c.locked(func() { size, c.out.withheld = c.out.withheld, 0 }); size == 0 {
+	c.mu.Lock()
+	size, from := c.out.withheld, c.out.lease.budget
+	c.out.withheld = 0
+	c.mu.Unlock()
+	if size == 0 {
 		return
 	}
-	turn := c.server.answers.acquire(size, c.evict, c.done)
+	turn := from.acquire(size, c.evict, c.done)
 	c.locked(func() {
 		c.out.turn.release()
 		c.out.turn = turn
@@ -100,6 +110,11 @@ func (c *conn) write() {
 		}
 		c.mu.Lock()
 		c.out.unwritten -= size
+		c.out.written += int64(size)
+		if c.out.written >= provenBytes && c.out.lease.budget != c.server.answers {
+			c.out.lease.release()
+			c.out.lease, c.out.charged = &lease{budget: c.server.answers, evict: c.evict}, 0
+		}
 		c.out.charge()
 		c.notify()
 	}
@@ -119,6 +134,7 @@ func (c *conn) send(pieces [][]byte, size int) {
 		part, pieces = cut(pieces, maxWrite)
 		n, err := c.writePart(part)
 		if err != nil {
+			c.locked(func() { c.out.broken = true })
 			return
 		}
 		if size > freeBytes {
