@@ -21,6 +21,7 @@ var wanted = map[string]string{
 	"add_partitions":     "ALTER TOPIC t",
 	"produce":            "WRITE TOPIC t",
 	"fetch":              "READ TOPIC t",
+	"await_records":      "READ TOPIC t, READ TOPIC u",
 	"list_offsets":       "DESCRIBE TOPIC t",
 	"describe_producers": "READ TOPIC t",
 	"delete_records":     "DELETE TOPIC t",
@@ -70,6 +71,8 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 		return api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: "t"}, {Name: "__groups"}, {Name: "u"}}})
 	case "authorize":
 		return api.NewRequest(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{"t", "u"}, Operation: api.Acl_READ})
+	case "await_records":
+		return api.NewRequest(&api.AwaitRecordsRequest{Positions: []*api.AwaitRecordsRequest_Position{{Topic: &api.TopicRef{Name: "t"}}, {Topic: &api.TopicRef{Name: "u"}}}})
 	case "create_topic":
 		return api.NewRequest(&api.CreateTopicRequest{Name: "t"})
 	case "join_group":

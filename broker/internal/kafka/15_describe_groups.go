@@ -22,6 +22,9 @@ func describeGroups(x *exchange, q *kmsg.DescribeGroupsRequest, out *kmsg.Descri
 			default:
 				g.ErrorCode = code
 			}
+			if q.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
+				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
+			}
 		})
 	}
 }

@@ -30,9 +30,10 @@ func describeCredentials(x *exchange, q *kmsg.DescribeUserSCRAMCredentialsReques
 			}
 		}
 		for _, name := range distinct(names) {
-			result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name, ErrorCode: out.ErrorCode, ErrorMessage: out.ErrorMessage}
+			result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
 			switch {
 			case out.ErrorCode != codeNone:
+				result.User, result.ErrorCode = "", out.ErrorCode // as Kafka does
 			case times[name] > 1:
 				result.ErrorCode, result.ErrorMessage = codeDuplicateResource, new("the request names the user more than once")
 			case users[name] == nil:

@@ -27,6 +27,9 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 			default:
 				x.describeConsumers(d, g)
 			}
+			if q.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
+				x.fillOperations(api.Acl_GROUP, name, &g.AuthorizedOperations)
+			}
 		})
 	}
 }

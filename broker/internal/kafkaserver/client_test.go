@@ -47,6 +47,9 @@ func (w wire) receive(q kmsg.Request) kmsg.Response {
 	body, r := make([]byte, head.Size-4), q.ResponseKind()
 	_, err := io.ReadFull(w, body)
 	check(w.t, err)
+	if r.IsFlexible() && r.Key() != kmsg.ApiVersions.Int16() {
+		body = body[1:] // the tags of the header
+	}
 	check(w.t, r.ReadFrom(body))
 	return r
 }
