@@ -30,6 +30,8 @@ func (cs *clusters) start(ctx context.Context, c column) error {
 		started, err = cluster.StartKafka(ctx, folder)
 	case c.system == nats:
 		started, err = cluster.StartNATS(ctx, c.binary, folder)
+	case c.system == repriseFranz:
+		started, err = cluster.StartRepriseAsKafka(ctx, c.binary, folder)
 	default:
 		started, err = cluster.StartReprise(ctx, c.binary, folder)
 	}

@@ -13,14 +13,15 @@ import (
 type system string
 
 const (
-	reprise     system = "reprise"
-	kafka       system = "kafka"
-	kafkaSynced system = "kafka-synced"
-	nats        system = "nats"
-	floor       system = "floor"
+	reprise      system = "reprise"
+	repriseFranz system = "reprise-franz"
+	kafka        system = "kafka"
+	kafkaSynced  system = "kafka-synced"
+	nats         system = "nats"
+	floor        system = "floor"
 )
 
-var allSystems = []system{reprise, kafka, kafkaSynced, nats, floor}
+var allSystems = []system{reprise, repriseFranz, kafka, kafkaSynced, nats, floor}
 
 // column is a column of the result table: a system to measure, or an extra Reprise binary.
 type column struct {
@@ -38,6 +39,7 @@ func (f *flags) chooseColumns() ([]column, error) {
 	}
 	bin := filepath.Dir(self)
 	binaries := map[system]string{reprise: filepath.Join(bin, "reprise"), nats: filepath.Join(bin, "nats-server")}
+	binaries[repriseFranz] = binaries[reprise]
 	var columns []column
 	for _, name := range f.systems {
 		if !slices.Contains(allSystems, system(name)) {
@@ -50,9 +52,18 @@ func (f *flags) chooseColumns() ([]column, error) {
 		if name == "" || binary == "" || slices.Contains(allSystems, system(name)) {
 			return nil, cli.Usagef("--reprise %s: give a new name and a binary, such as before=old/reprise", other)
 		}
-		columns = append(columns, column{name, reprise, binary})
+		columns = append(columns, column{name, f.extraSystem(), binary})
 	}
 	return columns, checkColumns(columns)
+}
+
+// extraSystem is the system of the binaries given with --reprise. They face the same client as the
+// first column, with which they are compared.
+func (f *flags) extraSystem() system {
+	if slices.Index(f.systems, string(repriseFranz)) == 0 {
+		return repriseFranz
+	}
+	return reprise
 }
 
 func checkColumns(columns []column) error {

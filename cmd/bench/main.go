@@ -21,6 +21,7 @@ const about = `Measure Reprise beside Apache Kafka and NATS JetStream, each as t
 with three copies of a record. The systems take turns in each row. Every round is logged to stderr,
 and the table of medians goes to stdout, also after Ctrl-C.
 
+reprise has its own client; reprise-franz has franz-go, with the same settings as against Kafka.
 kafka and nats acknowledge without a sync, as they are installed; kafka-synced syncs each write.
 floor is three synced copies without a broker. Kafka needs Java 17 and Maven.
 
@@ -68,7 +69,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 		systems = append(systems, string(s))
 	}
 	set.StringSliceVar(&f.systems, "systems", systems, "columns; ratios compare the first with each other one")
-	set.StringArrayVar(&f.binaries, "reprise", nil, "a further column `NAME=PATH` with the servers of another binary; the client stays this program's")
+	set.StringArrayVar(&f.binaries, "reprise", nil, "a further column `NAME=PATH` with the servers of another binary; the client stays this program's, and is franz-go if reprise-franz comes first")
 	set.StringSliceVar(&f.rows, "rows", []string{"*"}, "rows by name; * stands for any text")
 	set.IntVar(&f.rounds, "rounds", 3, "how often each system runs each row")
 	set.DurationVar(&f.each, "each", 5*time.Second, "how long a load lasts; it ends early at 2 GiB of records")

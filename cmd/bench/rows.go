@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	brokers   = []system{reprise, kafka, kafkaSynced, nats}
-	installed = []system{reprise, kafka, nats}
+	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
+	installed = []system{reprise, repriseFranz, kafka, nats}
 )
 
 // allRows lists the rows in the order in which they run. Rows that inject faults come last, because

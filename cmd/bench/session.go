@@ -40,6 +40,7 @@ func newSession(f *flags, log io.Writer) (s *session, err error) {
 		return nil, err
 	}
 	s.table = table.New(names(s.columns)...)
+	s.table.Compare(string(repriseFranz), string(kafka))
 	return s, checkDisk(f.data)
 }
 

@@ -2,6 +2,9 @@ package cluster
 
 import (
 	"context"
+	"fmt"
+	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -130,12 +133,14 @@ func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error
 }
 
 func (t *kafkaTopic) Leader(ctx context.Context) (int, error) {
-	topics, err := kadm.NewClient(t.client).ListTopics(ctx, t.name)
+	m, err := kadm.NewClient(t.client).Metadata(ctx, t.name)
 	if err != nil {
 		return 0, err
 	}
-	if p, ok := topics[t.name].Partitions[0]; ok && p.Leader >= 0 {
-		return int(p.Leader), nil
+	for _, b := range m.Brokers {
+		if p, ok := m.Topics[t.name].Partitions[0]; ok && p.Leader == b.NodeID {
+			return slices.Index(t.addresses, net.JoinHostPort(b.Host, fmt.Sprint(b.Port))), nil
+		}
 	}
 	return 0, errNoLeader
 }

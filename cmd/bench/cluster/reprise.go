@@ -29,6 +29,15 @@ func StartReprise(ctx context.Context, binary, folder string) (*Cluster, error) 
 	return c.launch(ctx)
 }
 
+// StartRepriseAsKafka is StartReprise with Kafka's client and its settings.
+func StartRepriseAsKafka(ctx context.Context, binary, folder string) (*Cluster, error) {
+	c, err := StartReprise(ctx, binary, folder)
+	if err == nil {
+		c.system = kafkaSystem{}
+	}
+	return c, err
+}
+
 type repriseSystem struct{}
 
 func (repriseSystem) ready(ctx context.Context, addresses []string) error {

@@ -29,7 +29,8 @@ func Line(figures []Figure) string {
 // printed line for each figure that it reports.
 type Table struct {
 	columns []string
-	lines   []line // in the order in which they were first added
+	pairs   [][2]string // see Compare
+	lines   []line      // in the order in which they were first added
 	samples map[cell][]float64
 	notes   map[cell]string // why results are missing, by row and column; see Note
 }
@@ -44,6 +45,14 @@ type cell struct {
 // New returns an empty table. Ratios compare the first column with each of the others.
 func New(columns ...string) *Table {
 	return &Table{columns: columns, samples: make(map[cell][]float64), notes: make(map[cell]string)}
+}
+
+// Compare adds a last column with a divided by b, if the table has both and would not show that
+// ratio otherwise.
+func (t *Table) Compare(a, b string) {
+	if slices.Index(t.columns, a) > 0 && slices.Contains(t.columns, b) {
+		t.pairs = append(t.pairs, [2]string{a, b})
+	}
 }
 
 // Add records the results of one run of a benchmark (row) on a system (column).
@@ -77,6 +86,9 @@ func (t *Table) Median(row, figure, column string) (float64, bool) {
 // Print writes the table as Markdown, aligned so that it can be read as it is.
 func (t *Table) Print(out io.Writer) error {
 	grid := [][]string{append([]string{"row", "figure"}, t.columns...)}
+	for _, pair := range t.pairs {
+		grid[0] = append(grid[0], pair[0]+" / "+pair[1])
+	}
 	for i, l := range t.lines {
 		grid = append(grid, t.texts(l, i == 0 || t.lines[i-1].row != l.row))
 	}
@@ -108,6 +120,9 @@ func (t *Table) texts(l line, first bool) []string {
 		}
 		texts = append(texts, text)
 	}
+	for _, pair := range t.pairs {
+		texts = append(texts, t.ratio(l, pair[0], pair[1]))
+	}
 	return texts
 }
 
@@ -116,11 +131,20 @@ func (t *Table) medianAndRatio(l line, column string) string {
 	if !ok {
 		return ""
 	}
-	first, ok := t.Median(l.row, l.figure, t.columns[0])
-	if !ok || column == t.columns[0] || median == 0 {
-		return format(median)
+	if ratio := t.ratio(l, t.columns[0], column); ratio != "" {
+		return fmt.Sprintf("%s (%s)", format(median), ratio)
 	}
-	return fmt.Sprintf("%s (%.2fx)", format(median), first/median)
+	return format(median)
+}
+
+// ratio returns the median of column a divided by that of b, or "" if that says nothing.
+func (t *Table) ratio(l line, a, b string) string {
+	above, ok := t.Median(l.row, l.figure, a)
+	below, _ := t.Median(l.row, l.figure, b)
+	if !ok || a == b || below == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.2fx", above/below)
 }
 
 // format writes small numbers with decimals, and large ones with commas.

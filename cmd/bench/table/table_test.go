@@ -39,3 +39,22 @@ func TestPrint(t *testing.T) {
 		t.Errorf("error %v, table:\n%swant:%s", err, &got, want)
 	}
 }
+
+func TestCompare(t *testing.T) {
+	table := New("a", "b", "c")
+	table.Compare("b", "c")
+	table.Compare("a", "c")
+	table.Compare("b", "absent")
+	table.Add("one", "b", Figure{"rate", 300}, Figure{"gap", 100})
+	table.Add("one", "c", Figure{"rate", 200})
+	const want = `
+| row | figure | a | b   | c   | b / c |
+| --- | ------ | - | --- | --- | ----- |
+| one | rate   |   | 300 | 200 | 1.50x |
+|     | gap    |   | 100 |     |       |
+`
+	var got strings.Builder
+	if err := table.Print(&got); err != nil || got.String() != want[1:] {
+		t.Errorf("error %v, table:\n%swant:%s", err, &got, want)
+	}
+}
