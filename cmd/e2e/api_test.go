@@ -4,48 +4,60 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
+	"golang.org/x/tools/go/types/typeutil"
 )
 
 const module = "github.com/reprise-mq/reprise"
 
-// A program written for an earlier release compiles with the current one: every exported name exists
-// with a compatible type. If the API of a published package uses types of another package, the test
-// checks that package, too.
+// A program written for an earlier release compiles with the current one: every frozen name exists
+// with a compatible type.
 func TestProgramsCompile(t *testing.T) { withEachEarlier(t, programsCompile) }
 
 func programsCompile(t *testing.T, old *release) {
-	var names []string
+	var published []string
 	for _, path := range old.published {
-		names = append(names, module+"/"+path)
+		published = append(published, module+"/"+path)
 	}
-	for _, p := range typesOf(t, old.source, names...) {
-		names = append(names, packagesInAPI(p)...)
+	frozen := freeze(typesOf(t, old.source, published...))
+	paths := slices.Sorted(maps.Keys(frozen))
+	t.Logf("frozen, at least in part: %s", strings.Join(paths, " "))
+	if !frozen.has(module+"/broker/api", "NodeInfo") {
+		t.Error("the types of other packages are not reached")
 	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	t.Logf("published: %s", strings.Join(names, " "))
-	if len(names) <= len(old.published) {
-		t.Error("no signature names another package")
-	}
-	before, now := typesOf(t, old.source, names...), typesOf(t, today.source, names...)
-	for _, name := range names {
-		if now[name] == nil {
-			t.Errorf("package %s is gone", name)
+	before, now := typesOf(t, old.source, paths...), typesOf(t, today.source, paths...)
+	for _, path := range paths {
+		if now[path] == nil {
+			t.Errorf("package %s is gone", path)
 			continue
 		}
-		for _, change := range apidiff.Changes(before[name], now[name]).Changes {
-			if !change.Compatible && !isMove(change.Message) && !isNewLevel(change.Message) {
-				t.Errorf("%s: %s", name, change.Message)
+		for _, change := range apidiff.Changes(before[path], now[path]).Changes {
+			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) || isAlias(before[path], now[path], change.Message)
+			if !harmless && frozen.concerns(before[path], change) {
+				t.Errorf("%s: %s", path, change.Message)
 			}
 		}
 	}
 }
+
+// concerns reports whether a change of a package is about a frozen name, or about a constant of a
+// frozen type.
+func (f frozenNames) concerns(p *types.Package, change apidiff.Change) bool {
+	name := subject.FindString(change.Message)
+	if c, ok := p.Scope().Lookup(name).(*types.Const); ok {
+		name = types.TypeString(c.Type(), types.RelativeTo(p))
+	}
+	return f.has(p.Path(), name)
+}
+
+// subject finds the name of the type, function or constant with which an apidiff message begins.
+var subject = regexp.MustCompile(`\w+`)
 
 // moved maps the old path of each package whose types have moved since the first release to the new
 // path. A move breaks no program, because the old package keeps aliases.
@@ -56,6 +68,35 @@ func isMove(message string) bool {
 	_, change, _ := strings.Cut(message, ": changed from ")
 	before, now, changed := strings.Cut(change, " to ")
 	return changed && moved.Replace(before) == now
+}
+
+// isAlias reports whether an apidiff message says only that a struct has become an alias of one with
+// all its exported fields and methods.
+func isAlias(before, now *types.Package, message string) bool {
+	name := subject.FindString(message)
+	if !strings.HasPrefix(message, name+": changed from "+name+" to ") {
+		return false
+	}
+	had, has := membersOf(before.Scope().Lookup(name).Type()), membersOf(now.Scope().Lookup(name).Type())
+	return len(had) > 0 && !slices.ContainsFunc(had, func(member string) bool { return !slices.Contains(has, member) })
+}
+
+// membersOf lists the exported fields and methods of a type, each with its own type.
+func membersOf(t types.Type) (members []string) {
+	add := func(o types.Object) {
+		if o.Exported() {
+			members = append(members, o.Name()+" "+types.TypeString(o.Type(), types.RelativeTo(o.Pkg())))
+		}
+	}
+	if s, ok := t.Underlying().(*types.Struct); ok {
+		for field := range s.Fields() {
+			add(field)
+		}
+	}
+	for _, m := range typeutil.IntuitiveMethodSet(t, nil) {
+		add(m.Obj())
+	}
+	return members
 }
 
 // isNewLevel reports whether an apidiff message says only that the release knows a higher level.
@@ -81,40 +122,87 @@ func typesOf(t *testing.T, folder string, names ...string) map[string]*types.Pac
 	return loaded
 }
 
-// packagesInAPI returns the packages of the project whose types appear in the exported API of p.
-func packagesInAPI(p *types.Package) []string {
-	found := map[string]bool{}
-	qualify := func(other *types.Package) string {
-		if strings.HasPrefix(other.Path(), module+"/") {
-			found[other.Path()] = true
-		}
-		return other.Path()
+// frozenNames has the names that must stay, by the path of their package.
+type frozenNames map[string]map[string]bool
+
+// allNames stands for every name of a package.
+const allNames = "*"
+
+func (f frozenNames) has(path, name string) bool { return f[path][allNames] || f[path][name] }
+
+func (f frozenNames) add(path, name string) {
+	if f[path] == nil {
+		f[path] = map[string]bool{}
 	}
-	for _, name := range p.Scope().Names() {
-		o := p.Scope().Lookup(name)
-		if !o.Exported() {
-			continue
-		}
-		// TypeString calls qualify with the package of every type that it names.
-		shape := types.Unalias(o.Type())
-		types.TypeString(shape, qualify)
-		if _, ok := o.(*types.TypeName); ok {
-			shape = shape.Underlying()
-		}
-		if fields, ok := shape.(*types.Struct); !ok {
-			types.TypeString(shape, qualify)
-		} else {
-			for f := range fields.Fields() {
-				if f.Exported() {
-					types.TypeString(f.Type(), qualify)
+	f[path][name] = true
+}
+
+// freeze returns the published packages, and the types that a program can reach from them. A package
+// that the client's or the embedded cluster's own signatures name is frozen whole, because programs
+// need its constructors.
+func freeze(published map[string]*types.Package) frozenNames {
+	f := frozenNames{}
+	for path, p := range published {
+		f.add(path, allNames)
+		for _, name := range slices.DeleteFunc(p.Scope().Names(), func(name string) bool { return !token.IsExported(name) }) {
+			eachTypeOf(p.Scope().Lookup(name), func(n *types.TypeName) {
+				if f.reach(n); strings.HasPrefix(path, module+"/broker/") {
+					f.add(n.Pkg().Path(), allNames)
 				}
-			}
+			})
 		}
-		for m := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
-			if m.Obj().Exported() {
-				types.ObjectString(m.Obj(), qualify)
+	}
+	return f
+}
+
+// reach freezes a type, and those of its fields and methods.
+func (f frozenNames) reach(n *types.TypeName) {
+	if path := n.Pkg().Path(); !f[path][n.Name()] {
+		f.add(path, n.Name())
+		eachTypeOf(n, f.reach)
+	}
+}
+
+// eachTypeOf visits the project's types that the exported parts of a declaration name.
+func eachTypeOf(o types.Object, visit func(*types.TypeName)) {
+	eachTypeIn(o.Type(), visit)
+	if _, isType := o.(*types.TypeName); !isType {
+		return
+	}
+	eachTypeIn(o.Type().Underlying(), visit)
+	for _, m := range typeutil.IntuitiveMethodSet(o.Type(), nil) {
+		if m.Obj().Exported() {
+			eachTypeIn(m.Type(), visit)
+		}
+	}
+}
+
+func eachTypeIn(t types.Type, visit func(*types.TypeName)) {
+	var parts []types.Type
+	switch t := types.Unalias(t).(type) {
+	case *types.Named:
+		if p := t.Obj().Pkg(); p != nil && strings.HasPrefix(p.Path(), module+"/") {
+			visit(t.Obj())
+		}
+		parts = slices.Collect(t.TypeArgs().Types())
+	case *types.Map:
+		parts = append(parts, t.Key(), t.Elem())
+	case interface{ Elem() types.Type }:
+		parts = append(parts, t.Elem())
+	case *types.Signature:
+		parts = append(parts, t.Params(), t.Results())
+	case *types.Tuple:
+		for v := range t.Variables() {
+			parts = append(parts, v.Type())
+		}
+	case *types.Struct:
+		for field := range t.Fields() {
+			if field.Exported() || field.Embedded() {
+				parts = append(parts, field.Type())
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(found))
+	for _, part := range parts {
+		eachTypeIn(part, visit)
+	}
 }
