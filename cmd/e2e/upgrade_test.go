@@ -138,7 +138,11 @@ func (u *lineUsers) use() {
 	t.Helper()
 	for _, r := range u.releases {
 		line := fmt.Sprintf("line %d of the %s release", len(u.written), r)
-		u.c.run(r, "produce", "--topic", "lines", line)
+		codec := "none"
+		if r == today {
+			codec = "snappy" // old nodes refuse it, so the client has to wait for the cluster level
+		}
+		u.c.run(r, "produce", "--topic", "lines", "--compression", codec, line)
 		u.written = append(u.written, line)
 	}
 	for _, r := range u.releases {
