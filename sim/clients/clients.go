@@ -7,10 +7,12 @@ package clients
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -30,7 +32,8 @@ type Cluster interface {
 
 // Clients are all clients of a run that behave well.
 type Clients struct {
-	// All are the clients of the workload and the members of the consumer group.
+	// All are the clients of the workload, then the members of our own consumer group, and then those
+	// of the Kafka group.
 	All []*Client
 	// Admin is the administrator's client. It is not among All.
 	Admin *Admin
@@ -67,6 +70,10 @@ type Client struct {
 	// runner is nil for a member of the consumer group. member is nil for every other client.
 	runner *runner.Runner
 	member *runner.Member
+	// kafka is set if the client speaks Kafka's protocol. It then has no core, runner or member.
+	kafka *kafkaclient.Client
+	// writes: the client carries out operations of the plan, and is no member of a group.
+	writes bool
 	// scans: the client also runs a scanner. scanner is that of the current core.
 	scans   bool
 	scanner *scanner
@@ -128,7 +135,12 @@ func (c *Clients) Add() {
 				ops = append(ops, op)
 			}
 		}
-		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("c%d", i+1)), attempt: longAttempt}
+		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("c%d", i+1)), attempt: longAttempt, writes: true}
+		c.All = append(c.All, one)
+		if slices.Contains(c.run.Plan.Kafka.Clients, i) {
+			one.kafka = kafkaclient.NewWorker(one.kafkaConfig(), ops)
+			continue
+		}
 		if i%2 == 0 {
 			one.attempt = shortAttempt
 		}
@@ -136,11 +148,20 @@ func (c *Clients) Add() {
 		one.runner = runner.New(runner.Config{
 			Log: c.logOf(one.Host), Ops: ops, Window: w.Window(i), There: c.exists, Timeout: timeout, Done: func() { one.done = true },
 		})
-		c.All = append(c.All, one)
 	}
 	if c.Group != nil {
 		c.addMembers()
 	}
+	group := kafkaclient.NewGroup(c.run, c.cluster, c.isProducingDone)
+	for i := range c.run.Plan.Kafka.Members {
+		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("k%d", i+1))}
+		one.kafka = group.NewMember(one.kafkaConfig())
+		c.All = append(c.All, one)
+	}
+}
+
+func (c *Client) kafkaConfig() kafkaclient.Config {
+	return kafkaclient.Config{Run: c.clients.run, Cluster: c.clients.cluster, Host: c.Host, Done: func() { c.done = true }}
 }
 
 // exists reports whether partition p of a topic exists.
@@ -182,8 +203,15 @@ func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 // Done reports whether the client has carried out its part of the workload.
 func (c *Client) Done() bool { return c.done }
 
-// start gives the client a new core and continues its part of the workload.
+// SpeaksKafka reports whether the client uses Kafka's protocol.
+func (c *Client) SpeaksKafka() bool { return c.kafka != nil }
+
+// start gives the client a new process and continues its part of the workload.
 func (c *Client) start() {
+	if c.kafka != nil {
+		c.kafka.Start()
+		return
+	}
 	c.started = c.clients.run.World.Agenda.Now()
 	c.clients.startCore(c.Host, c.attempt)
 	c.Host.Do(func(p env.Process) {
@@ -201,11 +229,14 @@ func (c *Client) start() {
 // Crash kills the client and its operations under way.
 func (c *Client) Crash() {
 	c.Host.Kill()
-	if c.member != nil {
+	switch {
+	case c.kafka != nil:
+		c.kafka.Crashed()
+	case c.member != nil:
 		c.member.Crash()
-		return
+	default:
+		c.runner.Crash()
 	}
-	c.runner.Crash()
 }
 
 // Restart starts a client that is down.

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -18,6 +20,8 @@ type FinalReads struct {
 	clients  *Clients
 	done     bool
 	searches []*search
+	// checking are the Kafka clients whose last check has not ended.
+	checking []*Client
 }
 
 // StartFinalReads starts reading back all partitions at the end of a run; see FinalReads.
@@ -33,6 +37,12 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		c.audit.read() // the committed offsets must still be there
 	}
 	f := &FinalReads{clients: c, searches: c.search(topics)}
+	for _, one := range c.All {
+		if one.kafka != nil {
+			f.checking = append(f.checking, one)
+			one.kafka.Check(func() { f.checking = slices.DeleteFunc(f.checking, func(other *Client) bool { return other == one }) })
+		}
+	}
 	c.Admin.Do(func(client *core.Client) {
 		runner.NewReader(c.log(), client, topics, func(all bool) { f.done, f.Complete = true, all }).Start()
 	})
@@ -47,11 +57,14 @@ func (c *Clients) partitions() int {
 // Done reports whether all reads have finished, and every client has found the leader of every
 // partition.
 func (f *FinalReads) Done() bool {
-	return f.done && f.clients.run.Pending() == 0 && !f.Missing().Exists()
+	return f.done && len(f.checking) == 0 && f.clients.run.Pending() == 0 && !f.Missing().Exists()
 }
 
 // Missing describes a client that has not found a partition's leader yet, if there is one.
 func (f *FinalReads) Missing() testbed.Unmet {
+	if len(f.checking) > 0 {
+		return f.checking[0].kafka.Missing()
+	}
 	for _, s := range f.searches {
 		if !s.found {
 			about := f.clients.run.AboutPartition(s.topic.Recorded, s.partition, oracle.Clients).On(s.client.Host.Name)
@@ -74,9 +87,9 @@ type search struct {
 // searchPause is the time between two attempts to find a leader.
 const searchPause = env.Second
 
-// search makes every client search for the leader of every partition.
+// search makes every client core search for the leader of every partition.
 func (c *Clients) search(topics []runner.Topic) (all []*search) {
-	for _, one := range c.All {
+	for _, one := range slices.DeleteFunc(slices.Clone(c.All), (*Client).SpeaksKafka) {
 		for _, t := range topics {
 			for p := range t.Partitions {
 				s := &search{client: one, topic: t, partition: api.Partition(p)}

@@ -15,13 +15,18 @@ func (c *Clients) Answered() bool {
 	return !slices.ContainsFunc(c.All, func(one *Client) bool { return !one.done }) && c.run.Pending() == 0
 }
 
-// isProducingDone reports whether all clients outside the consumer group are done.
+// isProducingDone reports whether all clients outside consumer groups are done.
 func (c *Clients) isProducingDone() bool {
-	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.member == nil && !one.done })
+	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.writes && !one.done })
 }
 
 // Missing describes what the clients still have to do, if anything.
 func (c *Clients) Missing() testbed.Unmet {
+	for _, one := range c.All {
+		if one.kafka != nil && !one.done && (one.writes || c.isProducingDone()) {
+			return one.kafka.Missing()
+		}
+	}
 	if c.audit != nil && c.isProducingDone() && !c.Answered() {
 		return c.audit.missing()
 	}

@@ -73,15 +73,21 @@ func (n *Node) Boot() {
 	n.reports.restart()
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)
-	n.Host.Start(func(p world.Place) env.Process {
-		config := n.Config()
-		n.joinAt = config.Join
-		n.broker = broker.New(config, broker.World{
-			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: n.traced,
-			Limits: n.run.NodeLimits(),
-		})
-		return n.broker
+	if n.level >= api.KafkaLevel && n.run.Plan.Kafka.Used() {
+		n.Host.Start(n.serveKafka)
+	} else {
+		n.Host.Start(n.startBroker)
+	}
+}
+
+func (n *Node) startBroker(p world.Place) env.Process {
+	config := n.Config()
+	n.joinAt = config.Join
+	n.broker = broker.New(config, broker.World{
+		Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: n.traced,
+		Limits: n.run.NodeLimits(),
 	})
+	return n.broker
 }
 
 // version is the release name of simulated nodes.

@@ -5,8 +5,6 @@
 package ownership
 
 import (
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
@@ -65,10 +63,10 @@ func New(run *testbed.Run, isStatic func(member uint64) bool) *Judge {
 // Observe checks an event of the clients' history.
 func (j *Judge) Observe(e histories.Event) {
 	switch topic := j.run.Plan.Workload.Topic; {
-	case !equalClocks(j.run.Plan):
-	case e.Note != nil && e.Note.Topic == topic && e.Op == histories.Assigned:
+	case !j.run.Plan.EqualClocks():
+	case e.Note != nil && e.Note.Topic == topic && e.Op == histories.Assigned && e.Note.Group == plan.GroupName:
 		j.checkNewReader(e.Note.Member, int32(e.Note.Partition))
-	case e.Call != nil && e.Call.Topic == topic && e.Op == histories.Fetch && e.Call.Group != "":
+	case e.Call != nil && e.Call.Topic == topic && e.Op == histories.Fetch && e.Call.Group == plan.GroupName:
 		j.checkRecordReceiver(e.Call.Member, int32(e.Call.Partition))
 	}
 }
@@ -112,10 +110,10 @@ func (j *Judge) Assigned(member uint64, p core.AssignedPartition) {
 }
 
 // checkEpoch checks that a new owner of a partition has a higher epoch than the owner before. It
-// checks nothing if the plan changes the rate of clocks; see equalClocks.
+// checks nothing if the plan changes the rate of clocks; see plan.Plan.EqualClocks.
 func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 	before := j.owners[p.TopicPartition]
-	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && equalClocks(j.run.Plan) {
+	if before.member != member && before.epoch != 0 && p.Epoch <= before.epoch && j.run.Plan.EqualClocks() {
 		j.run.FailAbout(Unfenced, j.run.AboutPartition(p.Topic, p.Partition, oracle.Consumers).Of(member, before.member),
 			"member %d begins to read partition %d of %s in epoch %d, which must be higher than that of the owner before: member %d had epoch %d",
 			member, p.Partition, p.Topic, p.Epoch, before.member, before.epoch)
@@ -140,12 +138,4 @@ func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 			"member %d begins to read partition %d of %s at offset %d: the partition is newer than the consumer group, and begins at offset %d",
 			member, p.Partition, p.Topic, p.Offset, start)
 	}
-}
-
-// equalClocks reports whether the plan has no fault that changes the rate of a monotonic clock.
-// With such a fault, a member may not notice in time that its session has expired.
-func equalClocks(p *plan.Plan) bool {
-	return !slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
-		return f.Kind == plan.ClientClock || f.Kind == plan.Drift || f.Kind == plan.Freeze
-	})
 }

@@ -31,7 +31,7 @@ const ReserveBytes = 1024 * kibi
 // groups count as partitions.
 func (p *Plan) ScrubBytes() int {
 	partitions := p.Workload.Partitions
-	if p.Workload.Members > 0 {
+	if p.Workload.Members > 0 || p.Kafka.Members > 0 {
 		partitions += GroupShards
 	}
 	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)
@@ -72,6 +72,7 @@ func (g *generator) standard() *Plan {
 	g.drawFamilies()
 	g.drawFaults()
 	g.drawThresholds()
+	g.drawKafka()
 	g.finish(workloads.Generate(g.plan.Seed, g.plan.Workload))
 	g.enlargeRecords()
 	return g.plan

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -19,6 +21,12 @@ const (
 // this partition is the group's coordinator.
 func Coordinator() Target {
 	return Target{Topic: api.GroupsTopic, Partition: int32(api.GroupShard(GroupName, GroupShards))}
+}
+
+// EqualClocks reports whether the plan has no fault that changes the rate of a monotonic clock.
+// With such a fault, a member may not notice in time that its session has expired.
+func (p *Plan) EqualClocks() bool {
+	return !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClientClock || f.Kind == Drift || f.Kind == Freeze })
 }
 
 // addGroup adds a consumer group to the workload. In two of three seeds it also adds members that

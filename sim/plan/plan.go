@@ -57,6 +57,8 @@ type Plan struct {
 	Families Families         `json:"families"`
 	Faults   []Fault          `json:"faults"`
 	Workload workloads.Config `json:"workload" needed:"true"`
+	// Kafka says which clients speak Kafka's protocol.
+	Kafka Kafka `json:"kafka,omitzero"`
 	// Operations of the clients, as generated from the seed and Workload.
 	Operations []workloads.Op `json:"operations"`
 }

@@ -147,6 +147,14 @@ func (t Thresholds) check() error {
 	return nil
 }
 
+// with returns a copy of t, which may be nil, with one value set.
+func (t Thresholds) with(name string, value int64) Thresholds {
+	all := Thresholds{}
+	maps.Copy(all, t)
+	all[name] = value
+	return all
+}
+
 // drawThresholds sets a random part of the thresholds: none in a quarter of the seeds, and up to two
 // thirds in the others. If every seed set all, the lowest limit on a path would hide those behind it.
 //
@@ -180,9 +188,11 @@ func (g *generator) drawThresholds() {
 }
 
 // Coordinator is the function of that name for a plan whose thresholds may set the number of shards.
-func (p *Plan) Coordinator() Target {
+func (p *Plan) Coordinator() Target { return p.shardOf(GroupName) }
+
+func (p *Plan) shardOf(group string) Target {
 	shards := cmp.Or(int(p.Thresholds[groupShards]), GroupShards)
-	return Target{Topic: api.GroupsTopic, Partition: int32(api.GroupShard(GroupName, shards))}
+	return Target{Topic: api.GroupsTopic, Partition: int32(api.GroupShard(group, shards))}
 }
 
 func logBetween(s *prng.Stream, low, high int64) int64 {

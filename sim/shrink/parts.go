@@ -34,6 +34,18 @@ var (
 			p.Operations = slices.DeleteFunc(p.Operations, func(o workloads.Op) bool { return slices.Contains(gone, o.Client) })
 		},
 	}
+	// Only the number of members counts, so the last ones go.
+	kafkaMembers = kind{
+		name:   "members of the Kafka group",
+		count:  func(p *plan.Plan) int { return p.Kafka.Members },
+		remove: func(p *plan.Plan, from, to int) { p.Kafka.Members -= to - from },
+	}
+	// A client that is removed from this list uses our own protocol.
+	kafkaClients = kind{
+		name:   "Kafka's protocol",
+		count:  func(p *plan.Plan) int { return len(p.Kafka.Clients) },
+		remove: func(p *plan.Plan, from, to int) { p.Kafka.Clients = slices.Delete(p.Kafka.Clients, from, to) },
+	}
 	// To remove a partition of the workload's main topic, all operations on it are removed.
 	partitions = kind{
 		name:  "partitions",

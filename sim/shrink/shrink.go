@@ -84,6 +84,7 @@ func Shrink(p *plan.Plan, at plan.Milliseconds, o Options) *plan.Plan {
 func (s *shrinker) round() *plan.Plan {
 	const coarse = 8 // number of chunks in a first pass over operations and faults
 	s.cutAfterFailure()
+	s.reduce(kafkaMembers, 1)
 	s.reduce(clients, 1)
 	s.reduce(operations, len(s.best.Operations)/coarse)
 	s.reduce(faults, len(s.best.Faults)/coarse)
@@ -94,6 +95,7 @@ func (s *shrinker) round() *plan.Plan {
 	s.reduce(faults, 1)
 	s.compress()
 	s.reduce(operations, 1)
+	s.reduce(kafkaClients, 1)
 	s.simplify()
 	s.shorten()
 	return s.best
@@ -182,7 +184,7 @@ func (s *shrinker) sweep(k kind, size int) (changed bool) {
 func clone(p *plan.Plan) *plan.Plan {
 	c := *p
 	c.Faults, c.Operations = slices.Clone(p.Faults), slices.Clone(p.Operations)
-	c.Thresholds = maps.Clone(p.Thresholds)
+	c.Thresholds, c.Kafka.Clients = maps.Clone(p.Thresholds), slices.Clone(p.Kafka.Clients)
 	return &c
 }
 

@@ -51,7 +51,9 @@ const smallFile = 4096
 // plainer lists changes that simplify the settings. Those with the greatest effect come first.
 var plainer = []func(*plan.Plan){
 	renumberPartitions,
-	func(p *plan.Plan) { p.Workload.Clients = slices.Max(append(clientsOf(p), 0)) + 1 },
+	func(p *plan.Plan) {
+		p.Workload.Clients = slices.Max(slices.Concat(clientsOf(p), p.Kafka.Clients, []int{0})) + 1
+	},
 	func(p *plan.Plan) { p.Workload.Scanners = 0 },
 	func(p *plan.Plan) { p.Workload.Churning = false },
 	func(p *plan.Plan) { p.Workload.Roaming = false },

@@ -37,6 +37,8 @@ type Host struct {
 	held    []func(env.Process) // calls deferred until the pause ends
 	slow    int64               // if above 0, each Flush is delayed by up to slow*config.LateMax
 
+	accept func(*Stream) Receiver // nil unless the process listens
+
 	flushes  uint64 // counter, hashed into each random Flush delay
 	flushing bool   // a Flush is scheduled
 	// flushEvent flushes the current process. It is made once, because half of all events are flushes.
@@ -152,7 +154,7 @@ func (h *Host) stop() {
 	w := h.world
 	w.Digest.Note(w.Agenda.Now(), "stop", string(h.Name), h.life, nil)
 	w.processes.Stopped(h.Name)
-	h.process, h.paused, h.held, h.flushing = nil, false, nil, false
+	h.process, h.accept, h.paused, h.held, h.flushing = nil, nil, false, nil, false
 	w.network.breakConnections(h)
 }
 

@@ -22,7 +22,9 @@ type network struct {
 	live map[pair]*connection
 	// named holds the connections that their node considers open, by connection name, such as c1#7.
 	named map[env.Endpoint]*connection
-	made  uint64
+	// streams has the dialing ends of byte streams, oldest first. Some may be broken.
+	streams []*Stream
+	made    uint64
 	// sent is the number of the last message that was sent.
 	sent uint64
 	// flap is the next time at which a flapping link goes down or comes up, if there is one.
@@ -130,22 +132,33 @@ func (n *network) connect(h *Host, to env.Endpoint) *connection {
 	if c := n.live[pair{h.Name, to}]; c != nil && c.clientLife == h.life {
 		return c
 	}
-	node := n.world.at[to]
+	node := n.reach(h, to)
 	if node == nil {
-		node = n.world.hosts[to] // a machine's name is an address too, as in DNS
-	}
-	if node == nil || !node.Up() || n.isCut(h.Name, node.Name) {
 		n.reportUnreachable(h, to)
 		return nil
 	}
-	n.made++
-	c := &connection{
-		client: h, node: node, clientLife: h.life, nodeLife: node.life,
-		name: env.Endpoint(fmt.Sprintf("%s#%d", h.Name, n.made)), address: to,
-	}
+	c := &connection{client: h, node: node, clientLife: h.life, nodeLife: node.life, name: n.nextName(h), address: to}
 	n.live[pair{h.Name, to}] = c
 	n.named[c.name] = c
 	return c
+}
+
+// reach returns the running host that a client reaches at an address, or nil.
+func (n *network) reach(client *Host, address env.Endpoint) *Host {
+	node := n.world.at[address]
+	if node == nil {
+		node = n.world.hosts[address] // a machine's name is an address too, as in DNS
+	}
+	if node == nil || !node.Up() || n.isCut(client.Name, node.Name) {
+		return nil
+	}
+	return node
+}
+
+// nextName returns the name of a client's new connection.
+func (n *network) nextName(client *Host) env.Endpoint {
+	n.made++
+	return env.Endpoint(fmt.Sprintf("%s#%d", client.Name, n.made))
 }
 
 // reportUnreachable is called when a process sends to an address where no host answers. It tells
@@ -193,10 +206,7 @@ func (n *network) sever(c *connection) {
 		return
 	}
 	c.broken = true
-	if n.isCut(c.client.Name, c.node.Name) {
-		n.watcher.DroppedByCut(c.client.Name, c.node.Name)
-	}
-	atClient, atNode := n.links.Break(n.now(), string(c.client.Name), string(c.node.Name))
+	atClient, atNode := n.breakLink(c.client, c.node)
 	n.world.Agenda.At(env.Time(atClient), func() {
 		if at := (pair{c.client.Name, c.address}); n.live[at] == c {
 			delete(n.live, at)
@@ -207,6 +217,28 @@ func (n *network) sever(c *connection) {
 		delete(n.named, c.name)
 		n.reportLost(c.node, c.nodeLife, c.name)
 	})
+}
+
+// breakLink returns the times at which two hosts notice that a connection between them breaks now.
+func (n *network) breakLink(a, b *Host) (atA, atB netsim.Time) {
+	if n.isCut(a.Name, b.Name) {
+		n.watcher.DroppedByCut(a.Name, b.Name)
+	}
+	return n.links.Break(n.now(), string(a.Name), string(b.Name))
+}
+
+// severAll breaks the connections and streams between the hosts that a function selects.
+func (n *network) severAll(selects func(client, node *Host) bool) {
+	for _, name := range slices.Sorted(maps.Keys(n.named)) {
+		if c := n.named[name]; selects(c.client, c.node) {
+			n.sever(c)
+		}
+	}
+	for _, s := range n.streams {
+		if selects(s.host, s.peer.host) {
+			s.sever()
+		}
+	}
 }
 
 func (n *network) isCut(client, node env.Endpoint) bool {
@@ -227,11 +259,7 @@ func (n *network) reportLost(h *Host, life uint64, peer env.Endpoint) {
 
 // breakConnections breaks the connections of a host whose process has ended.
 func (n *network) breakConnections(h *Host) {
-	for _, name := range slices.Sorted(maps.Keys(n.named)) {
-		if c := n.named[name]; c.client == h || c.node == h {
-			n.sever(c)
-		}
-	}
+	n.severAll(func(client, node *Host) bool { return client == h || node == h })
 	if h.config.Client {
 		return
 	}
@@ -247,11 +275,7 @@ func (n *network) breakConnections(h *Host) {
 
 // breakCut breaks the connections whose links are cut at the moment.
 func (n *network) breakCut() {
-	for _, name := range slices.Sorted(maps.Keys(n.named)) {
-		if c := n.named[name]; n.isCut(c.client.Name, c.node.Name) {
-			n.sever(c)
-		}
-	}
+	n.severAll(func(client, node *Host) bool { return n.isCut(client.Name, node.Name) })
 }
 
 // watchFlaps calls breakCut whenever a flapping link goes down or comes up, so that connections

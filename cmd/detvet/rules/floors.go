@@ -74,6 +74,7 @@ var plan = map[string]int{
 
 	"broker":                  6,
 	"broker/internal/session": 6,
+	"broker/kafkaport":        6,
 
 	"broker/rpc":             7,
 	"broker/osenv":           7,
@@ -95,9 +96,10 @@ var plan = map[string]int{
 	"broker/client/clientprom": 9,
 	"broker/embed":             9,
 
-	"sim/cluster":           9,
-	"sim/internal/promises": 9,
-	"sim/ownership":         9,
+	"sim/cluster":              9,
+	"sim/internal/kafkaclient": 9,
+	"sim/internal/promises":    9,
+	"sim/ownership":            9,
 
 	"sim/adversary":         10,
 	"sim/clients":           10,

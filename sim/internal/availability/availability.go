@@ -5,6 +5,7 @@
 //
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
 // judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
+// Kafka clients are not judged, because their own timeouts decide how soon they find a new leader.
 package availability
 
 import (
@@ -144,7 +145,7 @@ func (j *Judge) Returned(host env.Endpoint) {
 		switch e := &events[j.read]; e.Kind {
 		case histories.Noted:
 		case histories.Invoke:
-			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host }); at >= 0 {
+			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host && !c.SpeaksKafka() }); at >= 0 {
 				j.requests = append(j.requests, &request{host: j.clients.All[at].Host, process: e.Process, event: e.Index, call: e.Call, began: j.now()})
 			}
 		default:

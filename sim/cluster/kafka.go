@@ -1,0 +1,29 @@
+package cluster
+
+import (
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/kafkaport"
+	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// serveKafka starts a broker behind the gateway for Kafka's protocol, which takes the host's streams.
+func (n *Node) serveKafka(p world.Place) env.Process {
+	port := kafkaport.New(p.Clock, p.Network, p.Random.Split("kafka"))
+	p.Clock, p.Network = port, port
+	port.Process = n.startBroker(p)
+	n.Host.Listen(func(s *world.Stream) world.Receiver { return port.Accept(s.Name, socket{s, n}) })
+	return port
+}
+
+// socket implements kafkaport.Socket.
+type socket struct {
+	*world.Stream
+	node *Node
+}
+
+func (s socket) Close(reason error) {
+	const closes = "closes a Kafka connection of "
+	s.node.run.Recording.NoteAs(closes, s.node.Host.Name, closes+recording.Name(s.Name)+": "+reason.Error())
+	s.Stream.Close()
+}

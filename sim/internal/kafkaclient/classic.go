@@ -1,0 +1,166 @@
+package kafkaclient
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// classic is the protocol of JoinGroup, SyncGroup and Heartbeat, in which a member assigns the
+// partitions.
+type classic struct {
+	*member
+	cooperative bool
+	// joins counts the joins. It is part of the subscription, so that each of them starts a rebalance.
+	joins uint64
+	// covered is how many partitions the last assignment gave out. While the topic has more, members join
+	// again: it has grown, or partitions are on their way between cooperative members.
+	covered int32
+}
+
+const consumerProtocol = "consumer"
+
+func (m *classic) beat(done func()) {
+	if m.generation == 0 || m.covered != partitionCount(m.Run) {
+		m.rejoin(done)
+		return
+	}
+	q, renew := &kmsg.HeartbeatRequest{Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance}, m.renewal()
+	askCoordinator(&m.coordinator, q, func(a *kmsg.HeartbeatResponse) int16 { return a.ErrorCode }, func(_ *kmsg.HeartbeatResponse, e code) {
+		if m.succeeded(kmsg.Heartbeat, e, done) {
+			renew()
+			done()
+		}
+	})
+}
+
+// succeeded reports whether an answer has no error. If it has one, succeeded handles it, and calls done.
+func (m *classic) succeeded(key kmsg.Key, e code, done func()) bool {
+	switch e {
+	case none:
+	case rebalanceInProgress:
+		m.rejoin(done)
+	default:
+		m.expelled(key, e)
+		done()
+	}
+	return e == none
+}
+
+func (m *classic) rejoin(done func()) {
+	if m.joins++; m.cooperative {
+		m.join(done)
+		return
+	}
+	m.revoke(nil, func() { m.join(done) })
+}
+
+func (m *classic) join(done func()) {
+	subscription := kmsg.ConsumerMemberMetadata{
+		Version: 1, Topics: []string{m.topic}, UserData: binary.AppendUvarint(nil, m.joins),
+		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: m.topic, Partitions: m.partitions()}},
+	}
+	q := &kmsg.JoinGroupRequest{
+		Group: plan.KafkaGroupName, MemberID: m.id, InstanceID: m.instance, ProtocolType: consumerProtocol,
+		SessionTimeoutMillis: int32(session / env.Millisecond), RebalanceTimeoutMillis: int32(m.rebalanceTimeout / env.Millisecond),
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "simulated", Metadata: subscription.AppendTo(nil)}},
+	}
+	askCoordinator(&m.coordinator, q, func(a *kmsg.JoinGroupResponse) int16 { return a.ErrorCode }, func(a *kmsg.JoinGroupResponse, e code) {
+		if e == memberIDRequired {
+			m.identify(a.MemberID)
+			m.join(done)
+		} else if m.succeeded(kmsg.JoinGroup, e, done) {
+			m.sync(a, done)
+		}
+	})
+}
+
+func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
+	if joined.Generation > m.generation+1 {
+		m.lose() // in the generations that the member has missed, others may have had its partitions
+	}
+	m.identify(joined.MemberID)
+	m.generation = joined.Generation
+	m.note("joins generation %d as %s, and its leader is %s", m.generation, m.id, joined.LeaderID)
+	q := &kmsg.SyncGroupRequest{
+		Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,
+		ProtocolType: kmsg.StringPtr(consumerProtocol), Protocol: joined.Protocol,
+	}
+	if joined.LeaderID == m.id && !joined.SkipAssignment {
+		q.GroupAssignment = m.assign(joined.Members)
+	}
+	renew := m.renewal()
+	askCoordinator(&m.coordinator, q, func(a *kmsg.SyncGroupResponse) int16 { return a.ErrorCode }, func(a *kmsg.SyncGroupResponse, e code) {
+		if !m.succeeded(kmsg.SyncGroup, e, done) {
+			return
+		}
+		var own kmsg.ConsumerMemberAssignment
+		if own.ReadFrom(a.MemberAssignment) != nil || len(own.Topics) != 1 || len(own.UserData) != 4 {
+			m.fail(WrongAnswer, oracle.About(oracle.Consumers), "in generation %d it gets the assignment %q, which no leader has sent", m.generation, a.MemberAssignment)
+			return
+		}
+		renew()
+		m.covered = int32(binary.BigEndian.Uint32(own.UserData))
+		m.adopt(own.Topics[0].Partitions, done)
+	})
+}
+
+// assign deals the partitions out in turn. Among eager members they move in each generation. A partition
+// that another member still claims goes to nobody, until that member has given it up and joins again.
+func (m *classic) assign(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
+	slices.SortFunc(members, func(a, b kmsg.JoinGroupResponseMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
+	shift, claims := int(m.generation), m.claims(members)
+	if m.cooperative {
+		shift = 0
+	}
+	shares, covered := make([][]int32, len(members)), uint32(0)
+	for p := range partitionCount(m.Run) {
+		if to := (int(p) + shift) % len(members); !slices.ContainsFunc(claims[p], func(by int) bool { return by != to }) {
+			shares[to] = append(shares[to], p)
+			covered++
+		}
+	}
+	for i, share := range shares {
+		a := kmsg.ConsumerMemberAssignment{
+			Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.topic, Partitions: share}}, UserData: binary.BigEndian.AppendUint32(nil, covered),
+		}
+		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: a.AppendTo(nil)})
+	}
+	return all
+}
+
+// claims returns for each partition the indexes of the members that say that they own it.
+func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[int32][]int {
+	claims := make(map[int32][]int)
+	for i, other := range members {
+		var s kmsg.ConsumerMemberMetadata
+		if s.ReadFrom(other.ProtocolMetadata) != nil || len(s.OwnedPartitions) != 1 {
+			m.fail(WrongAnswer, oracle.About(oracle.Consumers), "it gets the subscription %q, which member %s has not sent", other.ProtocolMetadata, other.MemberID)
+			continue
+		}
+		for _, p := range s.OwnedPartitions[0].Partitions {
+			claims[p] = append(claims[p], i)
+		}
+	}
+	return claims
+}
+
+func (m *classic) fences(old *kmsg.OffsetCommitRequest) bool {
+	return old.MemberID != m.id || old.Generation < m.generation
+}
+
+func (m *classic) leave(done func()) {
+	q := &kmsg.LeaveGroupRequest{Group: plan.KafkaGroupName, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
+	askCoordinator(&m.coordinator, q, func(a *kmsg.LeaveGroupResponse) int16 { return a.ErrorCode }, func(_ *kmsg.LeaveGroupResponse, e code) {
+		if e != none {
+			m.expelled(kmsg.LeaveGroup, e)
+		}
+		done()
+	})
+}

@@ -1,0 +1,214 @@
+package kafkaclient
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// The timestamps by which ListOffsets asks for the ends of a log.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+// consumer fetches records and lists offsets.
+type consumer struct {
+	*process
+	codecs batch.Codecs
+	// The limits of a fetch are low, so that answers are often cut short by them.
+	minBytes, maxBytes, partitionBytes int32
+	isolation                          int8
+}
+
+// cursor is a position in a partition.
+type cursor struct {
+	partition int32
+	offset    api.Offset
+	// guessed: the log may never have reached the offset.
+	guessed bool
+	// busy: a fetch or a reset is under way.
+	busy bool
+	// handed, if set, gets the records that are read.
+	handed func([]histories.Record)
+}
+
+func newConsumer(p *process) *consumer {
+	r := p.random
+	return &consumer{
+		process: p, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
+		minBytes: 1 + int32(r.Below(2)*r.Below(2<<10)), maxBytes: int32(r.Between(4<<10, 64<<10)), partitionBytes: int32(r.Between(2<<10, 16<<10)),
+	}
+}
+
+// fetch sends one request to the leader of the first cursor's partition. It also reads at the others, as
+// far as they are idle and have the same leader. done is called when all of these are idle again.
+func (r *consumer) fetch(first *cursor, others []*cursor, waitMillis int32, done func()) {
+	first.busy = true
+	r.router.withLeader(first.partition, func(l leader) {
+		cursors := []*cursor{first}
+		for _, at := range others {
+			if !at.busy && r.router.leaders[at.partition].address == l.address {
+				at.busy, cursors = true, append(cursors, at)
+			}
+		}
+		r.send(r.connTo(l.address, kmsg.Fetch), cursors, waitMillis, countdown(len(cursors), done))
+	})
+}
+
+// reading is the part of a fetch that concerns one cursor.
+type reading struct {
+	*cursor
+	conn *conn
+	op   histories.Process
+	done func()
+}
+
+func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func()) {
+	t := kmsg.FetchRequestTopic{Topic: r.topic}
+	var readings []reading
+	for _, at := range cursors {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, int64(at.offset), r.partitionBytes
+		p.CurrentLeaderEpoch = r.router.leaders[at.partition].epoch
+		t.Partitions = append(t.Partitions, p)
+		op := r.history.invokeOn(at.partition, histories.Call{Op: histories.Fetch, Offset: at.offset})
+		readings = append(readings, reading{at, c, op, func() { at.busy = false; each() }})
+	}
+	q := kmsg.NewPtrFetchRequest()
+	q.ReplicaID, q.MaxWaitMillis, q.MinBytes, q.MaxBytes = -1, waitMillis, r.minBytes, r.maxBytes
+	q.IsolationLevel, q.Topics = r.isolation, []kmsg.FetchRequestTopic{t}
+	ask(c, q, func(a *kmsg.FetchResponse) {
+		for i, one := range readings {
+			p := kmsg.FetchResponseTopicPartition{ErrorCode: int16(networkException)}
+			if a != nil {
+				p = exactly(c, len(readings), only(c, a.Topics).Partitions)[i]
+			}
+			r.answered(one, &p)
+		}
+	})
+}
+
+func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
+	switch c := code(p.ErrorCode); c {
+	case none:
+		records := r.decode(at, p.RecordBatches)
+		r.history.fetched(at.op, histories.Answer{Records: records, HighWatermark: api.Offset(p.HighWatermark), LogStart: api.Offset(p.LogStartOffset)})
+		at.advance(records)
+	case offsetOutOfRange:
+		r.history.fail(at.op, c.recorded())
+		r.reset(at)
+		return
+	default:
+		r.history.fail(at.op, c.recorded())
+		r.router.failed(kmsg.Fetch, at.partition, c)
+	}
+	at.done()
+}
+
+func (at *cursor) advance(records []histories.Record) {
+	if len(records) == 0 {
+		return
+	}
+	at.offset = records[len(records)-1].Offset + 1
+	if at.handed != nil {
+		at.handed(records)
+	}
+}
+
+// decode returns the records of an answer, without those of its first batch that precede the cursor.
+func (r *consumer) decode(at reading, data []byte) []histories.Record {
+	records := []histories.Record{}
+	for len(data) > 0 {
+		first, rest, err := batch.Next(data)
+		if err == nil {
+			err = batch.Visit(first, r.codecs, func(offset api.Offset, record batch.Record) {
+				records = append(records, histories.ParsePayload(offset, record.Value))
+			})
+		}
+		if err != nil {
+			at.conn.reject("answers a fetch of %s/%d at offset %d with a bad batch: %v", r.topic, at.partition, at.offset, err)
+			break
+		}
+		data = rest
+	}
+	for len(records) > 0 && records[0].Offset < at.offset {
+		records = records[1:]
+	}
+	return records
+}
+
+// reset moves a cursor to the log start, as auto.offset.reset=earliest does. If that is no step
+// forward, the offset was not below the start, and so the leader has claimed that it is beyond the end.
+func (r *consumer) reset(at reading) {
+	refusal := r.Run.Recorder.Len() - 1
+	r.list(at.partition, api.OffsetSpec_EARLIEST, func(start api.Offset) {
+		if node := at.conn.stream.Peer(); start <= at.offset && !at.guessed {
+			r.fail(FalseReset, r.about(at.partition).On(node).ShownBy(refusal),
+				"%s says that offset %d of %s/%d is out of range, so the client goes back to the log start, %d; the log had reached the offset before the fetch",
+				node, at.offset, r.topic, at.partition, start)
+		}
+		at.offset = start
+		at.done()
+	})
+}
+
+// list asks for the start or the end of a log.
+func (r *consumer) list(partition int32, spec api.OffsetSpec, done func(api.Offset)) {
+	op, stamp := r.history.invokeOn(partition, histories.Call{Op: histories.ListOffsets, Spec: spec}), int64(latest)
+	if spec == api.OffsetSpec_EARLIEST {
+		stamp = earliest
+	}
+	r.listOffset(partition, stamp, func(offset api.Offset, _ int64) {
+		r.history.ok(op, histories.Answer{Offset: offset})
+		done(offset)
+	})
+}
+
+// seek asks for the first record at or after a time. The checker has to know where the search began and,
+// if it found nothing, where it ended. Kafka's answer has neither. But it has covered at least the
+// records from a later log start up to an earlier end, so seek asks for those two as well.
+func (r *consumer) seek(partition int32, stamp int64, done func()) {
+	op := r.history.invokeOn(partition, histories.Call{Op: histories.ListOffsets, Spec: api.OffsetSpec_AT_TIME, Time: stamp})
+	var a histories.Answer
+	gotStart := func(start api.Offset, _ int64) {
+		a.LogStart = min(start, a.Offset)
+		r.history.ok(op, a)
+		done()
+	}
+	gotRecord := func(offset api.Offset, time int64) {
+		if offset >= 0 {
+			a = histories.Answer{Offset: offset, Found: true, Time: time}
+		}
+		r.listOffset(partition, earliest, gotStart)
+	}
+	r.listOffset(partition, latest, func(end api.Offset, _ int64) {
+		a.Offset = end
+		r.listOffset(partition, max(stamp, 0), gotRecord)
+	})
+}
+
+// listOffset repeats a ListOffsets until it succeeds.
+func (r *consumer) listOffset(partition int32, stamp int64, done func(offset api.Offset, time int64)) {
+	r.router.withLeader(partition, func(l leader) {
+		c := r.connTo(l.address, kmsg.Metadata)
+		q := &kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: r.isolation, Topics: []kmsg.ListOffsetsRequestTopic{{
+			Topic: r.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: l.epoch, Timestamp: stamp}},
+		}}}
+		ask(c, q, func(a *kmsg.ListOffsetsResponse) {
+			p := kmsg.ListOffsetsResponseTopicPartition{ErrorCode: int16(networkException)}
+			if a != nil {
+				p = only(c, only(c, a.Topics).Partitions)
+			}
+			if p.ErrorCode != 0 {
+				r.router.failed(kmsg.ListOffsets, partition, code(p.ErrorCode))
+				r.listOffset(partition, stamp, done)
+				return
+			}
+			done(api.Offset(p.Offset), p.Timestamp)
+		})
+	})
+}

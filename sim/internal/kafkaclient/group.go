@@ -1,0 +1,100 @@
+package kafkaclient
+
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// Group is the consumer group whose members speak Kafka's protocol. It sees all of them, and judges
+// that a partition has one owner at a time.
+type Group struct {
+	run     *testbed.Run
+	cluster Cluster
+	// produced reports whether all producers are done.
+	produced func() bool
+	// owners has the last ownership of each partition.
+	owners map[int32]*ownership
+	// committed has the highest offset of each partition that a member knows to be committed.
+	committed map[int32]api.Offset
+	// lastMember is the last number that the history has got for a member id.
+	lastMember uint64
+	finished   bool
+}
+
+// ownership is the time for which a member reads a partition.
+type ownership struct {
+	cursor
+	member *member
+	spell  *histories.Spell
+	// generation is the one in which the member got the partition.
+	generation int32
+	// processed is the offset to commit. stopped: the member takes no more records.
+	processed      api.Offset
+	stopped, ended bool
+}
+
+// firstMember is where the numbers of members begin, far above those of our own group's members.
+const firstMember = 9_000_000
+
+// NewGroup returns a group without members. They leave when produced returns true after the heal, and
+// all records are committed.
+func NewGroup(run *testbed.Run, c Cluster, produced func() bool) *Group {
+	return &Group{
+		run: run, cluster: c, produced: produced, lastMember: firstMember,
+		owners: make(map[int32]*ownership), committed: make(map[int32]api.Offset),
+	}
+}
+
+// NewMember returns a client that is a member of the group.
+func (g *Group) NewMember(c Config) *Client {
+	return &Client{config: c, launch: func(p *process) application { return newMember(p, g) }}
+}
+
+// admit checks that a member may begin to read a partition. It returns false if the member has been
+// so slow that a later generation already reads it. A real member would read until its next heartbeat,
+// but the history can tell only of owners that begin in order.
+func (g *Group) admit(next *ownership) bool {
+	last := g.owners[next.partition]
+	switch {
+	case last == nil || last.member.Host == next.member.Host:
+	case last.generation > next.generation:
+		return false
+	case last.generation == next.generation:
+		g.failShared(last, next, "got it in the same generation")
+	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && g.run.Plan.EqualClocks():
+		g.failShared(last, next, fmt.Sprintf("has read it since generation %d, and its timeouts allow it %d ms more",
+			last.generation, (last.member.safeUntil-g.run.World.Agenda.Now())/env.Millisecond))
+	}
+	g.owners[next.partition] = next
+	return true
+}
+
+func (g *Group) failShared(last, next *ownership, why string) {
+	m := next.member
+	m.fail(SharedPartition, m.about(next.partition, oracle.Consumers).On(last.member.Host.Name),
+		"it is assigned %s/%d in generation %d, although %s %s", m.topic, next.partition, next.generation, last.member.Host.Name, why)
+}
+
+// isFinished reports whether the members may leave for good.
+func (g *Group) isFinished() bool {
+	g.finished = g.finished || g.run.Healed() && g.produced() && (!isServed(g.run) || !g.lag().Exists())
+	return g.finished
+}
+
+// lag describes a partition with records that the group has not committed, if there is one.
+func (g *Group) lag() testbed.Unmet {
+	topic := g.run.Plan.Workload.Topic
+	for p := range partitionCount(g.run) {
+		if start, end := g.cluster.LogBounds(api.Partition(p)); max(start, g.committed[p]) < end {
+			return testbed.NotYet(g.run.AboutPartition(topic, api.Partition(p), oracle.Consumers),
+				"group %q has committed offset %d of %s/%d, which ends at %d", plan.KafkaGroupName, g.committed[p], topic, p, end)
+		}
+	}
+	return testbed.Unmet{}
+}

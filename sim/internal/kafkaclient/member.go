@@ -1,0 +1,292 @@
+package kafkaclient
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// session is the session timeout of members, the shortest that Kafka allows by default.
+const session = 6 * env.Second
+
+// member is a member of the group. It has one request at a time with the coordinator, and each chain
+// of them ends in stepLater. Its fetches go on meanwhile.
+type member struct {
+	*process
+	group       *Group
+	consumer    *consumer
+	coordinator coordinator
+	protocol    protocol
+	recorder    *histories.Member
+	// id is "" before the first join. generation is 0 while the client is no member.
+	id         string
+	generation int32
+	// instance is nil unless the member is static.
+	instance *string
+	owned    []*ownership
+	// interval is the time between heartbeats, and between polls.
+	interval, rebalanceTimeout env.Time
+	// safeUntil is the true time before which the coordinator must not give the partitions to others.
+	safeUntil env.Time
+	// lastCommit is the last commit that was acknowledged, or nil.
+	lastCommit *kmsg.OffsetCommitRequest
+	gone       bool
+}
+
+// protocol is how a member gets and loses its partitions.
+type protocol interface {
+	// beat joins the group or sends a heartbeat, and acts on the answer.
+	beat(done func())
+	leave(done func())
+	// fences reports whether the coordinator must by now refuse an earlier commit of this client.
+	fences(old *kmsg.OffsetCommitRequest) bool
+}
+
+func newMember(p *process, g *Group) *member {
+	m := &member{
+		process: p, group: g, consumer: newConsumer(p), coordinator: coordinator{process: p},
+		recorder: histories.NewMember(p.Run.Recorder, plan.KafkaGroupName),
+		interval: p.drawMillis(250, 750), rebalanceTimeout: p.drawMillis(2_000, 5_000),
+	}
+	if name := string(p.Host.Name); prng.Hash(p.Run.Plan.Seed, prng.HashString("static "+name))%3 == 0 {
+		m.instance = &name
+		maps.Copy(p.floors, map[kmsg.Key]int16{kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 3, kmsg.OffsetCommit: 7})
+	}
+	m.protocol = &classic{member: m, cooperative: p.Run.Plan.Kafka.Protocol == plan.Cooperative}
+	if p.Run.Plan.Kafka.Protocol == plan.Consumer {
+		m.protocol, p.floors[kmsg.OffsetCommit] = &assigned{member: m}, 9
+	}
+	m.poll()
+	return m
+}
+
+func (m *member) stepLater() { m.after(m.interval, m.step) }
+
+// step does what is due with the coordinator. Until the heal, a member sometimes leaves and comes back.
+func (m *member) step() {
+	beat := func() { m.protocol.beat(m.stepLater) }
+	switch old := m.lastCommit; {
+	case m.group.isFinished():
+		m.leave(func() { m.gone = true; m.Done() })
+	case !isServed(m.Run):
+		m.stepLater()
+	case !m.Run.Healed() && m.random.Chance(1, 50):
+		m.leave(m.stepLater)
+	case old != nil && m.protocol.fences(old):
+		m.commitLate(beat)
+	case m.Run.Healed() || m.random.Chance(1, 2):
+		m.commit(beat)
+	default:
+		beat()
+	}
+}
+
+// poll fetches regularly in all partitions that the member reads. After the heal it catches up faster.
+func (m *member) poll() {
+	var cursors []*cursor
+	for _, o := range m.owned {
+		cursors = append(cursors, &o.cursor)
+	}
+	m.random.Shuffle(len(cursors), func(i, j int) { cursors[i], cursors[j] = cursors[j], cursors[i] })
+	for _, at := range cursors {
+		if !at.busy {
+			m.consumer.fetch(at, cursors, 500, func() {})
+		}
+	}
+	switch {
+	case m.gone:
+	case m.Run.Healed():
+		m.after(20*env.Millisecond, m.poll)
+	default:
+		m.after(m.interval, m.poll)
+	}
+}
+
+// identify sets the member id. A new one is a new member in the history.
+func (m *member) identify(id string) {
+	if id != m.id {
+		m.group.lastMember++
+		m.id, m.recorder.ID = id, m.group.lastMember
+	}
+}
+
+// renewal returns the function to call if the request that is sent now shows that the member need not
+// give anything up. Neither its session nor a rebalance can then have begun to run out before now.
+func (m *member) renewal() func() {
+	until := m.Run.World.Agenda.Now() + min(session, m.rebalanceTimeout)
+	return func() { m.safeUntil = until }
+}
+
+func (m *member) partitions() []int32 {
+	list := []int32{}
+	for _, o := range m.owned {
+		list = append(list, o.partition)
+	}
+	return list
+}
+
+// adopt makes an assignment the member's own: it revokes what is missing there, and acquires the rest.
+func (m *member) adopt(assigned []int32, done func()) {
+	m.revoke(assigned, func() {
+		added := slices.DeleteFunc(slices.Clone(assigned), func(p int32) bool { return slices.Contains(m.partitions(), p) })
+		if len(added) == 0 || m.generation == 0 {
+			done()
+			return
+		}
+		m.coordinator.fetchOffsets(added, func(offsets []api.Offset) {
+			for i, partition := range added {
+				m.acquire(partition, offsets[i])
+			}
+			done()
+		})
+	})
+}
+
+func (m *member) acquire(partition int32, committed api.Offset) {
+	start := max(committed, 0)
+	o := &ownership{cursor: cursor{partition: partition, offset: start}, member: m, generation: m.generation, processed: start}
+	if !m.group.admit(o) {
+		return
+	}
+	m.group.committed[partition] = max(m.group.committed[partition], start)
+	m.recorder.Assigned(m.Run.Now(), m.topic, api.Partition(partition), start, committed >= 0)
+	o.spell, m.owned = m.recorder.Reads(m.topic, api.Partition(partition)), append(m.owned, o)
+	o.handed = func(records []histories.Record) {
+		if !o.stopped {
+			m.recorder.Handed(m.Run.Now(), m.topic, api.Partition(partition), records)
+			m.recorder.Processed(m.Run.Now())
+			o.processed = o.offset
+		}
+	}
+}
+
+// revoke gives up all partitions except the kept ones, after a last commit.
+func (m *member) revoke(kept []int32, done func()) {
+	if !m.stopExcept(kept) {
+		done()
+		return
+	}
+	m.commit(func() {
+		m.release(histories.Revoked)
+		done()
+	})
+}
+
+// lose gives up all partitions without a commit.
+func (m *member) lose() {
+	m.stopExcept(nil)
+	m.release(histories.Lost)
+}
+
+// stopExcept stops reading all partitions except the kept ones, and reports whether there are any.
+func (m *member) stopExcept(kept []int32) (some bool) {
+	for _, o := range m.owned {
+		o.stopped = !slices.Contains(kept, o.partition)
+		some = some || o.stopped
+	}
+	return some
+}
+
+// release ends the ownership of the stopped partitions. One that has a new owner was lost in any case.
+func (m *member) release(how histories.Op) {
+	m.owned = slices.DeleteFunc(m.owned, func(o *ownership) bool {
+		switch o.ended = o.stopped; {
+		case o.ended && m.group.owners[o.partition] != o:
+			m.recorder.Ended(m.Run.Now(), histories.Lost, o.spell)
+		case o.ended:
+			m.recorder.Ended(m.Run.Now(), how, o.spell)
+		}
+		return o.ended
+	})
+}
+
+// expelled handles the errors that say that the client is no member of the current generation. Any
+// other error fails the run.
+func (m *member) expelled(key kmsg.Key, c code) {
+	m.expect(key, c, memberErrors)
+	m.note("is not in the group any more: %s of generation %d gets error code %d", key.Name(), m.generation, c)
+	m.lose()
+	if m.generation = 0; c != illegalGeneration {
+		m.id = ""
+	}
+}
+
+func (m *member) leave(done func()) {
+	m.revoke(nil, func() {
+		if m.id == "" {
+			done()
+			return
+		}
+		m.protocol.leave(func() {
+			m.id, m.generation = "", 0
+			done()
+		})
+	})
+}
+
+// commit commits what has been processed, if that differs from what the group has committed.
+func (m *member) commit(done func()) {
+	t := kmsg.OffsetCommitRequestTopic{Topic: m.topic}
+	for _, o := range m.owned {
+		if o.processed != m.group.committed[o.partition] {
+			t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.partition, Offset: int64(o.processed), LeaderEpoch: -1})
+		}
+	}
+	if len(t.Partitions) == 0 {
+		done()
+		return
+	}
+	q := &kmsg.OffsetCommitRequest{
+		Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,
+		RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{t},
+	}
+	m.coordinator.commit(q, m.recorder.ID, func(accepted bool) {
+		if accepted {
+			m.lastCommit = q
+			for _, p := range t.Partitions {
+				m.group.committed[p.Partition] = api.Offset(p.Offset)
+			}
+		}
+		done() // after a refusal, the next heartbeat says what to do
+	})
+}
+
+// commitLate sends a commit of an earlier generation again, as a late asynchronous commit would. It
+// would take back what the partitions' later owners have committed.
+func (m *member) commitLate(done func()) {
+	q := m.lastCommit
+	m.lastCommit = nil
+	m.coordinator.commit(q, m.recorder.ID, func(accepted bool) {
+		if accepted {
+			m.fail(StaleGeneration, m.about(q.Topics[0].Partitions[0].Partition, oracle.Consumers).ShownBy(m.Run.Recorder.Len()-1),
+				"its commit as member %q of generation %d is accepted, although it has since become member %q of generation %d",
+				q.MemberID, q.Generation, m.id, m.generation)
+		}
+		done()
+	})
+}
+
+// check reads all offsets of the group, which the checker compares with the commits.
+func (m *member) check(done func()) {
+	var all []int32
+	for p := range partitionCount(m.Run) {
+		all = append(all, p)
+	}
+	m.coordinator.fetchOffsets(all, func([]api.Offset) { done() })
+}
+
+func (m *member) crashed() { m.lose() }
+
+func (m *member) missing() testbed.Unmet {
+	u := m.group.lag().Or(testbed.NotYet(oracle.About(oracle.Consumers), "it waits for its coordinator"))
+	return testbed.NotYet(u.About, "%s; it is in generation %d with the partitions %v", u.Text, m.generation, m.partitions())
+}

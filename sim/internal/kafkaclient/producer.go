@@ -1,0 +1,183 @@
+package kafkaclient
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/timers"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// maxInflight is how many batches of a partition an idempotent producer has in flight.
+const maxInflight = 5
+
+// producer writes batches. A request has one batch for each of several partitions.
+type producer struct {
+	*process
+	codec batch.Codec
+	// id is 0 until InitProducerId has given one. initializing: that request has been begun.
+	id           api.ProducerID
+	initializing bool
+	// writers has the writer of each partition, by its number.
+	writers []*writer
+	linger  env.Time
+	flusher timers.Timer
+}
+
+// attempt is one batch in a request.
+type attempt struct {
+	partition int32
+	data      []byte
+	done      func(code, histories.Answer)
+}
+
+func newProducer(p *process) *producer {
+	codecs := []batch.Codec{batch.Plain{}, testbed.Codec(batch.Gzip), testbed.Codec(batch.Snappy), testbed.Codec(batch.LZ4)}
+	r := &producer{process: p, codec: codecs[p.random.Below(int64(len(codecs)))], linger: p.drawMillis(0, 5)}
+	r.flusher.Do = r.flush
+	p.floors[kmsg.Produce] = 3 // like Kafka, the gateway advertises older versions than it serves
+	return r
+}
+
+// produce writes the records of an operation as one batch.
+func (r *producer) produce(op *workloads.Op, done func()) {
+	b, call, partition := &pending{done: done, offset: histories.NoOffset}, histories.Call{Op: histories.Produce}, int32(op.Partition)
+	for i := range op.Count {
+		stamp := cmp.Or(op.Time(i), api.Milliseconds(r.clock.Wall()))
+		b.records = append(b.records, batch.Record{Value: op.Payload(i), Timestamp: stamp})
+		call.Values, call.Times = append(call.Values, op.Value(i)), append(call.Times, int64(stamp))
+	}
+	if op.Action == workloads.ProduceNone {
+		call.Acks = api.Acks_NONE
+	}
+	b.op = r.history.invokeOn(partition, call)
+	switch op.Action {
+	case workloads.ProduceNone:
+		r.produceOnce(partition, b, 0)
+	case workloads.ProducePlain:
+		r.produceOnce(partition, b, 1)
+	default:
+		r.writer(partition).add(b)
+	}
+}
+
+// produceOnce sends a batch without a producer id, and so without retries.
+func (r *producer) produceOnce(partition int32, b *pending, acks int16) {
+	once := attempt{partition, r.encode(b, batch.Producer{}), func(c code, a histories.Answer) {
+		switch {
+		case c == none:
+			r.history.ok(b.op, a)
+		case refusesBatch(c):
+			r.history.fail(b.op, c.recorded())
+		case acks == 0:
+			r.history.info(b.op, api.Code_TIMED_OUT)
+		case c == notLeaderOrFollower || c == notEnoughReplicas: // unlike Kafka's, ours mean "not written"
+			r.router.failed(kmsg.Produce, partition, c)
+			r.history.fail(b.op, api.Code_NOT_LEADER)
+		default:
+			r.router.failed(kmsg.Produce, partition, c)
+			r.history.info(b.op, c.recorded())
+		}
+		b.done()
+	}}
+	r.router.withLeader(partition, func(l leader) { r.send(r.connTo(l.address, kmsg.Produce), acks, []attempt{once}) })
+}
+
+// refusesBatch reports whether an error is about a batch's contents. Plans lower the limit of batches,
+// and set clocks wrong.
+func refusesBatch(c code) bool { return c == messageTooLarge || c == invalidTimestamp }
+
+func (r *producer) writer(partition int32) *writer {
+	for int(partition) >= len(r.writers) {
+		r.writers = append(r.writers, &writer{producer: r, partition: int32(len(r.writers))})
+	}
+	return r.writers[partition]
+}
+
+// repeat sends the last batches of each idle partition again, as if their answers had been lost.
+func (r *producer) repeat(done func()) {
+	each := countdown(len(r.writers)+1, done)
+	for _, w := range r.writers {
+		w.repeat(each)
+	}
+	each()
+}
+
+func (r *producer) flushSoon() { r.timers.Set(&r.flusher, r.clock.Now()+r.linger) }
+
+// flush sends all batches that may be sent.
+func (r *producer) flush() {
+	if r.id == 0 {
+		if !r.initializing {
+			r.initializing = true
+			r.initialize(r.history.invoke(histories.Call{Op: histories.InitProducer}))
+		}
+		return
+	}
+	for _, w := range r.writers {
+		for c := w.nextConn(); c != nil; c = w.nextConn() {
+			r.sendNext(c)
+		}
+	}
+}
+
+func (r *producer) initialize(op histories.Process) {
+	ask(r.anyNode(), kmsg.NewPtrInitProducerIDRequest(), func(a *kmsg.InitProducerIDResponse) {
+		a = cmp.Or(a, &kmsg.InitProducerIDResponse{ErrorCode: int16(networkException)})
+		if a.ErrorCode != 0 {
+			r.expect(kmsg.InitProducerID, code(a.ErrorCode), coordinatorErrors)
+			r.after(r.backoff, func() { r.initialize(op) })
+			return
+		}
+		r.id = api.ProducerID(a.ProducerID)
+		r.history.ok(op, histories.Answer{Producer: r.id, Epoch: api.Epoch(a.ProducerEpoch)})
+		r.flush()
+	})
+}
+
+// sendNext sends the next batch of each partition that uses a connection. Now and then it hangs up
+// before the answer, as a client does whose request times out. The retry then races with the original.
+func (r *producer) sendNext(c *conn) {
+	var attempts []attempt
+	for _, w := range r.writers {
+		if w.nextConn() == c {
+			attempts = append(attempts, w.take())
+		}
+	}
+	r.send(c, -1, attempts)
+	if !r.Run.Healed() && r.random.Chance(1, 50) {
+		r.after(r.drawMillis(0, 3), c.hangUp)
+	}
+}
+
+func (r *producer) send(c *conn, acks int16, attempts []attempt) {
+	t := kmsg.ProduceRequestTopic{Topic: r.topic}
+	for _, a := range attempts {
+		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: a.partition, Records: a.data})
+	}
+	q := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: int32(r.timeout / env.Millisecond), Topics: []kmsg.ProduceRequestTopic{t}}
+	ask(c, q, func(answer *kmsg.ProduceResponse) {
+		for i, a := range attempts {
+			p := kmsg.ProduceResponseTopicPartition{ErrorCode: int16(networkException)}
+			if answer != nil {
+				p = exactly(c, len(attempts), only(c, answer.Topics).Partitions)[i]
+			}
+			a.done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset)})
+		}
+	})
+}
+
+func (r *producer) encode(b *pending, identity batch.Producer) []byte {
+	data, err := batch.Encode(b.records, identity, r.codec)
+	if err != nil {
+		panic(fmt.Sprintf("kafkaclient: a batch of %d records cannot be encoded: %v", len(b.records), err))
+	}
+	return data
+}

@@ -1,0 +1,115 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// KafkaGroupName is the name of the consumer group whose members speak Kafka's protocol.
+const KafkaGroupName = "kafka-readers"
+
+// Kafka says which clients of a plan speak Kafka's protocol. With the zero value none does.
+type Kafka struct {
+	// Clients are numbers of the workload's clients, from 0. They use only the workload's main topic.
+	Clients []int `json:"clients,omitempty"`
+	// Members is the size of a consumer group that reads the main topic. In Fault.Client, their
+	// numbers follow those of all other clients.
+	Members int `json:"members,omitempty"`
+	// Protocol is how these members rebalance; "" is Eager.
+	Protocol Protocol `json:"protocol,omitempty"`
+}
+
+// Used reports whether any client speaks Kafka's protocol.
+func (k *Kafka) Used() bool { return len(k.Clients) > 0 || k.Members > 0 }
+
+// Protocol is a way in which the members of a Kafka group rebalance.
+type Protocol string
+
+const (
+	// Eager members use JoinGroup and SyncGroup, and give up all partitions before they join.
+	Eager Protocol = "eager"
+	// Cooperative members use the same requests, and give up only the partitions that move (KIP-429).
+	Cooperative Protocol = "cooperative"
+	// Consumer members get their partitions from the coordinator (KIP-848, group.protocol=consumer).
+	Consumer Protocol = "consumer"
+)
+
+var protocols = []Protocol{Eager, Cooperative, Consumer}
+
+// maxKafkaMembers bounds Kafka.Members in a plan written by hand.
+const maxKafkaMembers = 32
+
+func (p *Plan) checkKafka() error {
+	k := &p.Kafka
+	switch {
+	case k.Members < 0 || k.Members > maxKafkaMembers:
+		return fmt.Errorf("kafka: %d members; from 0 to %d are possible", k.Members, maxKafkaMembers)
+	case k.Protocol != "" && !slices.Contains(protocols, k.Protocol):
+		return fmt.Errorf("kafka: there is no protocol %q; the protocols are %v", k.Protocol, protocols)
+	case slices.ContainsFunc(k.Clients, func(c int) bool { return c < 0 || c >= p.Workload.Clients }):
+		return fmt.Errorf("kafka: clients %v; the workload has the clients 0 to %d", k.Clients, p.Workload.Clients-1)
+	}
+	for i := range p.Operations {
+		o := &p.Operations[i]
+		administers := o.Action == workloads.Create || o.Action == workloads.Delete
+		if slices.Contains(k.Clients, o.Client) && (administers || o.Topic != "" && o.Topic != p.Workload.Topic) {
+			return fmt.Errorf("operation %d: client %d speaks Kafka's protocol, so it only reads and writes the topic %q", i, o.Client, p.Workload.Topic)
+		}
+	}
+	return nil
+}
+
+// drawKafka lets some clients speak Kafka's protocol, in two of three seeds. They do the work that
+// they would otherwise do through our own client, so a run costs about the same. A fifth of the seeds
+// get a Kafka group. Call drawKafka after drawThresholds.
+func (g *generator) drawKafka() {
+	const producer, reader, mixer = 0, 1, 2
+	k := &g.plan.Kafka
+	if s := g.seed.Split("kafka"); s.Chance(2, 3) {
+		for _, client := range []int{producer, reader} {
+			// An older release refuses Kafka's clients, and without these two too little would happen.
+			if s.Chance(1, 3) && !g.plan.Config.Older {
+				k.Clients = append(k.Clients, client)
+			}
+		}
+		k.Clients = append(k.Clients, mixer)
+	}
+	if s := g.seed.Split("kafka group"); s.Chance(1, 5) {
+		k.Members, k.Protocol = int(s.Between(2, 3)), protocols[s.Below(int64(len(protocols)))]
+		if !g.plan.Workload.Grouped() { // idle shards would only cost time
+			g.plan.Thresholds = g.plan.Thresholds.with(groupShards, 1)
+		}
+		g.addKafkaGroupFaults(s)
+	}
+}
+
+// addKafkaGroupFaults adds faults of the Kafka group's members and of its coordinator. Some members
+// are away for longer than their session.
+func (g *generator) addKafkaGroupFaults(s *prng.Stream) {
+	p := g.plan
+	coordinator := p.shardOf(KafkaGroupName)
+	coordinator.Role = Leader
+	add := func(kind Kind, longest int64) {
+		g.addFaults(s, kind, s.Below(3), func(s *prng.Stream, f *Fault) {
+			f.Target, f.Length = coordinator, between(s, 10, longest)
+			if kind == Crash {
+				drawCrash(s, f)
+			} else if kind != Isolate {
+				f.Client = p.Workload.Clients + p.Workload.Members + int(s.Below(int64(p.Kafka.Members)))
+			}
+		})
+	}
+	if p.Families.Process {
+		add(CrashClient, 8_000)
+		add(PauseClient, 12_000)
+		add(Crash, 5_000)
+	}
+	if p.Families.Network {
+		add(CutClient, 12_000)
+		add(Isolate, 5_000)
+	}
+	g.fitFaultsToShape()
+}
