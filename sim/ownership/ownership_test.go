@@ -57,7 +57,7 @@ func (g *group) event(e histories.Event) { g.judge.Observe(e) }
 
 // beginReading lets member 2 begin to read partition 0.
 func (g *group) beginReading() {
-	g.event(histories.Event{Op: histories.Assigned, Note: &histories.Note{Op: histories.Assigned, Member: 2}})
+	g.event(histories.Event{Op: histories.Assigned, Note: &histories.Note{Group: plan.GroupName, Op: histories.Assigned, Member: 2}})
 }
 
 func (g *group) want(t *testing.T, name oracle.Name) {

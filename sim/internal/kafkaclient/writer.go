@@ -12,6 +12,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
+// FullPipeline is the mark that a run counts each time a partition gets a producer's fifth batch in flight.
+const FullPipeline = "Kafka client filled its pipeline"
+
 // writer pipelines the idempotent batches of one partition. After an error it waits for the answers
 // that are still due, and then sends all batches again, from the oldest on.
 type writer struct {
@@ -95,7 +98,9 @@ func (w *writer) take() attempt {
 		w.sequence += api.Sequence(len(b.records))
 	}
 	b.attempts++
-	w.inflight++
+	if w.inflight++; w.inflight == maxInflight {
+		w.Run.Counts.Marks[FullPipeline]++
+	}
 	return attempt{w.partition, b.data, func(c code, a histories.Answer) { w.answered(b, c, a) }}
 }
 
