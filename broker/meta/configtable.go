@@ -99,7 +99,7 @@ var kinds = [...]configKind{
 	{"delete.retention.ms", longs(0, "milliseconds"), 86_400_000, noteCompaction},
 	{"min.compaction.lag.ms", longs(0, "milliseconds"), 0, noteCompaction},
 	{"max.compaction.lag.ms", longs(1, "milliseconds"), forever, noteCompaction},
-	{"min.cleanable.dirty.ratio", ratio, fromFloat(0.5), noteCompaction},
+	{"min.cleanable.dirty.ratio", ratio, fractionHalf, noteCompaction},
 	{"flush.messages", longs(1, "records"), 1, noteSynced},
 	{"flush.ms", longs(0, "milliseconds"), 0, noteSynced},
 	{"unclean.leader.election.enable", boolean, 0, "no effect: a replica that lacks acknowledged records never leads"},

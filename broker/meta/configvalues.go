@@ -33,9 +33,15 @@ type domain struct {
 	unlimited bool
 }
 
+// The fractions 0.5 and 1 as they are stored: their bits by IEEE 754.
+const (
+	fractionHalf = 0x3fe << 52
+	fractionOne  = 0x3ff << 52
+)
+
 var (
 	boolean = oneOf(BooleanConfig, "false", "true")
-	ratio   = domain{typ: DoubleConfig, high: fromFloat(1)}
+	ratio   = domain{typ: DoubleConfig, high: fractionOne}
 )
 
 func ints(low, high int64, unit string) domain {
@@ -54,8 +60,6 @@ func oneOf(typ ConfigType, words ...string) domain {
 	return domain{typ: typ, high: int64(len(words) - 1), words: words}
 }
 
-func fromFloat(f float64) int64 { return int64(math.Float64bits(f)) }
-
 func (d *domain) has(value int64) bool {
 	return value >= d.low && value <= d.high || d.unlimited && value == NoLimit
 }
@@ -68,7 +72,8 @@ func (d *domain) parse(text string) (int64, bool) {
 		return n, err == nil && d.has(n)
 	case DoubleConfig:
 		f, err := strconv.ParseFloat(text, 64)
-		return fromFloat(f), err == nil && d.has(fromFloat(f))
+		bits := int64(math.Float64bits(f)) //detvet:allow float parsing rounds alike on every machine
+		return bits, err == nil && d.has(bits)
 	case BooleanConfig:
 		text = strings.ToLower(text)
 	case ListConfig:
@@ -84,7 +89,7 @@ func (d *domain) format(value int64) string {
 	case IntConfig, LongConfig:
 		return strconv.FormatInt(value, 10)
 	case DoubleConfig:
-		return strconv.FormatFloat(math.Float64frombits(uint64(value)), 'f', -1, 64)
+		return strconv.FormatFloat(math.Float64frombits(uint64(value)), 'f', -1, 64) //detvet:allow float nothing is computed
 	}
 	return d.words[value]
 }

@@ -94,6 +94,8 @@ var scenarios = []Scenario{
 		Says: "A replica moves to a new node while the partition's leader is cut off from the others."},
 	{Name: "new-addresses", families: process, play: script.newAddresses,
 		Says: "One node, a majority, or all come back at other addresses, or at each other's."},
+	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,
+		Says: "An operator gives a partition new lists of replicas in quick succession, and cancels some."},
 	{Name: "removal-at-a-bad-moment", families: Families{Process: true, Membership: true}, play: script.removalAtBadMoment,
 		Says: "A minority of the nodes is down, and an operator removes one that runs."},
 	{Name: "removed-returns", families: Families{Disk: true, Membership: true}, play: script.removedReturns,
