@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -70,6 +71,27 @@ func TestShardIsReplayed(t *testing.T) {
 	s := consumergroup.New(0, 0)
 	if err := s.Restore(first); err != nil || len(s.Groups()) != 3 || s.End() < 300 {
 		t.Errorf("%v: %d groups after %d commands", err, len(s.Groups()), s.End())
+	}
+}
+
+func TestFieldsOfKafkaGroupsAreNamed(t *testing.T) {
+	save := func(metadata, pattern string) []byte {
+		s := consumergroup.New(api.KafkaLevel, 0)
+		for _, admission := range []api.ClassicJoinRequest_Admission{api.ClassicJoinRequest_NEW, api.ClassicJoinRequest_RESERVE} {
+			s.Apply(consumergroup.EncodeClassicJoin(command.Tag{}, 0, &api.ClassicJoinRequest{
+				Group: "a", Member: &api.KafkaMember{Id: admission.String()}, Admission: admission, SessionMs: 6000, RebalanceMs: 6000,
+				ProtocolType: "jobs", Protocols: []*api.NamedBytes{{Name: "p", Data: []byte(metadata)}},
+			}))
+		}
+		s.Apply(consumergroup.EncodeConsumerBeat(command.Tag{}, 0, &api.ConsumerBeatRequest{
+			Group: "b", Member: &api.KafkaMember{Id: "m"}, Pattern: &api.ConsumerBeatRequest_Pattern{Text: pattern, Topics: []string{"t"}},
+		}))
+		return s.Save()
+	}
+	for want, other := range map[string][]byte{"no field": save("x", "x"), "metadata of protocol 1": save("y", "x"), "pattern of member 2": save("x", "y")} {
+		if got := oracle.StateDifference(1, save("x", "x"), other); !strings.Contains(got, want) {
+			t.Errorf("%s, want %q", got, want)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -176,6 +177,24 @@ func TestPatternMatchesWholeNamesOfNewTopics(t *testing.T) {
 	c.createTopic("orders-1", 3)
 	c.createTopic("orders-old", 1)
 	if after := partitions(); before != 2 || after != 5 {
+		t.Errorf("%d partitions, then %d", before, after)
+	}
+}
+
+// The client sees all topics in metadata, because it may alter the cluster.
+func TestPatternFollowsPermissions(t *testing.T) {
+	c := newTestCluster(t)
+	c.createTopic("orders", 2)
+	c.createTopic("offers", 3)
+	k, denied := c.coordinator(1), "offers"
+	k.filter = func(r *api.Response) *api.Response {
+		return access.Filter(r, func(n access.Need) bool { return n.Name != denied })
+	}
+	partitions := k.consume("o.*")
+	before := partitions()
+	denied = "orders"
+	c.Run(30 * env.Second)
+	if after := partitions(); before != 2 || after != 3 {
 		t.Errorf("%d partitions, then %d", before, after)
 	}
 }

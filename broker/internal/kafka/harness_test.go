@@ -78,6 +78,8 @@ type testClient struct {
 	err      error
 	// direct is the answer to askNode.
 	direct *api.Response
+	// filter, if not nil, changes the node's answers, as a session does.
+	filter func(*api.Response) *api.Response
 }
 
 func (c *testCluster) connect(node int32, cfg Config) *testClient {
@@ -97,7 +99,11 @@ func (k *testClient) Receive(_ env.Endpoint, m *api.Message) {
 	if m.GetResponse().GetId() == 0 {
 		k.direct = m.GetResponse()
 	}
-	k.conn.Answer(k.place.Clock.Now(), m.GetResponse())
+	r := m.GetResponse()
+	if k.filter != nil {
+		r = k.filter(r)
+	}
+	k.conn.Answer(k.place.Clock.Now(), r)
 }
 
 func (k *testClient) Flush() {
