@@ -50,6 +50,12 @@ const (
 	CodeGroupNotEmpty              Code = api.Code_GROUP_NOT_EMPTY
 	CodeFencedInstance             Code = api.Code_FENCED_INSTANCE
 	CodeGroupsFull                 Code = api.Code_GROUPS_FULL
+	CodeIllegalGeneration          Code = api.Code_ILLEGAL_GENERATION
+	CodeRebalanceInProgress        Code = api.Code_REBALANCE_IN_PROGRESS
+	CodeInconsistentProtocol       Code = api.Code_INCONSISTENT_PROTOCOL
+	CodeMemberIDRequired           Code = api.Code_MEMBER_ID_REQUIRED
+	CodeInvalidSessionTimeout      Code = api.Code_INVALID_SESSION_TIMEOUT
+	CodeUnreleasedInstance         Code = api.Code_UNRELEASED_INSTANCE
 	CodePollOverdue                Code = api.Code_POLL_OVERDUE
 	CodeSASLAuthenticationFailed   Code = api.Code_SASL_AUTHENTICATION_FAILED
 	CodeTopicAuthorizationFailed   Code = api.Code_TOPIC_AUTHORIZATION_FAILED

@@ -114,6 +114,14 @@ type (
 	DescribeGroupResponse = api.DescribeGroupResponse
 	// GroupMember is a member of a consumer group.
 	GroupMember = api.GroupMember
+	// GroupMode is a group's protocol and state.
+	GroupMode = api.GroupMode
+	// KafkaMemberInfo describes a member that is a Kafka client.
+	KafkaMemberInfo = api.KafkaMemberInfo
+	// KafkaMember is the id by which such a member knows itself.
+	KafkaMember = api.KafkaMember
+	// KafkaClient is the client id, host and rack of such a member.
+	KafkaClient = api.KafkaClient
 	// GroupPartition names a partition in requests about groups.
 	GroupPartition = api.GroupPartition
 	// GroupOffset is a committed offset.
