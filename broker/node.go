@@ -1,4 +1,5 @@
-// Package broker is one node of a cluster. It passes each event, such as a message, the result of a
+// Not a stable API:
+// package broker is one node of a cluster. It passes each event, such as a message, the result of a
 // disk call, or a timer, to the raft group that it concerns. After a burst of events, Flush lets
 // the groups do their work. Then it writes the journal once, and sends the messages of all groups
 // together.

@@ -1,4 +1,5 @@
-// Package netsim decides what happens to messages on simulated links: when each one arrives, if at
+// Not a stable API:
+// package netsim decides what happens to messages on simulated links: when each one arrives, if at
 // all, and whether it was duplicated or damaged on the way. It has no clock and holds no messages:
 // the caller passes the time and the size, and gets arrival times.
 //

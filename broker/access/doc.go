@@ -1,4 +1,5 @@
-// Package access decides who may do what. It has users with their stored credentials, ACLs, and the
+// Not a stable API:
+// package access decides who may do what. It has users with their stored credentials, ACLs, and the
 // permissions that each request needs.
 //
 // ACLs work as in Kafka. An ACL allows or denies a principal an operation on the resources that

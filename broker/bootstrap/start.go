@@ -1,4 +1,5 @@
-// Package bootstrap reads a node's identity from its disk. It opens the journal of an existing
+// Not a stable API:
+// package bootstrap reads a node's identity from its disk. It opens the journal of an existing
 // node, founds a cluster, or asks a cluster to let the node join.
 //
 // The order in which it creates files distinguishes a new disk from a damaged one: the journal

@@ -1,4 +1,5 @@
-// Package codec has the building blocks of the project's own byte formats: commands in raft logs,
+// Not a stable API:
+// package codec has the building blocks of the project's own byte formats: commands in raft logs,
 // saved states, and records of the journal. The same value always gives the same bytes, on every
 // machine and in every version. Protobuf does not promise that, so these formats do not use it.
 //

@@ -1,4 +1,5 @@
-// Package command encodes the head with which every command in a raft log begins. The fields after
+// Not a stable API:
+// package command encodes the head with which every command in a raft log begins. The fields after
 // the head depend on the state machine.
 //
 //	byte     format version, 1

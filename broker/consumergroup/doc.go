@@ -1,4 +1,5 @@
-// Package consumergroup is the replicated state machine of a group coordinator: consumer groups,
+// Not a stable API:
+// package consumergroup is the replicated state machine of a group coordinator: consumer groups,
 // their members, the partitions that each member may read, and the committed offsets. All its
 // decisions follow from the commands and the state alone, so all replicas decide the same.
 //

@@ -1,4 +1,5 @@
-// Package coordinator leads the consumer groups of one shard, on the node that leads the shard. A
+// Not a stable API:
+// package coordinator leads the consumer groups of one shard, on the node that leads the shard. A
 // shard is one partition of the internal topic that stores the consumer groups.
 //
 // Package consumergroup decides everything that is replicated. The coordinator adds what only a

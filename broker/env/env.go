@@ -1,4 +1,5 @@
-// Package env is the boundary between a node and the world. It has three interfaces through which a
+// Not a stable API:
+// package env is the boundary between a node and the world. It has three interfaces through which a
 // process acts, and one, Process, through which the world answers.
 //
 // A process (a broker node, a client) is a state machine without goroutines, locks or clocks. A

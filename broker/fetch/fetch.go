@@ -1,4 +1,5 @@
-// Package fetch answers the requests of consumers on the leader of a partition: fetches, offsets of
+// Not a stable API:
+// package fetch answers the requests of consumers on the leader of a partition: fetches, offsets of
 // the log's ends, and searches by time.
 //
 // All answers are linearizable, except that of Reader.Await. Only committed records are returned.

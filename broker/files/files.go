@@ -1,4 +1,5 @@
-// Package files wraps an env.Disk so that asynchronous operations take a completion callback. An
+// Not a stable API:
+// package files wraps an env.Disk so that asynchronous operations take a completion callback. An
 // env.Disk matches results to requests by an id (env.Ticket). This package assigns those ids, so a
 // process must make all its disk calls through it.
 package files

@@ -1,4 +1,5 @@
-// Package journal is the node's write-ahead log: everything that raft asks to make durable, for all
+// Not a stable API:
+// package journal is the node's write-ahead log: everything that raft asks to make durable, for all
 // groups together. While one batch is written and synced, updates gather for the next one. So many
 // updates share the price of one sync.
 //

@@ -1,4 +1,5 @@
-// Package kafkaport runs the gateway for Kafka's protocol inside a node's own process, without
+// Not a stable API:
+// package kafkaport runs the gateway for Kafka's protocol inside a node's own process, without
 // goroutines or sockets. It does for simulated nodes what package rpc does for real ones, except that it
 // authenticates nobody. Not a stable API.
 package kafkaport

@@ -1,4 +1,5 @@
-// Package liveness watches the other nodes, so that idle raft groups need not watch each other.
+// Not a stable API:
+// package liveness watches the other nodes, so that idle raft groups need not watch each other.
 //
 // Two nodes have a session while each hears the other. Every batch carries the sender's number for
 // the session. A node takes a new number when it starts, and when it gives a session up. So both

@@ -1,4 +1,5 @@
-// Package meta is the replicated state machine of group 0. It knows the nodes, the topics, the
+// Not a stable API:
+// package meta is the replicated state machine of group 0. It knows the nodes, the topics, the
 // nodes of each partition's replicas, the producer ids and epochs given out, and the users and
 // ACLs.
 //

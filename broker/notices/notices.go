@@ -1,4 +1,5 @@
-// Package notices tells a node's operator which other nodes are lost, which groups have no leader,
+// Not a stable API:
+// package notices tells a node's operator which other nodes are lost, which groups have no leader,
 // and which groups the node leads.
 //
 // A notice comes when a change has lasted for a while, and again when it is over. There may be

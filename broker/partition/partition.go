@@ -1,4 +1,5 @@
-// Package partition is the replicated state machine of a partition. It knows where the partition's
+// Not a stable API:
+// package partition is the replicated state machine of a partition. It knows where the partition's
 // records begin and end, and what each idempotent producer has appended. For each command it
 // decides which offset a batch gets, whether the batch is a duplicate or its producer is fenced,
 // and which records retention drops.

@@ -1,4 +1,5 @@
-// Package peerbatch packs the raft messages from one node to another, of all groups together, into
+// Not a stable API:
+// package peerbatch packs the raft messages from one node to another, of all groups together, into
 // an api.PeerBatch. It also unpacks them.
 //
 // Frequent messages, such as heartbeats, travel as a few numbers instead of as a raftpb.Message.

@@ -1,4 +1,5 @@
-// Package prng gives streams of pseudo-random numbers that depend only on a 64-bit seed. It
+// Not a stable API:
+// package prng gives streams of pseudo-random numbers that depend only on a 64-bit seed. It
 // contains the algorithms itself, so a new version of Go cannot change the numbers. There are no
 // floats: chances are ratios.
 //

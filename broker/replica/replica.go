@@ -1,4 +1,5 @@
-// Package replica implements one replica of a raft group. It connects four parts: raft (a RawNode
+// Not a stable API:
+// package replica implements one replica of a raft group. It connects four parts: raft (a RawNode
 // with asynchronous storage writes), the node's journal, the segments, and a state machine. It
 // decides in which order they act:
 //

@@ -1,4 +1,5 @@
-// Package rpc implements env.Network over gRPC: Network for a node, and ClientNetwork for a client.
+// Not a stable API:
+// package rpc implements env.Network over gRPC: Network for a node, and ClientNetwork for a client.
 //
 // Between a client and a node there is one stream. It is the link of env.Network: messages arrive
 // in order, or the link breaks. The node gives the client a generated name.

@@ -1,4 +1,5 @@
-// Package segment keeps the committed log of one raft group on one node. Its files are the same,
+// Not a stable API:
+// package segment keeps the committed log of one raft group on one node. Its files are the same,
 // byte for byte, on every replica of the group.
 //
 // The package reads and writes the segment files of one folder, recovers them after a crash, and

@@ -1,4 +1,5 @@
-// Package timers is a queue of functions, each to be called at its time. It has no clock. Its owner
+// Not a stable API:
+// package timers is a queue of functions, each to be called at its time. It has no clock. Its owner
 // asks which timers are due, and calls them.
 package timers
 

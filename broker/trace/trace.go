@@ -1,4 +1,5 @@
-// Package trace lets the core report events, without a clock or a file. The core passes each Event
+// Not a stable API:
+// package trace lets the core report events, without a clock or a file. The core passes each Event
 // to a Sink. A real node writes events to its log. The simulator counts them, and shows leader
 // changes beside a history.
 //

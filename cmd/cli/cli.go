@@ -1,4 +1,5 @@
-// Package cli has what the commands share: usage errors, exit codes, signals, settings, output and logs.
+// Not a stable API:
+// package cli has what the commands share: usage errors, exit codes, signals, settings, output and logs.
 package cli
 
 import (

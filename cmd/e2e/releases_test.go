@@ -55,7 +55,7 @@ var (
 	}
 	previous = &release{
 		name: "previous", commit: "ccabe9b3", level: 2,
-		published: []string{"broker/client", "broker/client/clientprom", "broker/embed", "sim", "sim/plan", "checker", "histories"},
+		published: []string{"broker/client", "broker/client/clientprom", "broker/embed", "sim", "sim/plan", "checker", "histories", "broker/batch/zstd"},
 		refusal:   regexp.MustCompile(`written by a newer release`),
 	}
 	today = &release{

@@ -1,4 +1,5 @@
-// Package edn reads EDN, the notation in which Clojure programs such as Jepsen save data. In EDN, a
+// Not a stable API:
+// package edn reads EDN, the notation in which Clojure programs such as Jepsen save data. In EDN, a
 // value is called a form. The package reads one form at a time, so a file may be larger than
 // memory.
 //

@@ -1,4 +1,5 @@
-// Package adversary simulates clients that misbehave. They break rules that our own client follows,
+// Not a stable API:
+// package adversary simulates clients that misbehave. They break rules that our own client follows,
 // and send requests that no node may accept.
 //
 // The package checks that every answer follows the protocol. Its valid operations are part of the

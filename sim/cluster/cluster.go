@@ -1,4 +1,5 @@
-// Package cluster is the simulated cluster: its machines, the brokers on them, and the ways in
+// Not a stable API:
+// package cluster is the simulated cluster: its machines, the brokers on them, and the ways in
 // which nodes join, move and leave.
 //
 // It owns each node's life, config, disk, address and release. It does the work of an operator: it

@@ -1,4 +1,5 @@
-// Package disk is a simulated disk that can lose power. It keeps every file twice: as the process
+// Not a stable API:
+// package disk is a simulated disk that can lose power. It keeps every file twice: as the process
 // sees it, and as it is on stable storage (see Disk.Platter). Stable storage lacks the changes that
 // were not synced yet. A crash decides which of them reach stable storage, change by change and
 // sector by sector. A kill of the process loses the calls that were not carried out yet.

@@ -1,4 +1,5 @@
-// Package eventqueue is virtual time. It runs events in order of their time; events of the same
+// Not a stable API:
+// package eventqueue is virtual time. It runs events in order of their time; events of the same
 // time run in the order in which they were scheduled. Time jumps from one event to the next, so
 // waiting costs nothing.
 //

@@ -1,4 +1,5 @@
-// Package nemesis injects the faults of a plan into a run: it waits for each fault's time or
+// Not a stable API:
+// package nemesis injects the faults of a plan into a run: it waits for each fault's time or
 // triggering event, picks the target, and later ends the fault.
 //
 // It damages disks, partitions the network, and starts unrelated clusters at the addresses of lost

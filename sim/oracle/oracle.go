@@ -1,4 +1,5 @@
-// Package oracle judges a running cluster from inside, by the contents of its disks and the
+// Not a stable API:
+// package oracle judges a running cluster from inside, by the contents of its disks and the
 // messages between its nodes. It reads the formats of the journal, the segments and raft messages.
 // Of a node's methods it calls only Inspect.
 //

@@ -1,4 +1,5 @@
-// Package planted is a list of bugs for the broker. The simulator must find each of them, which
+// Not a stable API:
+// package planted is a list of bugs for the broker. The simulator must find each of them, which
 // shows how good it is. A bug is a small edit, described as data in the folder bugs. It is built
 // with go build -overlay, so the broker's code needs no flag to turn it on.
 //

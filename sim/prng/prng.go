@@ -1,4 +1,5 @@
-// Package prng gives access to broker/prng under another import path.
+// Not a stable API:
+// package prng gives access to broker/prng under another import path.
 //
 // Deprecated: import broker/prng.
 package prng

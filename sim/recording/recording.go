@@ -1,4 +1,5 @@
-// Package recording keeps a run as typed events: messages, disk writes, the state of replicas,
+// Not a stable API:
+// package recording keeps a run as typed events: messages, disk writes, the state of replicas,
 // faults, and what nodes report. The run's story and page show these events, and 'reprise-sim
 // trace' prints them.
 //

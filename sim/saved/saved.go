@@ -1,4 +1,5 @@
-// Package saved stores a run in a file: the plan, the verdict, what the clients saw, and the
+// Not a stable API:
+// package saved stores a run in a file: the plan, the verdict, what the clients saw, and the
 // recording of all events. The run can then be looked at with any later build. The plan alone would
 // not do, because it gives a different run once the broker has changed.
 //

@@ -1,4 +1,5 @@
-// Package shrink makes a failing plan smaller, as long as it still fails: fewer faults, clients,
+// Not a stable API:
+// package shrink makes a failing plan smaller, as long as it still fails: fewer faults, clients,
 // operations, nodes and partitions, less time, simpler settings.
 //
 // It uses delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing

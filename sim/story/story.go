@@ -1,4 +1,5 @@
-// Package story tells in a few lines what went wrong in a run: the verdict in one sentence, the
+// Not a stable API:
+// package story tells in a few lines what went wrong in a run: the verdict in one sentence, the
 // events that led to it, and commands with which the reader can find out more. People read it on a
 // terminal and at the top of a run's page.
 //

@@ -1,4 +1,5 @@
-// Package testbed has what all parts of a run share: its plan, its world and its oracle, the phases
+// Not a stable API:
+// package testbed has what all parts of a run share: its plan, its world and its oracle, the phases
 // of the run, and what the run records.
 //
 // It owns the clients' history, the log of events for people, the counts and the first failure. It

@@ -1,4 +1,5 @@
-// Package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
+// Not a stable API:
+// package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
 // plan, injects no fault and judges nothing, except that no node may panic.
 package testcluster
 

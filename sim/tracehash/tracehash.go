@@ -1,4 +1,5 @@
-// Package tracehash computes the fingerprint of a run: a 128-bit hash over all its events, in
+// Not a stable API:
+// package tracehash computes the fingerprint of a run: a 128-bit hash over all its events, in
 // order. Two runs with the same digest had the same events. If two digests differ, the text form
 // shows the first event that differs.
 //

@@ -1,4 +1,5 @@
-// Package world is the environment of simulated processes: machines with a clock, a disk and a
+// Not a stable API:
+// package world is the environment of simulated processes: machines with a clock, a disk and a
 // network, which start, pause, lose power and are cut off. It calls each process as env.Process
 // requires: one call at a time, and a Flush after a number of calls, at a random time.
 //

@@ -1,4 +1,5 @@
-// Package runner carries out the operations of a workload on a client core (package core), and
+// Not a stable API:
+// package runner carries out the operations of a workload on a client core (package core), and
 // records their results. It acts only in the core's callbacks, so the driver that runs the core
 // also runs the runner. It does not judge results.
 package runner

@@ -1,4 +1,5 @@
-// Package core is the client of a Reprise cluster as a state machine. It finds leaders, retries
+// Not a stable API:
+// package core is the client of a Reprise cluster as a state machine. It finds leaders, retries
 // requests and collects records into batches. It uses only env.Clock and env.Network, never a
 // goroutine, a socket or a file. So the blocking client (broker/client) and the simulator can run
 // the same code.

@@ -1,4 +1,5 @@
-// Package envtest has the tests that every implementation of broker/env must pass: the simulated
+// Not a stable API:
+// package envtest has the tests that every implementation of broker/env must pass: the simulated
 // disk, clock and network, and the real ones. So a process can rely on the same behaviour of both.
 //
 // The tests check the contract of package env, and nothing that the contract leaves open. They

@@ -1,4 +1,5 @@
-// Package tlstest makes certificates for tests of TLS. A test authority signs them. They are valid
+// Not a stable API:
+// package tlstest makes certificates for tests of TLS. A test authority signs them. They are valid
 // for 127.0.0.1.
 package tlstest
 

@@ -1,4 +1,5 @@
-// Package eventlog writes what a node reports in its trace as lines of a log. Real nodes and the
+// Not a stable API:
+// package eventlog writes what a node reports in its trace as lines of a log. Real nodes and the
 // simulator's 'replay --log' use it.
 package eventlog
 

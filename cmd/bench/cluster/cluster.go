@@ -1,4 +1,5 @@
-// Package cluster runs three servers of Reprise, Kafka or NATS on this machine, and gives their
+// Not a stable API:
+// package cluster runs three servers of Reprise, Kafka or NATS on this machine, and gives their
 // clients one interface. It has every setting that differs from a system's defaults. It measures
 // nothing.
 package cluster

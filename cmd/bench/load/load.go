@@ -1,4 +1,5 @@
-// Package load has the measurements. Each puts one kind of load on a new topic, and reports
+// Not a stable API:
+// package load has the measurements. Each puts one kind of load on a new topic, and reports
 // figures. No load knows which system it measures.
 package load
 

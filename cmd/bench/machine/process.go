@@ -1,4 +1,5 @@
-// Package machine starts server processes, and reads from Linux what they use: CPU, memory and
+// Not a stable API:
+// package machine starts server processes, and reads from Linux what they use: CPU, memory and
 // disk. Nothing in it is specific to a broker.
 package machine
 

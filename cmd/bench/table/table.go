@@ -1,4 +1,5 @@
-// Package table collects the figures of all rounds, and prints their medians and ratios.
+// Not a stable API:
+// package table collects the figures of all rounds, and prints their medians and ratios.
 package table
 
 import (

@@ -1,4 +1,5 @@
-// Package rules holds the analyzers of detvet, one per rule. A rule examines one package at a time;
+// Not a stable API:
+// package rules holds the analyzers of detvet, one per rule. A rule examines one package at a time;
 // each finding names a replacement. No rule changes code.
 //
 // A comment on the line of a finding, or on the line above, allows the finding. It must give a

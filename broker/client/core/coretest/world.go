@@ -1,4 +1,5 @@
-// Package coretest is a simulated cluster for tests of the client core and its users. Its nodes
+// Not a stable API:
+// package coretest is a simulated cluster for tests of the client core and its users. Its nodes
 // have no raft and no disk, and answer immediately. Faults can lose messages, delay or repeat
 // answers, redirect clients, and leave outcomes in doubt. Partitions follow the rules of the real
 // ones (broker/partition) as far as clients can tell: dense offsets and duplicate detection.
