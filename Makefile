@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev e2e race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
+.PHONY: sim test dev e2e clients race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -29,9 +29,27 @@ dev: build
 	bin/reprise dev
 
 # The tests that take minutes or need other builds: real clusters under faults, earlier releases (which
-# git must have), other systems and processors, and the pages of runs in Chromium, if there is one.
+# git must have), other systems and processors, and Kafka's clients in Go. Tests with kcat or Chromium run
+# if it is installed.
 e2e:
 	$(call TEST,cmd/e2e) -count=1 ./...
+
+# Kafka's clients in all languages, Kafka Streams, Kafka Connect and franz-go's own tests, against real
+# nodes. It needs Python 3, Node.js, Java 17 and Maven, and installs the clients under out/clients.
+DRIVERS   = cmd/e2e/clients/testdata
+INSTALLED = out/clients
+clients: $(INSTALLED)/python $(INSTALLED)/node_modules $(INSTALLED)/classpath
+	$(call TEST,cmd/e2e) -count=1 ./clients -installed '$(CURDIR)/$(INSTALLED)' $(ARGS)
+
+$(INSTALLED)/python: $(DRIVERS)/requirements.txt
+	rm -rf $@ && python3 -m pip install --quiet --target $@ --requirement $<
+
+$(INSTALLED)/node_modules: $(DRIVERS)/package.json
+	mkdir -p $(@D) && cp $< $(@D) && npm install --prefix $(@D) --no-package-lock --no-audit --no-fund && touch $@
+
+$(INSTALLED)/classpath: $(DRIVERS)/pom.xml
+	rm -f $@ && mvn --quiet --batch-mode --file $< -Dmdep.outputFile='$(CURDIR)/$@' \
+	  org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath
 
 # The version is the revision, also where GOFLAGS keep Go from stamping it.
 VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)

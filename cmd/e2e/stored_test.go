@@ -3,8 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,7 +17,9 @@ import (
 func TestStoredData(t *testing.T) { withEachEarlier(t, storedData) }
 
 func storedData(t *testing.T, old *release) {
-	c := newCluster(t, old, passwordSetup(t))
+	setup := processtest.PasswordSetup(t)
+	setup.Founder = append(setup.Founder, "--segment-bytes", "65536")
+	c := newCluster(t, old, setup)
 	fill(c, old)
 	c.run(old, "topic", "create", "load", "--partitions", "2")
 	l := newLoad(c, "load", 2)
@@ -47,27 +47,6 @@ func storedData(t *testing.T, old *release) {
 	l.goesOn()
 	l.stop()
 	c.sameBytes()
-}
-
-// passwordSetup returns the setup of a cluster that authenticates all clients by password.
-func passwordSetup(t *testing.T) processtest.Setup {
-	t.Helper()
-	const password = "of the admin"
-	folder := t.TempDir()
-	file := func(name, text string) string {
-		path := filepath.Join(folder, name)
-		if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	admin := file("admin", password)
-	return processtest.Setup{
-		Founder: []string{"--segment-bytes", "65536", "--first-user", "admin", "--first-password-file", admin},
-		Every:   []string{"--auth", "--super-users", "User:admin", "--peer-secret-file", file("peers", "between nodes")},
-		Command: []string{"--user", "admin", "--password-file", admin},
-		User:    "admin", Password: password,
-	}
 }
 
 // fill creates data of every kind that a cluster stores.

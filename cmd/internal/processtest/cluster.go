@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,27 @@ type Setup struct {
 	Founder, Every, Command []string
 	// User and Password authenticate the clients of NewClient.
 	User, Password string
+}
+
+// PasswordSetup returns the setup of a cluster that authenticates all clients by password.
+func PasswordSetup(t *testing.T) Setup {
+	t.Helper()
+	const password = "of the admin"
+	folder := t.TempDir()
+	file := func(name, text string) string {
+		path := filepath.Join(folder, name)
+		if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	admin := file("admin", password)
+	return Setup{
+		Founder: []string{"--first-user", "admin", "--first-password-file", admin},
+		Every:   []string{"--auth", "--super-users", "User:admin", "--peer-secret-file", file("peers", "between nodes")},
+		Command: []string{"--user", "admin", "--password-file", admin},
+		User:    "admin", Password: password,
+	}
 }
 
 // NewCluster starts a node that founds a cluster, and further nodes that join it. It returns when

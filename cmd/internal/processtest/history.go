@@ -30,8 +30,17 @@ func Now() histories.Time {
 	return histories.Time(now.Nano())
 }
 
-// ReadAll reads a partition from start to end.
-func ReadAll(t *testing.T, cl *client.Client, topic string, partition int) []histories.Record {
+// ReadAll is like Messages, for records whose values are payloads of a history.
+func ReadAll(t *testing.T, cl *client.Client, topic string, partition int) (list []histories.Record) {
+	t.Helper()
+	for _, m := range Messages(t, cl, topic, partition) {
+		list = append(list, histories.ParsePayload(m.Offset, m.Value))
+	}
+	return list
+}
+
+// Messages reads a partition from start to end.
+func Messages(t *testing.T, cl *client.Client, topic string, partition int) []client.Message {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*Patience)
 	defer cancel()
@@ -39,7 +48,7 @@ func ReadAll(t *testing.T, cl *client.Client, topic string, partition int) []his
 	if err != nil {
 		t.Fatal(err)
 	}
-	var list []histories.Record
+	var list []client.Message
 	for {
 		got, err := cl.Fetch(ctx, topic, int32(partition), next, client.FetchOptions{MaxBytes: math.MaxInt32})
 		if err != nil {
@@ -48,9 +57,7 @@ func ReadAll(t *testing.T, cl *client.Client, topic string, partition int) []his
 		if len(got.Messages) == 0 {
 			return list
 		}
-		for _, m := range got.Messages {
-			list = append(list, histories.ParsePayload(m.Offset, m.Value))
-		}
+		list = append(list, got.Messages...)
 		next = int64(list[len(list)-1].Offset) + 1
 	}
 }

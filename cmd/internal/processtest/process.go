@@ -3,7 +3,9 @@
 package processtest
 
 import (
+	"cmp"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -24,8 +26,9 @@ type Process struct {
 	awaited bool
 }
 
-// Launch starts a command, and appends its output and errors to the file named log. The process
-// ends with the test at the latest, even if the test's own process is killed.
+// Launch starts a command, and appends its output and errors to the file named log. A command that
+// has a Stdout keeps it. The process ends with the test at the latest, even if the test's own process
+// is killed.
 func Launch(t *testing.T, log string, command *exec.Cmd) *Process {
 	t.Helper()
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -33,7 +36,7 @@ func Launch(t *testing.T, log string, command *exec.Cmd) *Process {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	command.Stdout, command.Stderr = out, out
+	command.Stdout, command.Stderr = cmp.Or[io.Writer](command.Stdout, out), out
 	start(t, command)
 	p := &Process{t: t, command: command, log: log, exited: make(chan struct{})}
 	go func() {

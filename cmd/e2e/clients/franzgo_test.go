@@ -1,0 +1,84 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// franzGo is twmb/franz-go. By default it is idempotent, compresses with snappy, and rebalances
+// cooperatively by the classic protocol.
+type franzGo struct{ kip848 bool }
+
+func (franzGo) idempotent() bool { return true }
+
+func (franzGo) connect(brokers []string, options ...kgo.Opt) (*kgo.Client, error) {
+	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })
+	return kgo.NewClient(append(options, kgo.SeedBrokers(brokers...), kgo.WithLogger(logger))...)
+}
+
+func (f franzGo) produce(ctx context.Context, brokers []string) error {
+	cl, err := f.connect(brokers)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for r := range inputRecords {
+		m := &kgo.Record{
+			Topic: topic, Timestamp: time.UnixMilli(r.timestamp), Key: []byte(r.key), Value: []byte(r.value),
+			Headers: []kgo.RecordHeader{{Key: headerKey, Value: []byte(headerValue)}},
+		}
+		cl.Produce(ctx, m, func(m *kgo.Record, err error) {
+			if err != nil {
+				log.Fatal(err)
+			}
+			f.print(m)
+		})
+	}
+	return cl.Flush(ctx)
+}
+
+func (f franzGo) consume(ctx context.Context, brokers []string) error {
+	options := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic)}
+	if f.kip848 {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	cl, err := f.connect(brokers, options...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for ctx.Err() == nil {
+		fetches := cl.PollFetches(ctx)
+		fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
+		fetches.EachRecord(f.print)
+	}
+	return cl.CommitUncommittedOffsets(context.WithoutCancel(ctx))
+}
+
+func (f franzGo) seek(ctx context.Context, brokers []string, timestamp int64) error {
+	cl, err := f.connect(brokers)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	offsets, err := kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, timestamp, topic)
+	if err != nil {
+		return err
+	}
+	offsets.Each(func(o kadm.ListedOffset) { fmt.Println(o.Partition, o.Offset) })
+	return offsets.Error()
+}
+
+func (franzGo) print(m *kgo.Record) {
+	r := record{m.Timestamp.UnixMilli(), m.Partition, m.Offset, "", string(m.Key), string(m.Value)}
+	for _, h := range m.Headers {
+		r.headers += h.Key + "=" + string(h.Value)
+	}
+	r.print()
+}
