@@ -72,7 +72,7 @@ func (d *domain) parse(text string) (int64, bool) {
 		return n, err == nil && d.has(n)
 	case DoubleConfig:
 		f, err := strconv.ParseFloat(text, 64)
-		bits := int64(math.Float64bits(f)) //detvet:allow float parsing rounds alike on every machine
+		bits := int64(math.Float64bits(f)) //detvet:allow floats parsing rounds alike on every machine
 		return bits, err == nil && d.has(bits)
 	case BooleanConfig:
 		text = strings.ToLower(text)
@@ -89,7 +89,7 @@ func (d *domain) format(value int64) string {
 	case IntConfig, LongConfig:
 		return strconv.FormatInt(value, 10)
 	case DoubleConfig:
-		return strconv.FormatFloat(math.Float64frombits(uint64(value)), 'f', -1, 64) //detvet:allow float nothing is computed
+		return strconv.FormatFloat(math.Float64frombits(uint64(value)), 'f', -1, 64) //detvet:allow floats nothing is computed
 	}
 	return d.words[value]
 }
