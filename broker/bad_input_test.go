@@ -67,7 +67,7 @@ func badRequests(good []byte) []badRequest {
 		{"wrong CRC", produce("t", 0, flipped(good, len(good)-1)), api.Code_CORRUPT_BATCH},
 		{"wrong count", produce("t", 0, recounted(good, 2)), api.Code_CORRUPT_BATCH},
 		{"absurd count", produce("t", 0, recounted(good, math.MaxInt32)), api.Code_CORRUPT_BATCH},
-		{"over the size limit", produce("t", 0, make([]byte, 1<<20+13)), api.Code_BATCH_TOO_LARGE},
+		{"over the size limit", produce("t", 0, make([]byte, 1<<20+1)), api.Code_BATCH_TOO_LARGE},
 		{"unknown acks", api.NewRequest(&api.ProduceRequest{Topic: topic("t"), Batch: good, Acks: 7}), api.Code_INVALID_REQUEST},
 		{"unknown spec", api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), Spec: 7}), api.Code_INVALID_REQUEST},
 		{"negative offset", fetching(fetch("t", -1)), api.Code_INVALID_REQUEST},

@@ -83,7 +83,7 @@ func TestCodesWithAndWithoutKafkaRules(t *testing.T) {
 		data       []byte
 		own, kafka api.Code
 	}{
-		{"the largest", sized(batch.Plain{}, largest), api.Code_OK, api.Code_OK},
+		{"Kafka's largest", sized(batch.Plain{}, largest), api.Code_BATCH_TOO_LARGE, api.Code_OK},
 		{"a byte more", sized(batch.Plain{}, largest+1), api.Code_BATCH_TOO_LARGE, api.Code_BATCH_TOO_LARGE},
 		{"larger when unpacked", sized(batch.NewLZ4(), 3<<20), api.Code_OK, api.Code_OK},
 		{"too large when unpacked", sized(batch.NewLZ4(), batch.MaxUnpackedBytes), api.Code_BATCH_TOO_LARGE, api.Code_BATCH_TOO_LARGE},

@@ -115,7 +115,7 @@ func DefaultConfig() Config {
 		ReserveBytes:      256 << 20,
 		GroupShards:       8,
 		GroupSegmentBytes: 1 << 20,
-		MaxBatchBytes:     meta.DefaultBatchBytes,
+		MaxBatchBytes:     meta.DefaultMessageBytes,
 		Codecs:            batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4()),
 		Level:             api.HighestLevel,
 	}

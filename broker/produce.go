@@ -56,7 +56,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 
 // checkBatch checks the batch of a request, and may correct it in place; see batch.Checker.
 func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api.Error) {
-	check, limit := h.checker.Check, h.maxBatchBytes(g)
+	check, limit := h.checker.Check, h.maxBatchBytes(g, q)
 	if q.GetKafkaRules() {
 		check = h.checker.CheckKafka
 	}
@@ -123,11 +123,14 @@ func (h *handlers) isTooFarAhead(g *group, q *api.ProduceRequest, timestamp api.
 }
 
 // maxBatchBytes is the limit for a batch: the topic's, or else the node's.
-func (h *handlers) maxBatchBytes(g *group) int {
+func (h *handlers) maxBatchBytes(g *group, q *api.ProduceRequest) int {
 	if p := h.meta.state.PartitionOf(g.id); p != nil {
 		if limit, set := h.meta.state.Config(p.Topic, meta.MaxMessageBytes); set {
 			return int(limit)
 		}
+	}
+	if q.GetKafkaRules() {
+		return h.cfg.MaxBatchBytes + meta.KafkaExtraBytes
 	}
 	return h.cfg.MaxBatchBytes
 }

@@ -59,13 +59,15 @@ type ConfigInfo struct {
 }
 
 // AllConfigs completes a list of State.Configs with the other defaults, for a topic with so many
-// replicas. The result is sorted by name.
+// replicas, as Kafka's clients see them. The result is sorted by name.
 func AllConfigs(listed []*api.TopicConfig, replicas int) []ConfigInfo {
 	all := make([]ConfigInfo, 0, configCount)
 	for _, c := range byName {
 		k := &kinds[c]
 		info := ConfigInfo{Name: k.name, Value: k.format(k.standard), Type: k.typ, Note: k.note}
 		switch i := slices.IndexFunc(listed, func(l *api.TopicConfig) bool { return l.Name == k.name }); {
+		case c == MaxMessageBytes && (i < 0 || listed[i].IsDefault):
+			info.Value = k.format(k.standard + KafkaExtraBytes)
 		case i >= 0:
 			info.Value, info.Set = listed[i].Value, !listed[i].IsDefault
 		case c == minInSync:

@@ -56,9 +56,9 @@ const (
 	HighestMessageBytes = 8 << 20
 
 	DefaultMessageBytes = 1 << 20
-	// DefaultBatchBytes is the default, as in Kafka: DefaultMessageBytes after a batch's offset and
-	// length.
-	DefaultBatchBytes = DefaultMessageBytes + 12
+	// KafkaExtraBytes is what Kafka's clients may send beyond the default. Kafka's own default is
+	// 1 MiB plus a batch's offset and length.
+	KafkaExtraBytes = 12
 )
 
 // configKind describes a config.
@@ -87,7 +87,7 @@ const forever = math.MaxInt64
 // kinds has every topic config of Kafka 4.4, and replication.factor. New rows go at the end. Domains
 // decide which commands are applied, so a wider one needs a new cluster level; see levelOfValue.
 var kinds = [...]configKind{
-	MaxMessageBytes:   {"max.message.bytes", ints(SmallestBatchLimit, LargestBatchLimit, "bytes"), DefaultBatchBytes, "the largest record batch"},
+	MaxMessageBytes:   {"max.message.bytes", ints(SmallestBatchLimit, LargestBatchLimit, "bytes"), DefaultMessageBytes, "the largest record batch"},
 	RetentionBytes:    {"retention.bytes", limit("bytes"), NoLimit, "so much of each partition is kept, at least"},
 	RetentionTime:     {"retention.ms", limit("milliseconds"), NoLimit, "records are kept for so long after they were appended, at least"},
 	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},

@@ -81,7 +81,7 @@ func badProduce(draw func(uint64, int64) int64, topic *api.TopicRef, partition i
 	case "a batch with a wrong count":
 		q.Batch = setRecordCount(good, uint32(pick(draw, drawValue, 0, 1, 3, math.MaxInt32)))
 	case "a batch over the limit":
-		q.Batch = make([]byte, 1<<20+13)
+		q.Batch = make([]byte, 1<<20+1)
 	case "a batch with unknown acks":
 		q.Acks = pick[api.Acks](draw, drawValue, -1, 2, math.MaxInt32)
 	case "a batch for an absurd partition":

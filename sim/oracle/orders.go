@@ -68,7 +68,7 @@ func newOrders() orders {
 	return orders{
 		byTopic: make(map[string][]*order), waiting: make(map[callKey]*order),
 		defaults: map[string]int64{
-			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1<<20 + 12,
+			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
 			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0,
 		},
 	}
