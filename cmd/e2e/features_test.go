@@ -16,11 +16,11 @@ import (
 // expiring is the value of every record in the topic "brief".
 const expiring = "a record that expires"
 
-// factorRefused matches the refusal of replication.factor by a meta leader of today's release, or of
-// an old one.
-var factorRefused = regexp.MustCompile(`INVALID_CONFIG: (config replication.factor needs cluster level 3|there is no config "replication.factor")`)
+// configRefused matches the refusal of a new config by a meta leader of today's release, or of an old
+// one.
+var configRefused = regexp.MustCompile(`INVALID_CONFIG: .*(needs cluster level|there is no config)`)
 
-// newFeatures asks a cluster for what cluster level 3 brings. Old nodes cannot apply these log
+// newFeatures asks a cluster for what cluster levels 3 and 4 bring. Old nodes cannot apply these log
 // entries, so the cluster must not write them while such a node remains.
 type newFeatures struct {
 	c *cluster
@@ -43,8 +43,10 @@ func (f newFeatures) expectHeldBack() {
 	c.run(today, "topic", "create", "passing")
 	c.run(today, "topic", "delete", "passing")
 	c.run(today, "produce", "--topic", "brief", expiring)
-	if out := c.Attempt("topic", "config", f.topic, "--set", "replication.factor=2"); out.Code == 0 || !factorRefused.MatchString(strings.TrimSpace(out.Errors)) {
-		c.T.Errorf("a change of replication.factor beside an old node: %+v", out)
+	for _, config := range []string{"replication.factor=2", "cleanup.policy=compact"} {
+		if out := c.Attempt("topic", "config", f.topic, "--set", config); out.Code == 0 || !configRefused.MatchString(out.Errors) {
+			c.T.Errorf("%s beside an old node: %+v", config, out)
+		}
 	}
 }
 
@@ -70,6 +72,7 @@ func (f newFeatures) awaitExpiry() {
 func (f newFeatures) expectWorking() {
 	c := f.c
 	c.T.Helper()
+	c.run(today, "topic", "config", f.topic, "--set", "cleanup.policy=compact")
 	for _, factor := range []int{2, 3} {
 		c.run(today, "topic", "config", f.topic, "--set", fmt.Sprint("replication.factor=", factor))
 		c.Await(fmt.Sprint(factor, " replicas"), func() error { return f.hasReplicas(factor) })
