@@ -57,6 +57,7 @@ const (
 	Clusters     Aspect = "clusters"      // the id of the cluster in a request
 	Retries      Aspect = "retries"       // a request that is sent again
 	Consumers    Aspect = "consumers"     // the consumer group
+	KafkaGroup   Aspect = "kafka-group"   // with Consumers: the group is that of Kafka's clients
 	Sessions     Aspect = "sessions"      // the sessions of the consumer group's members
 	Clients      Aspect = "clients"       // operations that wait for an answer
 	Waiting      Aspect = "waiting"       // something that did not happen in time

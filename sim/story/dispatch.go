@@ -32,6 +32,9 @@ func newDispatcher(f *facts) *dispatcher {
 // describe returns the text and the relevance score of event i.
 func (d *dispatcher) describe(i int) (string, int) {
 	e := &d.recording.Events[i]
+	if d.members.ofOtherGroup(e) {
+		return "", 0
+	}
 	switch e.Kind {
 	case recording.Started:
 		return d.hosts.start(e)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -21,14 +22,32 @@ type members struct {
 	assigned map[link]recording.Tag
 	// lastSessions has the session of each member at the end of the run.
 	lastSessions map[uint64]session
-	told         tally
+	// outsiders has the hosts of the members of the run's other consumer group.
+	outsiders map[string]bool
+	told      tally
 }
 
 func newMembers(f *facts) *members {
 	return &members{
 		facts: f, reading: make(map[string]uint64), assigned: make(map[link]recording.Tag),
-		lastSessions: sessions(f, f.recording.Events), told: tally{},
+		lastSessions: sessions(f, f.recording.Events), outsiders: outsiders(f), told: tally{},
 	}
+}
+
+func outsiders(f *facts) map[string]bool {
+	hosts := make(map[string]bool)
+	for i := range f.recording.Events {
+		if e := &f.recording.Events[i]; e.Kind == recording.Owned {
+			hosts[e.Host] = (f.history.Events[e.Index].Note.Group == plan.KafkaGroupName) != f.about.Has(oracle.KafkaGroup)
+		}
+	}
+	return hosts
+}
+
+// ofOtherGroup reports whether an event belongs to a consumer group that the failure is not about. Two
+// groups read the same partitions, so a story that told of both would show two owners.
+func (m *members) ofOtherGroup(e *recording.Event) bool {
+	return (e.Kind == recording.Owned || m.about.Has(oracle.Consumers) && e.Fault == nil) && (m.outsiders[e.Host] || m.outsiders[e.Peer])
 }
 
 // reads reports whether the member on a host now reads the partition.

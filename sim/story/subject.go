@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -35,6 +36,9 @@ func subjectOf(r *sim.Result, f sim.Finding) subject {
 		s.partition, s.offset, s.record, s.Members = Place(a.Topic, a.Partition), a.Offset, a.Value, a.Members
 		if a.Group != "" {
 			s.Aspects = []oracle.Aspect{oracle.Consumers}
+		}
+		if a.Group == plan.KafkaGroupName {
+			s.Aspects = append(s.Aspects, oracle.KafkaGroup)
 		}
 	} else {
 		s.addViolation(r)

@@ -102,7 +102,7 @@ func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 		}
 		var own kmsg.ConsumerMemberAssignment
 		if own.ReadFrom(a.MemberAssignment) != nil || len(own.Topics) != 1 || len(own.UserData) != 4 {
-			m.fail(WrongAnswer, oracle.About(oracle.Consumers), "in generation %d it gets the assignment %q, which no leader has sent", m.generation, a.MemberAssignment)
+			m.fail(WrongAnswer, oracle.About(oracle.KafkaGroup, oracle.Consumers), "in generation %d it gets the assignment %q, which no leader has sent", m.generation, a.MemberAssignment)
 			return
 		}
 		renew()
@@ -141,7 +141,7 @@ func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[int32][]int
 	for i, other := range members {
 		var s kmsg.ConsumerMemberMetadata
 		if s.ReadFrom(other.ProtocolMetadata) != nil || len(s.OwnedPartitions) != 1 {
-			m.fail(WrongAnswer, oracle.About(oracle.Consumers), "it gets the subscription %q, which member %s has not sent", other.ProtocolMetadata, other.MemberID)
+			m.fail(WrongAnswer, oracle.About(oracle.KafkaGroup, oracle.Consumers), "it gets the subscription %q, which member %s has not sent", other.ProtocolMetadata, other.MemberID)
 			continue
 		}
 		for _, p := range s.OwnedPartitions[0].Partitions {

@@ -77,7 +77,7 @@ func (g *Group) admit(next *ownership) bool {
 
 func (g *Group) failShared(last, next *ownership, why string) {
 	m := next.member
-	m.fail(SharedPartition, m.about(next.partition, oracle.Consumers).On(last.member.Host.Name),
+	m.fail(SharedPartition, m.about(next.partition, oracle.KafkaGroup, oracle.Consumers).On(last.member.Host.Name),
 		"it is assigned %s/%d in generation %d, although %s %s", m.topic, next.partition, next.generation, last.member.Host.Name, why)
 }
 
@@ -92,7 +92,7 @@ func (g *Group) lag() testbed.Unmet {
 	topic := g.run.Plan.Workload.Topic
 	for p := range partitionCount(g.run) {
 		if start, end := g.cluster.LogBounds(api.Partition(p)); max(start, g.committed[p]) < end {
-			return testbed.NotYet(g.run.AboutPartition(topic, api.Partition(p), oracle.Consumers),
+			return testbed.NotYet(g.run.AboutPartition(topic, api.Partition(p), oracle.KafkaGroup, oracle.Consumers),
 				"group %q has committed offset %d of %s/%d, which ends at %d", plan.KafkaGroupName, g.committed[p], topic, p, end)
 		}
 	}

@@ -171,14 +171,29 @@ func (m *member) acquire(partition int32, committed api.Offset) {
 
 // revoke gives up all partitions except the kept ones, after a last commit.
 func (m *member) revoke(kept []int32, done func()) {
-	if !m.stopExcept(kept) {
+	if !slices.ContainsFunc(m.owned, func(o *ownership) bool { return !slices.Contains(kept, o.partition) }) {
 		done()
 		return
 	}
-	m.commit(func() {
-		m.release(histories.Revoked)
-		done()
+	m.after(m.drawWork(), func() {
+		m.stopExcept(kept)
+		m.commit(func() {
+			m.release(histories.Revoked)
+			done()
+		})
 	})
+}
+
+// drawWork draws how long the application reads on before it notices a revocation. Now and then it
+// misses the rebalance timeout.
+func (m *member) drawWork() env.Time {
+	switch {
+	case m.Run.Healed() || m.random.Chance(1, 2):
+		return 0
+	case m.random.Chance(1, 8):
+		return m.drawMillis(1_000, 7_000)
+	}
+	return m.drawMillis(0, 1_000)
 }
 
 // lose gives up all partitions without a commit.
@@ -187,13 +202,11 @@ func (m *member) lose() {
 	m.release(histories.Lost)
 }
 
-// stopExcept stops reading all partitions except the kept ones, and reports whether there are any.
-func (m *member) stopExcept(kept []int32) (some bool) {
+// stopExcept stops reading all partitions except the kept ones.
+func (m *member) stopExcept(kept []int32) {
 	for _, o := range m.owned {
 		o.stopped = !slices.Contains(kept, o.partition)
-		some = some || o.stopped
 	}
-	return some
 }
 
 // release ends the ownership of the stopped partitions. One that has a new owner was lost in any case.
@@ -267,7 +280,7 @@ func (m *member) commitLate(done func()) {
 	m.lastCommit = nil
 	m.coordinator.commit(q, m.recorder.ID, func(accepted bool) {
 		if accepted {
-			m.fail(StaleGeneration, m.about(q.Topics[0].Partitions[0].Partition, oracle.Consumers).ShownBy(m.Run.Recorder.Len()-1),
+			m.fail(StaleGeneration, m.about(q.Topics[0].Partitions[0].Partition, oracle.KafkaGroup, oracle.Consumers).ShownBy(m.Run.Recorder.Len()-1),
 				"its commit as member %q of generation %d is accepted, although it has since become member %q of generation %d",
 				q.MemberID, q.Generation, m.id, m.generation)
 		}
@@ -287,6 +300,6 @@ func (m *member) check(done func()) {
 func (m *member) crashed() { m.lose() }
 
 func (m *member) missing() testbed.Unmet {
-	u := m.group.lag().Or(testbed.NotYet(oracle.About(oracle.Consumers), "it waits for its coordinator"))
+	u := m.group.lag().Or(testbed.NotYet(oracle.About(oracle.KafkaGroup, oracle.Consumers), "it waits for its coordinator"))
 	return testbed.NotYet(u.About, "%s; it is in generation %d with the partitions %v", u.Text, m.generation, m.partitions())
 }

@@ -78,7 +78,9 @@ func (w *worker) begin(op *workloads.Op, done func()) {
 		w.producer.repeat(done)
 	case workloads.Poll:
 		w.poll(op, done)
-	case workloads.Reread, workloads.Tail, workloads.Beyond:
+	case workloads.Tail:
+		w.tail(op, done)
+	case workloads.Reread, workloads.Beyond:
 		w.consumer.fetch(&cursor{partition: partition, offset: w.offsetOf(op), guessed: op.Action == workloads.Beyond}, nil, op.Wait, done)
 	case workloads.Earliest:
 		w.consumer.list(partition, api.OffsetSpec_EARLIEST, func(api.Offset) { done() })
@@ -105,13 +107,21 @@ func (w *worker) poll(op *workloads.Op, done func()) {
 	done()
 }
 
-// offsetOf returns the offset that an operation names. It comes from the newest replica, as if another
-// application had passed it on. So the node that this client takes for the leader may not have it.
+// tail fetches at the ends of the logs. They come from the newest replicas, as if another application
+// had passed them on. So the node that this client takes for the leader may not have got so far.
+func (w *worker) tail(op *workloads.Op, done func()) {
+	var ends []*cursor
+	for partition := range partitionCount(w.Run) {
+		_, end := w.Cluster.LogBounds(api.Partition(partition))
+		ends = append(ends, &cursor{partition: partition, offset: end})
+	}
+	w.consumer.fetch(ends[op.Partition], ends, op.Wait, done)
+}
+
+// offsetOf returns the offset that an operation names.
 func (w *worker) offsetOf(op *workloads.Op) api.Offset {
 	start, end := w.Cluster.LogBounds(op.Partition)
 	switch op.Action {
-	case workloads.Tail:
-		return end
 	case workloads.Beyond:
 		return end + api.Offset(op.Count)
 	case workloads.TrimAll:
