@@ -65,6 +65,8 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	switch {
 	case err == nil && h.isTooFarAhead(g, q, info.MaxTimestamp):
 		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is further ahead of the node's clock, %d, than message.timestamp.after.max.ms allows", info.MaxTimestamp, h.clock.now())
+	case err == nil && q.GetKafkaRules() && h.checker.Keyless() && h.isCompacted(g):
+		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
 	case err == nil:
 		return info, nil
 	case len(q.GetBatch()) > limit:
@@ -79,6 +81,11 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 		code = api.Code_INVALID_RECORD
 	}
 	return info, api.Errorf(code, "batch of %d bytes for %s/%d: %v", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), err)
+}
+
+func (h *handlers) isCompacted(g *group) bool {
+	p := h.meta.state.PartitionOf(g.id)
+	return p != nil && h.meta.state.Compacted(p.Topic)
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.

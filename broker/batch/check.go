@@ -27,6 +27,7 @@ type Checker struct {
 	buffer []byte
 	// unpacked counts the bytes that were decompressed since EndBurst.
 	unpacked int
+	keyless  bool
 }
 
 // Check checks that data is exactly one valid batch of at most maxBytes, whose records take at most
@@ -47,10 +48,11 @@ func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	most, err := checkRecords(plain, info)
+	most, keyless, err := checkRecords(plain, info)
 	if err != nil {
 		return Info{}, err
 	}
+	c.keyless = keyless
 	if most != info.MaxTimestamp {
 		info.MaxTimestamp = most
 		order.PutUint64(data[atMaxTimestamp:], uint64(most))
@@ -77,6 +79,9 @@ func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
 	}
 	return c.Check(data, maxBytes)
 }
+
+// Keyless reports whether the last valid batch had a record with a null key.
+func (c *Checker) Keyless() bool { return c.keyless }
 
 // EndBurst says that the caller has had time for other work; see ErrBusy.
 func (c *Checker) EndBurst() { c.unpacked = 0 }
@@ -145,7 +150,7 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	switch most, err := checkRecords(plain, info); {
+	switch most, _, err := checkRecords(plain, info); {
 	case err != nil:
 		return Info{}, err
 	case most != info.MaxTimestamp:
@@ -155,23 +160,23 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 }
 
 // checkRecords checks that plain has exactly the records that a header counts. It returns their
-// highest timestamp.
-func checkRecords(plain []byte, info Info) (api.Milliseconds, error) {
+// highest timestamp, and whether one has a null key.
+func checkRecords(plain []byte, info Info) (most api.Milliseconds, keyless bool, err error) {
 	c := cursor{data: plain}
-	most := api.Milliseconds(math.MinInt64)
+	most = math.MinInt64
 	for i := range info.Count {
 		most = max(most, info.BaseTimestamp+c.open(i))
-		c.field() // the key
+		keyless = c.field() == nil || keyless
 		c.field() // the value
 		for range c.number() {
 			c.header()
 		}
 		if !c.close() {
-			return 0, invalidError("malformed record")
+			return 0, false, invalidError("malformed record")
 		}
 	}
 	if c.left() > 0 {
-		return 0, invalidError("bytes after the last record")
+		return 0, false, invalidError("bytes after the last record")
 	}
-	return most, nil
+	return most, keyless, nil
 }

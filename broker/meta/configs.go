@@ -28,12 +28,20 @@ func (s *State) Config(t *Topic, c Config) (value int64, set bool) {
 
 // Retention returns the limits of time and size by which a topic's records are deleted.
 func (s *State) Retention(t *Topic) (milliseconds, bytes int64) {
-	if policy, _ := s.Config(t, cleanupPolicy); !strings.Contains(kinds[cleanupPolicy].format(policy), "delete") {
+	if !s.hasPolicy(t, "delete") {
 		return NoLimit, NoLimit
 	}
 	milliseconds, _ = s.Config(t, RetentionTime)
 	bytes, _ = s.Config(t, RetentionBytes)
 	return milliseconds, bytes
+}
+
+// Compacted reports whether a topic's cleanup.policy has compact.
+func (s *State) Compacted(t *Topic) bool { return s.hasPolicy(t, "compact") }
+
+func (s *State) hasPolicy(t *Topic, name string) bool {
+	policy, _ := s.Config(t, cleanupPolicy)
+	return strings.Contains(kinds[cleanupPolicy].format(policy), name)
 }
 
 // Configs lists the configs of a topic by name: those that are set, and the limits of size and

@@ -93,7 +93,7 @@ var kinds = [...]configKind{
 	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},
 	ReplicationFactor: {"replication.factor", ints(1, MaxReplicas, "replicas"), NoLimit, "adds or removes replicas until each partition has so many"},
 	cleanupPolicy: {"cleanup.policy", oneOf(ListConfig, "delete", "compact", "compact,delete", "delete,compact", ""), 0,
-		"retention applies only with delete; compact keeps every record"},
+		"retention applies only with delete; compact keeps every record, and needs keys from Kafka's clients"},
 	minInSync: {"min.insync.replicas", ints(1, MaxReplicas/2+1, "replicas"), 1, "a majority of the replicas acknowledges each record, and has to be at least so many"},
 
 	{"delete.retention.ms", longs(0, "milliseconds"), 86_400_000, noteCompaction},

@@ -28,7 +28,7 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
 			if answer.ErrorCode == codeNone {
 				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true}
-				x.ask(request, func(r *api.Response) { produced(r, q.Version, answer) })
+				x.ask(request, func(r *api.Response) { x.produced(r, topic, answer) })
 			}
 		}
 	}
@@ -53,14 +53,18 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 	return checkBatch(records, q.Version)
 }
 
-func produced(r *api.Response, version int16, out *kmsg.ProduceResponseTopicPartition) {
+func (x *exchange) produced(r *api.Response, topic *api.TopicRef, out *kmsg.ProduceResponseTopicPartition) {
 	e := r.GetError()
-	out.ErrorCode, out.ErrorMessage = produceCode(e, version), errorMessage(e)
+	out.ErrorCode, out.ErrorMessage = produceCode(e, x.request.GetVersion()), errorMessage(e)
 	switch out.ErrorCode {
 	case codeNone:
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
-	case codeUnknownProducerID:
-		out.LogStartOffset = 0 // with -1, Java's client repeats the batch until it times out
+	case codeUnknownProducerID, codeOutOfOrderSequenceNumber, codeInvalidProducerEpoch, codeInvalidRecord, codeInvalidTimestamp:
+		// The log start tells a producer whether retention has taken its records. It is 0 if the node
+		// cannot say, because with -1 Java's client repeats the batch until it times out.
+		x.ask(&api.ListOffsetsRequest{Topic: topic, Partition: out.Partition, Spec: api.OffsetSpec_EARLIEST}, func(r *api.Response) {
+			out.LogStartOffset = r.GetListOffsets().GetOffset()
+		})
 	}
 }
 

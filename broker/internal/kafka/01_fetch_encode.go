@@ -36,8 +36,9 @@ func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
 		w.number(8, c.out.LogStartOffset)
 	}
 	aborted := null
-	if f.q.IsolationLevel == readCommitted && c.out.ErrorCode == codeNone {
-		aborted = 0
+	switch code := c.out.ErrorCode; {
+	case code == codeNone && f.q.IsolationLevel == readCommitted, code == codeUnknownTopicOrPartition, code == codeTopicAuthorizationFailed:
+		aborted = 0 // where Kafka's list is empty, not null
 	}
 	w.length(4, aborted)
 	if f.q.Version >= 11 {

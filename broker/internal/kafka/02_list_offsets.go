@@ -24,11 +24,14 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 	var seeks []func()
 	out.Topics = defaults[kmsg.ListOffsetsResponseTopic](len(q.Topics))
 	for i, t := range q.Topics {
-		answers := defaults[kmsg.ListOffsetsResponseTopicPartition](len(t.Partitions))
+		partitions, refusals := onceEach(t.Partitions, func(p kmsg.ListOffsetsRequestTopicPartition) int32 { return p.Partition })
+		answers := defaults[kmsg.ListOffsetsResponseTopicPartition](len(partitions))
 		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
-		for j, p := range t.Partitions {
+		for j, p := range partitions {
 			answers[j].Partition = p.Partition
 			switch list := func() { x.listOffset(t.Topic, &p, &answers[j]) }; {
+			case refusals[j] == errRepeated:
+				answers[j].ErrorCode = codeInvalidRequest
 			case p.Timestamp == latestTimestamp, p.Timestamp == earliestTimestamp:
 				list()
 			case p.Timestamp >= 0, p.Timestamp == highestTimestamp && q.Version >= 7:

@@ -27,6 +27,7 @@ func createTopics(x *exchange, q *kmsg.CreateTopicsRequest, out *kmsg.CreateTopi
 			answer.Topic, answer.ErrorCode, answer.ErrorMessage = t.Topic, errorCode(r.Error), errorMessage(r.Error)
 			switch got := r.GetCreateTopic(); {
 			case got == nil:
+				answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 			case q.ValidateOnly:
 				x.describeCreated(answer, int(body.Partitions), int(got.ReplicationFactor), got.Configs)
 			default:

@@ -51,6 +51,8 @@ func (x *exchange) deleteTopic(v *view, t topicToDelete, refusal *api.Error, out
 		return
 	}
 	x.changeUnless(refusal, &api.DeleteTopicRequest{Topic: ref}, func(r *api.Response) {
-		out.ErrorCode, out.ErrorMessage = errorCode(r.Error), errorMessage(r.Error)
+		if r.Error != nil {
+			out.TopicID, out.ErrorCode, out.ErrorMessage = t.uuid, errorCode(r.Error), errorMessage(r.Error)
+		}
 	})
 }

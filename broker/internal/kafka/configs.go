@@ -63,8 +63,11 @@ func nullConfig(code api.Code, name string) *api.Error {
 }
 
 func sourceOf(c meta.ConfigInfo) kmsg.ConfigSource {
-	if c.Set {
+	switch {
+	case c.Set:
 		return kmsg.ConfigSourceDynamicTopicConfig
+	case c.Name == "node.id", c.Name == "broker.id":
+		return kmsg.ConfigSourceStaticBrokerConfig
 	}
 	return kmsg.ConfigSourceDefaultConfig
 }
