@@ -39,6 +39,7 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.AlterPartitionAssignments:    {i32, i8.from(1), structs(text, structs(i32, array(i32)))},
 	kmsg.ListPartitionReassignments:   {i32, structs(text, array(i32))},
 	kmsg.OffsetDelete:                 {text, structs(text, structs(i32))},
+	kmsg.DescribeClientQuotas:         {structs(text, i8, text), i8},
 	kmsg.DescribeUserSCRAMCredentials: {structs(text)},
 	kmsg.AlterUserSCRAMCredentials:    {structs(text, i8), structs(text, i8, i32, blob, blob)},
 	kmsg.DescribeCluster:              {i8, i8.from(1), i8.from(2)},

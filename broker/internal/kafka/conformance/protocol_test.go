@@ -52,6 +52,7 @@ var requests = map[kmsg.Key]struct {
 	kmsg.AlterPartitionAssignments:    {[2]int16{0, 1}, controller},
 	kmsg.ListPartitionReassignments:   {[2]int16{0, 0}, anyNode},
 	kmsg.OffsetDelete:                 {[2]int16{0, 0}, coordinator},
+	kmsg.DescribeClientQuotas:         {[2]int16{0, 1}, anyNode},
 	kmsg.DescribeUserSCRAMCredentials: {[2]int16{0, 0}, anyNode},
 	kmsg.AlterUserSCRAMCredentials:    {[2]int16{0, 0}, controller},
 	kmsg.DescribeCluster:              {[2]int16{0, 1}, anyNode},
