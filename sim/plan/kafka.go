@@ -63,7 +63,7 @@ func (p *Plan) checkKafka() error {
 }
 
 // drawKafka lets some clients speak Kafka's protocol, in two of three seeds. They do the work that
-// they would otherwise do through our own client, so a run costs about the same. A fifth of the seeds
+// they would otherwise do through our own client, so a run costs about the same. A quarter of the seeds
 // get a Kafka group. Call drawKafka after drawThresholds.
 func (g *generator) drawKafka() {
 	const producer, reader, mixer = 0, 1, 2
@@ -77,7 +77,7 @@ func (g *generator) drawKafka() {
 		}
 		k.Clients = append(k.Clients, mixer)
 	}
-	if s := g.seed.Split("kafka group"); s.Chance(1, 5) {
+	if s := g.seed.Split("kafka group"); s.Chance(1, 4) {
 		k.Members, k.Protocol = int(s.Between(2, 3)), protocols[s.Below(int64(len(protocols)))]
 		if !g.plan.Workload.Grouped() { // idle shards would only cost time
 			g.plan.Thresholds = g.plan.Thresholds.with(groupShards, 1)

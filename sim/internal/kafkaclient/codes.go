@@ -32,6 +32,7 @@ const (
 	unknownMemberID           code = 25
 	rebalanceInProgress       code = 27
 	invalidTimestamp          code = 32
+	policyViolation           code = 44
 	outOfOrderSequence        code = 45
 	kafkaStorageError         code = 56
 	unknownProducerID         code = 59
@@ -68,7 +69,7 @@ func (c code) recorded() api.Code {
 		return api.Code_OFFSET_OUT_OF_RANGE
 	case messageTooLarge:
 		return api.Code_BATCH_TOO_LARGE
-	case invalidTimestamp:
+	case invalidTimestamp, policyViolation:
 		return api.Code_INVALID_REQUEST
 	case illegalGeneration, staleMemberEpoch, rebalanceInProgress:
 		return api.Code_MEMBER_FENCED

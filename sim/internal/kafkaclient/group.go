@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -67,12 +68,22 @@ func (g *Group) admit(next *ownership) bool {
 		return false
 	case last.generation == next.generation:
 		g.failShared(last, next, "got it in the same generation")
-	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && g.run.Plan.EqualClocks():
+	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && !g.mayTimeOutEarly():
 		g.failShared(last, next, fmt.Sprintf("has read it since generation %d, and its timeouts allow it %d ms more",
 			last.generation, (last.member.safeUntil-g.run.World.Agenda.Now())/env.Millisecond))
 	}
 	g.owners[next.partition] = next
 	return true
+}
+
+// mayTimeOutEarly reports whether the clock of some node may have run fast or leapt within the last
+// session. A fault that waits for a moment may strike at any later time.
+func (g *Group) mayTimeOutEarly() bool {
+	now := g.run.World.Agenda.Now()
+	return slices.ContainsFunc(g.run.Plan.Faults, func(f plan.Fault) bool {
+		recent := now >= g.run.At(f.At) && (f.Moment != plan.AtOnce || now < g.run.At(f.At+f.Length)+session)
+		return recent && (f.Kind == plan.Drift || f.Kind == plan.Freeze)
+	})
 }
 
 func (g *Group) failShared(last, next *ownership, why string) {

@@ -79,7 +79,7 @@ func (m *member) step() {
 		m.leave(func() { m.gone = true; m.Done() })
 	case !isServed(m.Run):
 		m.stepLater()
-	case !m.Run.Healed() && m.random.Chance(1, 50):
+	case !m.Run.Healed() && m.random.Chance(1, 30):
 		m.leave(m.stepLater)
 	case old != nil && m.protocol.fences(old):
 		m.commitLate(beat)
@@ -188,12 +188,12 @@ func (m *member) revoke(kept []int32, done func()) {
 // misses the rebalance timeout.
 func (m *member) drawWork() env.Time {
 	switch {
-	case m.Run.Healed() || m.random.Chance(1, 2):
+	case m.Run.Healed() || m.random.Chance(1, 3):
 		return 0
 	case m.random.Chance(1, 8):
-		return m.drawMillis(1_000, 7_000)
+		return m.drawMillis(1_500, 7_000)
 	}
-	return m.drawMillis(0, 1_000)
+	return m.drawMillis(0, 1_500)
 }
 
 // lose gives up all partitions without a commit.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/timers"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -141,9 +142,12 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 		if a != nil {
 			p = only(c, only(c, a.Topics).Partitions)
 		}
-		if e := code(p.ErrorCode); e == none {
+		switch e := code(p.ErrorCode); {
+		case e == none:
 			w.history.ok(recorded, histories.Answer{LogStart: api.Offset(p.LowWatermark)})
-		} else {
+		case e == policyViolation && slices.ContainsFunc(w.Run.Plan.Faults, func(f plan.Fault) bool { return f.Kind == plan.CleanupPolicy }):
+			w.history.fail(recorded, e.recorded())
+		default:
 			w.router.failed(kmsg.DeleteRecords, partition, e)
 			w.history.info(recorded, e.recorded())
 		}
