@@ -19,7 +19,7 @@ import (
 const session = 6 * env.Second
 
 // member is a member of the group. It has one request at a time with the coordinator, and each chain
-// of them ends in stepLater. Its fetches go on meanwhile.
+// of them schedules the next step. Its fetches go on meanwhile.
 type member struct {
 	*process
 	group       *Group
@@ -80,7 +80,7 @@ func (m *member) step() {
 	case !isServed(m.Run):
 		m.stepLater()
 	case !m.Run.Healed() && m.random.Chance(1, 30):
-		m.leave(m.stepLater)
+		m.leave(func() { m.after(m.drawMillis(0, 4_000), m.step) })
 	case old != nil && m.protocol.fences(old):
 		m.commitLate(beat)
 	case m.Run.Healed() || m.random.Chance(1, 2):
