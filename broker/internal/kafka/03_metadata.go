@@ -8,12 +8,16 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxAutoCreated limits the topics that one request creates. The client's next request creates more.
 const maxAutoCreated = 100
+
+// autoCreateWait limits the wait for the leader of such a topic.
+const autoCreateWait = 2 * env.Second
 
 // metadata describes the nodes, and all topics or those that the request names. As in Kafka, names
 // are ignored if the request has a UUID.
@@ -138,18 +142,27 @@ func (x *exchange) describeByName(v *view, names []string) []kmsg.MetadataRespon
 	return out
 }
 
-// createUnknown creates topics with one partition. As in Kafka, this answer still calls them unknown.
+// createUnknown creates topics with one partition.
 func (x *exchange) createUnknown(topics []kmsg.MetadataResponseTopic) {
 	for i, created := 0, 0; i < len(topics) && created < maxAutoCreated; i++ {
 		if t := &topics[i]; t.ErrorCode == codeUnknownTopicOrPartition && *t.Topic != api.GroupsTopic {
 			created++
-			x.change(&api.CreateTopicRequest{Name: *t.Topic, Partitions: 1}, func(r *api.Response) {
-				if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
-					t.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
-				}
-			})
+			x.autoCreate(t)
 		}
 	}
+}
+
+// autoCreate waits for the new topic's leader, so that the client's next request finds it. The answer
+// is LEADER_NOT_AVAILABLE, as from Kafka with ZooKeeper. Kafka 4 calls the topic unknown, which
+// KafkaJS and kafka-go's groups take as final.
+func (x *exchange) autoCreate(out *kmsg.MetadataResponseTopic) {
+	x.change(&api.CreateTopicRequest{Name: *out.Topic, Partitions: 1}, func(r *api.Response) {
+		if e := r.GetError(); e != nil && e.GetCode() != api.Code_TOPIC_ALREADY_EXISTS {
+			out.ErrorCode = errorCodeOr(e, codeLeaderNotAvailable)
+			return
+		}
+		x.watch([]string{*out.Topic}, x.conn.now+autoCreateWait, (*view).isLed, func(*view) { out.ErrorCode = codeLeaderNotAvailable })
+	})
 }
 
 func (x *exchange) describeTopic(v *view, t *api.TopicInfo) kmsg.MetadataResponseTopic {

@@ -124,7 +124,8 @@ func TestMetadataCreatesTopicsOnlyIfBothSidesWant(t *testing.T) {
 		k := c.connect(2, Config{AutoCreateTopics: want.node})
 		q := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: want.client, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
 		roundTrip[*kmsg.MetadataResponse](k, q)
-		if got := roundTrip[*kmsg.MetadataResponse](k, q).Topics[0]; (got.ErrorCode == codeNone) != (want.node && want.client) {
+		got := roundTrip[*kmsg.MetadataResponse](k, q).Topics[0]
+		if led := got.ErrorCode == codeNone && got.Partitions[0].Leader > 0; led != (want.node && want.client) {
 			t.Errorf("%+v: %+v", want, got)
 		}
 	}
