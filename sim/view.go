@@ -63,7 +63,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 // Delivered implements world.Watcher.
 func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
 	w.Recording.Delivered(to, number)
-	if sender := w.cluster.At(from); sender != nil {
+	if sender := w.cluster.Sender(from); sender != nil {
 		w.Oracle.Delivered(sender.Host.Name, to)
 	}
 	w.availability.Delivered(number)

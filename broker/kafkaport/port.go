@@ -1,7 +1,7 @@
 // Not a stable API:
 // package kafkaport runs the gateway for Kafka's protocol inside a node's own process, without
 // goroutines or sockets. It does for simulated nodes what package rpc does for real ones, except that it
-// authenticates nobody. Not a stable API.
+// authenticates nobody.
 package kafkaport
 
 import (

@@ -46,6 +46,7 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 	for _, n := range movers {
 		n.Kill()
 		n.moves++
+		n.formerAddress = n.Host.Address
 		addresses = append(addresses, n.Host.Address)
 	}
 	for i, n := range movers {
@@ -56,6 +57,20 @@ func (c *Cluster) Readdress(movers []*Node, swap bool) {
 		}
 		c.run.LogEvent(string(n.Host.Name), "is at %s from now on", n.Host.Address)
 	}
+}
+
+// Sender returns the node from whose address a message comes, or nil. The node may have moved while the
+// message was on its way.
+func (c *Cluster) Sender(address env.Endpoint) *Node {
+	if n := c.At(address); n != nil {
+		return n
+	}
+	for _, n := range c.Nodes {
+		if n.formerAddress == address {
+			return n
+		}
+	}
+	return nil
 }
 
 // BootJoiners restarts, as an operator would, every node that may be unable to find the cluster

@@ -41,6 +41,8 @@ type Node struct {
 	// changed.
 	firstAddress env.Endpoint
 	moves        int
+	// formerAddress is the address before the last change, "" if there was none.
+	formerAddress env.Endpoint
 	// joinAt is Config.Join of the last start.
 	joinAt []env.Endpoint
 	// stopping: the node was asked to shut down.

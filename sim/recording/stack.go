@@ -25,7 +25,7 @@ func Functions(stack string) (list []string) {
 		// Inlining prefixes a closure's name with the names of callers. Keep only the last method,
 		// which begins at the "(" of its receiver.
 		function = function[max(strings.LastIndex(function, "("), 0):]
-		passesOn := folder == "broker/files" || folder == "broker/env" || function == "(*handlers).reply"
+		passesOn := folder == "broker/files" || folder == "broker/env" || folder == "broker/kafkaport" || function == "(*handlers).reply"
 		if !passesOn && len(list) < maxFrames {
 			list = append(list, fmt.Sprintf("%s (%s)", path.Base(folder)+"."+function, path.Join(folder, place)))
 		}

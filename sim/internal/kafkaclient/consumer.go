@@ -5,7 +5,9 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -64,6 +66,8 @@ type reading struct {
 	*cursor
 	conn *conn
 	op   histories.Process
+	// sent is the true time of the request.
+	sent env.Time
 	done func()
 }
 
@@ -76,7 +80,7 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 		p.CurrentLeaderEpoch = r.router.leaders[at.partition].epoch
 		t.Partitions = append(t.Partitions, p)
 		op := r.history.invokeOn(at.partition, histories.Call{Op: histories.Fetch, Offset: at.offset})
-		readings = append(readings, reading{at, c, op, func() { at.busy = false; each() }})
+		readings = append(readings, reading{at, c, op, r.Run.World.Agenda.Now(), func() { at.busy = false; each() }})
 	}
 	q := kmsg.NewPtrFetchRequest()
 	q.ReplicaID, q.MaxWaitMillis, q.MinBytes, q.MaxBytes = -1, waitMillis, r.minBytes, r.maxBytes
@@ -144,12 +148,18 @@ func (r *consumer) decode(at reading, data []byte) []histories.Record {
 // reset moves a cursor to the log start, as auto.offset.reset=earliest does. If that is no step
 // forward, the offset was not below the start, and so the leader has claimed that it is beyond the end.
 func (r *consumer) reset(at reading) {
-	refusal := r.Run.Recorder.Len() - 1
+	node := at.conn.stream.Peer()
+	about, unconfirmed := r.about(at.partition).On(node).ShownBy(r.Run.Recorder.Len()-1), r.Run.Oracle.Unconfirmed(node, at.sent)
 	r.list(at.partition, api.OffsetSpec_EARLIEST, func(start api.Offset) {
-		if node := at.conn.stream.Peer(); start <= at.offset && !at.guessed {
-			r.fail(FalseReset, r.about(at.partition).On(node).ShownBy(refusal),
+		switch {
+		case start > at.offset:
+		case !at.guessed:
+			r.fail(FalseReset, about,
 				"%s says that offset %d of %s/%d is out of range, so the client goes back to the log start, %d; the log had reached the offset before the fetch",
 				node, at.offset, r.topic, at.partition, start)
+		case unconfirmed: // the answer is wrong only if the leader is deposed, which few runs show
+			r.fail(oracle.UnconfirmedRead, about, "%s says that offset %d of %s/%d is beyond the end, and has heard from no other node since the fetch was sent",
+				node, at.offset, r.topic, at.partition)
 		}
 		at.offset = start
 		at.done()
