@@ -90,7 +90,7 @@ func (m *member) step() {
 	}
 }
 
-// poll fetches regularly in all partitions that the member reads. After the heal it catches up faster.
+// poll fetches regularly in all partitions that the member reads.
 func (m *member) poll() {
 	var cursors []*cursor
 	for _, o := range m.owned {
@@ -102,12 +102,8 @@ func (m *member) poll() {
 			m.consumer.fetch(at, cursors, 500, func() {})
 		}
 	}
-	switch {
-	case m.gone:
-	case m.Run.Healed():
-		m.after(20*env.Millisecond, m.poll)
-	default:
-		m.after(m.interval, m.poll)
+	if !m.gone {
+		m.pause(m.interval, m.poll)
 	}
 }
 

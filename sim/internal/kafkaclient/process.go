@@ -54,6 +54,15 @@ func (p *process) drawMillis(low, high int64) env.Time {
 
 func (p *process) after(d env.Time, do func()) { p.timers.Call(p.clock.Now()+d, do) }
 
+// pause is like after, but takes 20 ms at most once the faults are over. A client then has to work off
+// its backlog within the run's bound, even if low thresholds make the nodes refuse most of each burst.
+func (p *process) pause(d env.Time, do func()) {
+	if p.Run.Healed() {
+		d = min(d, 20*env.Millisecond)
+	}
+	p.after(d, do)
+}
+
 // fail reports a violation that this client has seen.
 func (p *process) fail(name oracle.Name, about oracle.Subject, format string, args ...any) {
 	p.Run.FailAbout(name, about.On(p.Host.Name), "Kafka client "+string(p.Host.Name)+": "+format, args...)

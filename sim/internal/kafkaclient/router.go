@@ -43,7 +43,7 @@ func (r *router) failed(key kmsg.Key, partition int32, c code) {
 // refresh asks some node for metadata after the backoff, and then calls done, also after an error.
 func (r *router) refresh(done func()) {
 	if r.waiting = append(r.waiting, done); len(r.waiting) == 1 {
-		r.after(r.backoff, r.askMetadata)
+		r.pause(r.backoff, r.askMetadata)
 	}
 }
 
