@@ -52,6 +52,7 @@ var needs = map[kmsg.Key][]string{
 	kmsg.OffsetDelete:                 {"delete group", "read topic"},
 	kmsg.DeleteGroups:                 {"delete group"},
 	kmsg.DescribeLogDirs:              {"describe cluster"},
+	kmsg.DescribeClientQuotas:         {"describe-configs cluster"},
 	kmsg.ListPartitionReassignments:   {"describe cluster"},
 	kmsg.DescribeACLs:                 {"describe cluster"},
 	kmsg.DescribeUserSCRAMCredentials: {"describe cluster"},
