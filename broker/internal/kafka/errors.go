@@ -16,7 +16,6 @@ const (
 	codeLeaderNotAvailable                 int16 = 5
 	codeNotLeaderOrFollower                int16 = 6
 	codeRequestTimedOut                    int16 = 7
-	codeBrokerNotAvailable                 int16 = 8
 	codeMessageTooLarge                    int16 = 10
 	codeOffsetMetadataTooLarge             int16 = 12
 	codeCoordinatorLoadInProgress          int16 = 14
@@ -44,7 +43,6 @@ const (
 	codeInvalidReplicationFactor           int16 = 38
 	codeInvalidReplicaAssignment           int16 = 39
 	codeInvalidConfig                      int16 = 40
-	codeNotController                      int16 = 41
 	codeInvalidRequest                     int16 = 42
 	codePolicyViolation                    int16 = 44
 	codeOutOfOrderSequenceNumber           int16 = 45
