@@ -32,6 +32,8 @@ type cluster struct {
 	random       *prng.Stream
 	// metaLeader is 0 when unknown.
 	metaLeader api.NodeID
+	// metaSilent: a request has timed out since the leader of the meta group last carried one out.
+	metaSilent bool
 	topics     map[string]*topic
 	// refreshAt is when the client asks for metadata again.
 	refreshAt env.Time
@@ -243,4 +245,14 @@ func (k *cluster) skip(node env.Endpoint) {
 		k.nextEndpoint++
 	}
 	k.nextEndpoint %= len(k.endpoints)
+}
+
+// preferKnownNode chooses another node's own address if a bootstrap address is next, because that
+// may be another name of the silent node. It is for the first timeout only: if all known addresses
+// are stale, the bootstrap addresses are the way back.
+func (k *cluster) preferKnownNode(silent env.Endpoint) {
+	known := len(k.nodes)
+	if at := slices.Index(k.endpoints, silent); 0 <= at && at < known && known > 1 && k.nextEndpoint >= known {
+		k.nextEndpoint = (at + 1) % known
+	}
 }

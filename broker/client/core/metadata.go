@@ -241,6 +241,10 @@ func (k *cluster) noteError(from env.Endpoint, err *api.Error) {
 	if cannotAnswer(err.Code) || leader == 0 {
 		k.skip(from)
 	}
+	if err.Code == api.Code_TIMED_OUT && !k.metaSilent {
+		k.metaSilent = true
+		k.preferKnownNode(from)
+	}
 }
 
 // changesLeader reports whether a code says to ask another node.

@@ -305,6 +305,9 @@ func (o *operation) topicReplaced(t *topic) bool {
 // attempt.
 func (o *operation) handleResponse(from env.Endpoint, r *api.Response) {
 	if r.Error == nil {
+		if o.target == targetMeta {
+			o.client.cluster.metaSilent = false
+		}
 		o.end(r)
 		if o.target == targetPartition {
 			o.client.metadata.refreshIfStale(o.topicRef.Name, from)
