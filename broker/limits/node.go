@@ -117,7 +117,7 @@ func DefaultNode() *Node {
 		IdleFlushes:     16,
 		IdleBytes:       256 << 10,
 		KeptBufferBytes: 8 << 20,
-		Holders:         4,
+		Holders:         16,
 		RecoveryBytes:   1 << 20,
 
 		TailBytes:         1 << 20,
