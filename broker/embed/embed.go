@@ -89,21 +89,27 @@ type Cluster struct {
 	nodes  []*Node
 }
 
-// TB is the part of testing.TB that Run needs.
-type TB interface {
+// T is what Run needs of a test. A *testing.T, a *testing.B and a *rapid.T have it.
+type T interface {
 	Helper()
 	Cleanup(func())
-	TempDir() string
 	Fatalf(format string, args ...any)
 	Errorf(format string, args ...any)
 }
 
+// TB is a T with a temporary folder, such as a testing.TB. Run keeps the nodes' data there unless
+// Config.Dir is set.
+type TB interface {
+	T
+	TempDir() string
+}
+
 // Run starts a cluster for a test and closes it when the test ends. If the cluster does not start,
 // the test fails.
-func Run(t TB, cfg Config) *Cluster {
+func Run(t T, cfg Config) *Cluster {
 	t.Helper()
-	if cfg.Dir == "" {
-		cfg.Dir = t.TempDir()
+	if tb, ok := t.(TB); ok && cfg.Dir == "" {
+		cfg.Dir = tb.TempDir()
 	}
 	c, err := Start(cfg)
 	if err != nil {

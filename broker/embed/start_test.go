@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -46,6 +49,23 @@ func TestRestartedClusterKeepsItsSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectThreeReplicas(t, cl, "t")
+}
+
+// A *rapid.T has no temporary folder, so the data goes into the system's. It is removed after each case.
+func TestRunWithRapid(t *testing.T) {
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	expectFolders := func(want int) {
+		if folders, err := os.ReadDir(temporary); err != nil || len(folders) != want {
+			t.Errorf("the temporary folders are %v (%v), want %d", folders, err, want)
+		}
+	}
+	oneCase := rapid.MakeFuzz(func(rt *rapid.T) {
+		embed.Run(rt, embed.Config{Nodes: 1})
+		expectFolders(1)
+	})
+	oneCase(t, nil)
+	expectFolders(0)
 }
 
 func connect(t *testing.T, addresses ...string) *client.Client {

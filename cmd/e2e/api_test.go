@@ -38,13 +38,18 @@ func programsCompile(t *testing.T, old *release) {
 			continue
 		}
 		for _, change := range apidiff.Changes(before[path], now[path]).Changes {
-			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) || isAlias(before[path], now[path], change.Message)
+			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) ||
+				isAlias(before[path], now[path], change.Message) || change.Message == widerRun
 			if !harmless && frozen.concerns(before[path], change) {
 				t.Errorf("%s: %s", path, change.Message)
 			}
 		}
 	}
 }
+
+// widerRun is apidiff's message about embed.Run, which also accepts a test without TempDir. Every
+// call compiles as before, because TB embeds T.
+const widerRun = "Run: changed from func(TB, Config) *Cluster to func(T, Config) *Cluster"
 
 // concerns reports whether a change of a package is about a frozen name, or about a constant of a
 // frozen type.
