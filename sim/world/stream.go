@@ -15,6 +15,8 @@ import (
 type Stream struct {
 	// Name is the same at both ends and is never used again, such as c1#7.
 	Name env.Endpoint
+	// Taken, if not nil, is called when the process at the other end gets bytes that this end wrote.
+	Taken func(bytes int)
 
 	host     *Host
 	life     uint64
@@ -28,6 +30,8 @@ type Stream struct {
 	// broken: the connection carries nothing more. ended: this host has noticed that, or the other
 	// end's Close. closed: the process knows it, or has called Close itself.
 	broken, ended, closed bool
+	// reset: a fault or a refusal broke the connection, and not a call of Close.
+	reset bool
 }
 
 // Receiver gets what arrives on a Stream. Its methods run as events of the host's process.
@@ -64,6 +68,9 @@ func (s *Stream) Peer() env.Endpoint {
 	}
 	return s.peer.host.Name
 }
+
+// Reset reports whether the connection broke or was refused before a Close of it had arrived.
+func (s *Stream) Reset() bool { return s.reset }
 
 // Write sends bytes, which the caller must not change afterwards. It never waits.
 func (s *Stream) Write(data []byte) {
@@ -164,7 +171,7 @@ func (s *Stream) sever() {
 }
 
 func (s *Stream) breakAt(noticed netsim.Time) {
-	s.broken = true
+	s.broken, s.reset = true, true
 	s.host.world.Agenda.At(env.Time(noticed), s.end)
 }
 
@@ -185,6 +192,9 @@ func (s *Stream) notify() {
 		s.inbox = nil
 		if len(data) > 0 && !s.closed {
 			s.receiver.Received(data)
+			if s.peer.Taken != nil {
+				s.peer.Taken(len(data))
+			}
 		}
 		if s.ended && !s.closed {
 			s.closed = true

@@ -85,6 +85,9 @@ var plan = map[string]int{
 
 	"broker/internal/kafkaserver": 7,
 
+	"sim/simtest/internal/memconn":  7,
+	"sim/simtest/internal/watchdog": 7,
+
 	"broker/client":      8,
 	"broker/rpc/tlstest": 8,
 	"broker/server":      8,

@@ -1,0 +1,96 @@
+// Package memconn gives the goroutines of a testing/synctest bubble a net.Conn over a stream of the
+// simulated world. They block durably on it, so virtual time advances while they wait.
+//
+// The package owns the buffers between the two sides. The program's goroutines never touch the world:
+// what they do takes effect when the world's goroutine calls Flush.
+package memconn
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// maxConns bounds the open connections of a process, as the limit on its file descriptors would.
+const maxConns = 1024
+
+// Dialer has the connections of one process, from its start to its end.
+type Dialer struct {
+	host *world.Host
+	wake func()
+
+	// mutex guards the fields below and those of the connections. Nobody waits while holding it.
+	mutex sync.Mutex
+	// dialed are the connections since the last Flush, which gives them streams and moves them to open.
+	dialed, open []*conn
+	killed       bool
+}
+
+// NewDialer returns a dialer for the process that a host runs. It calls wake, from any goroutine, when
+// it needs a Flush or may have woken a goroutine. That function must not block.
+func NewDialer(host *world.Host, wake func()) *Dialer { return &Dialer{host: host, wake: wake} }
+
+// DialContext opens a connection. It does not wait for the other end, because some clients hold a
+// mutex while they dial. As with TCP Fast Open, a later Read or Write reports a refusal.
+func (d *Dialer) DialContext(ctx context.Context, network, to string) (net.Conn, error) {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	c := &conn{dialer: d, remote: address(to), changed: sync.NewCond(&d.mutex)}
+	_, _, err := net.SplitHostPort(to)
+	switch {
+	case err != nil:
+	case network != "tcp" && network != "tcp4" && network != "tcp6":
+		err = net.UnknownNetworkError(network)
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case d.killed:
+		err = os.NewSyscallError("connect", syscall.ENETDOWN)
+	case len(d.dialed)+len(d.open) >= maxConns:
+		err = os.NewSyscallError("socket", syscall.EMFILE)
+	default:
+		d.dialed = append(d.dialed, c)
+		d.wake()
+		return c, nil
+	}
+	return nil, c.opError("dial", err)
+}
+
+// Flush carries out what the program has done since the last call. The order depends on the
+// connections, and not on which goroutine came first.
+func (d *Dialer) Flush() {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	slices.SortStableFunc(d.dialed, func(a, b *conn) int {
+		return cmp.Or(cmp.Compare(a.remote, b.remote), bytes.Compare(a.unsent, b.unsent))
+	})
+	d.open, d.dialed = append(d.open, d.dialed...), nil
+	for _, c := range d.open {
+		c.flush()
+	}
+	d.open = slices.DeleteFunc(d.open, func(c *conn) bool { return c.closed })
+}
+
+// Kill resets all connections and refuses new ones. What is in their buffers is lost.
+func (d *Dialer) Kill() {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	for _, c := range slices.Concat(d.open, d.dialed) {
+		c.unread.Reset()
+		c.ended = syscall.ECONNRESET
+		c.signal()
+	}
+	d.killed, d.open, d.dialed = true, nil, nil
+}
+
+// address implements net.Addr.
+type address string
+
+func (address) Network() string  { return "tcp" }
+func (a address) String() string { return string(a) }
