@@ -194,11 +194,13 @@ func (b *biography) findRecord(o *histories.Operation) (histories.Record, bool) 
 	return histories.Record{}, false
 }
 
-// wasMissedBy reports whether a fetch should have reached the record, but returned nothing: it got
-// an empty answer at or below the record's offset, or OFFSET_OUT_OF_RANGE at exactly that offset.
+// wasMissedBy reports whether a fetch should have reached the record, but did not return it. It
+// began at or below the record's offset and got nothing or went past it, or it got
+// OFFSET_OUT_OF_RANGE at exactly that offset.
 func (b *biography) wasMissedBy(o *histories.Operation) bool {
-	nothing := o.Outcome == histories.Ok && len(o.Answer.Records) == 0 && o.Call.Offset <= b.offset
-	return nothing || o.Code == api.Code_OFFSET_OUT_OF_RANGE && o.Call.Offset == b.offset
+	records := fetchedRecords(o)
+	missed := o.Outcome == histories.Ok && o.Call.Offset <= b.offset && (len(records) == 0 || records[len(records)-1].Offset > b.offset)
+	return missed || o.Code == api.Code_OFFSET_OUT_OF_RANGE && o.Call.Offset == b.offset
 }
 
 // wasOutsideLog reports whether the answer to a ListOffsets shows that the log did not have the

@@ -243,7 +243,7 @@ func (p *partition) placeSend(s *send, k int, seen *place) {
 	}
 	p.broken, s.disputed = true, true
 	p.add(Anomaly{
-		Name: InconsistentOffsets, Offset: seen.offset, Value: s.Call.Values[k], Witness: witness(s.Operation, seen.by),
+		Name: InconsistentOffsets, Offset: seen.offset, Value: s.Call.Values[k], Witness: witness(s.Operation, seen.by), Culprit: blame(seen.by),
 		Message: fmt.Sprintf("value %d, number %d of its batch, stood at offset %d for %s", s.Call.Values[k], k, seen.offset, describe(seen.by)),
 	})
 }
@@ -253,6 +253,7 @@ func (p *partition) placeSend(s *send, k int, seen *place) {
 func (p *partition) tornSend(s *send, k int, earlier, later *place) {
 	p.broken, s.disputed = true, true
 	a := Anomaly{Name: IntSendSkip, Offset: later.offset, Value: s.Call.Values[k], Witness: witness(s.Operation, earlier.by, later.by)}
+	a.Culprit = blame(earlier.by, later.by)
 	if later.offset < earlier.offset {
 		a.Name = IntNonmonotonicSend
 	}

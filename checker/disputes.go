@@ -129,6 +129,7 @@ func (d *disputes) reportDisplaced(v histories.Value, told map[histories.Value]b
 	first, second := places[0], places[1]
 	told[v] = true
 	a := Anomaly{Name: Moved, Offset: second.Offset, Value: v, Witness: witness(d.origins[v].sendOfValue().Operation, first.by, second.by)}
+	a.Culprit = blame(first.by, second.by)
 	a.Message = fmt.Sprintf("value %d stood at offset %d for %s and at offset %d for %s",
 		v, first.Offset, describe(first.by), second.Offset, describe(second.by))
 	if first.by == nil && second.by == nil {
@@ -137,6 +138,9 @@ func (d *disputes) reportDisplaced(v histories.Value, told map[histories.Value]b
 	if w, ok := d.partner(first, second); ok {
 		told[w] = true
 		a.Name = Swapped
+		if others := d.of[w]; len(others) > 0 {
+			a.Witness = append(a.Witness, witness(others[0].by)...)
+		}
 		a.Message = fmt.Sprintf("values %d and %d changed places: %s", v, w, a.Message)
 	} else if d.countStanding(places) > 1 {
 		a.Name = Duplicate

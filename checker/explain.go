@@ -126,10 +126,20 @@ func (a *account) describeHidden(hidden map[Name]int) string {
 func (a *account) explain(text string, x *Anomaly) {
 	fmt.Fprintln(a, text)
 	var proof []string
-	for _, w := range x.Witness {
+	for _, w := range slices.Sorted(slices.Values(slices.Concat(x.Witness, x.Notes))) {
 		proof = append(proof, eventsOf(a.history, w)...)
 	}
-	a.writeLines("   ", proof)
+	wrong := ""
+	if i := x.WrongEvent(a.history); i >= 0 && i < histories.Index(len(a.history.Events)) {
+		wrong = line(&a.history.Events[i])
+	}
+	for _, text := range proof {
+		indent := "   "
+		if text == wrong {
+			indent = ">  "
+		}
+		fmt.Fprintln(a, indent+text)
+	}
 	name := recordName(x.Offset, x.Value) + x.finding().key.String()
 	if (x.Offset >= 0 || x.Value >= 0) && !a.lives[name] {
 		a.lives[name] = true
@@ -243,12 +253,15 @@ func recordName(offset api.Offset, value histories.Value) string {
 }
 
 // eventsOf returns the event that invoked an operation and the event that completed it, each as a
-// line of text. The parameter invoked is the index of the first event.
+// line of text. The parameter invoked is the index of the first event. A note has one line.
 func eventsOf(h *histories.History, invoked histories.Index) []string {
 	if invoked < 0 || int(invoked) >= len(h.Events) {
 		return nil
 	}
 	lines := []string{line(&h.Events[invoked])}
+	if h.Events[invoked].Note != nil {
+		return lines
+	}
 	if last := completion(h, invoked); last != histories.Never {
 		return append(lines, line(&h.Events[last]))
 	}
@@ -263,7 +276,7 @@ func completion(h *histories.History, invoked histories.Index) histories.Index {
 	}
 	process := h.Events[invoked].Process
 	for i := invoked + 1; int(i) < len(h.Events); i++ {
-		if h.Events[i].Process == process {
+		if e := &h.Events[i]; e.Note == nil && e.Process == process {
 			return i
 		}
 	}

@@ -16,6 +16,8 @@ type finalRead struct {
 	// The field end is the operation that showed that the read had reached the end of the log; nil
 	// if the read broke off before.
 	end *histories.Operation
+	// steps has the fetches that advanced the read, each with the offset that it reached.
+	steps []mark
 	// got[o] says whether the final read returned offset o; any[o] says whether any fetch did.
 	got, any []bool
 	// highest is one past the highest offset that any fetch returned.
@@ -94,6 +96,9 @@ func (p finalCheck) readFinal() finalRead {
 		} else {
 			f.next, f.end = o.Call.Offset, o
 		}
+		if n := len(f.steps); n == 0 || f.next > f.steps[n-1].offset {
+			f.steps = append(f.steps, mark{o.Completed, f.next, o})
+		}
 	}
 	if f.end == nil && listed != nil && listed.Answer.Offset <= f.next {
 		f.end = listed
@@ -116,6 +121,16 @@ func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 		}
 	}
 	return latest
+}
+
+// missedBy returns the operation of the final read that should have shown an offset: the fetch that
+// went past it, or else the operation that ended the read before it.
+func (f *finalRead) missedBy(offset api.Offset) *histories.Operation {
+	if offset >= f.next {
+		return f.end
+	}
+	i, _ := slices.BinarySearchFunc(f.steps, offset+1, func(m mark, o api.Offset) int { return cmp.Compare(m.offset, o) })
+	return f.steps[i].by
 }
 
 // take marks the offsets that a fetch returned.
@@ -153,7 +168,8 @@ func (p finalCheck) finalReadIsEnough(f *finalRead) bool {
 
 // reportMissing reports a value that the final read should have returned.
 func (p finalCheck) reportMissing(offset api.Offset, slot *slot, f *finalRead) {
-	a := Anomaly{Name: Unseen, Offset: offset, Value: slot.value, Witness: witness(slot.by, f.end)}
+	read := f.missedBy(offset)
+	a := Anomaly{Name: Unseen, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, read), Culprit: blame(read)}
 	if !f.any[offset] && offset < f.highest {
 		a.Name = LostWrite
 	}

@@ -208,7 +208,7 @@ func (p *progress) checkOwners() {
 			if b.member == a.member {
 				continue
 			}
-			p.add(TwoOwners, shownBy().began(a).began(b), a.from, fmt.Sprintf(
+			p.add(TwoOwners, overlap(a, b), a.from, fmt.Sprintf(
 				"member %d of group %q read from event %d to %d, when it gave the partition up, and member %d had begun at event %d",
 				a.member, p.group, a.began, a.ended, b.member, b.began))
 		}
@@ -218,7 +218,7 @@ func (p *progress) checkOwners() {
 			continue
 		}
 		if s := p.successor(c.Call.Member, c.Invoked); s != nil {
-			p.add(ZombieCommit, shownBy(c.Operation).began(s), c.offset, fmt.Sprintf(
+			p.add(ZombieCommit, p.byFormerOwner(c.Operation).began(s), c.offset, fmt.Sprintf(
 				"%s of group %q was taken, though member %d had begun to read the partition at event %d, after member %d",
 				describe(c.Operation), p.group, s.member, s.began, c.Call.Member))
 		}
@@ -236,7 +236,7 @@ func (p *progress) checkNeverEnded() {
 		}
 		if next := p.successor(s.member, o.Invoked); next != nil {
 			reported[s] = true
-			p.add(TwoOwners, shownBy(o).began(next), o.Call.Offset, fmt.Sprintf(
+			p.add(TwoOwners, p.byFormerOwner(o).began(next), o.Call.Offset, fmt.Sprintf(
 				"member %d of group %q, which never gave the partition up nor lost it, was handed records by %s, and member %d had begun at event %d",
 				s.member, p.group, describe(o), next.member, next.began))
 		}
@@ -275,14 +275,15 @@ func (p *progress) checkCommits() {
 	}
 	for _, o := range p.handed {
 		if records := fetchedRecords(o); !p.tells && len(records) > 0 {
-			done = append(done, mark{at: o.Completed, offset: records[len(records)-1].Offset + 1})
+			done = append(done, mark{o.Completed, records[len(records)-1].Offset + 1, o})
 		}
 	}
 	trimmed, reached := p.of.mayBeTrimmed(), keepRising(done)
 	for _, c := range p.commits {
-		most := max(trimmed, reached.lastBefore(c.Invoked).offset)
+		last := reached.lastBefore(c.Invoked)
+		most := max(trimmed, last.offset)
 		if c.Call.Member != 0 && c.offset > most && !p.setsFirstOffset(&c) {
-			p.add(CommitAhead, shownBy(c.Operation), c.offset, fmt.Sprintf(
+			p.add(CommitAhead, shownBy(c.Operation).after(last), c.offset, fmt.Sprintf(
 				"%s commits offset %d for group %q, whose members have processed only the records before offset %d", describe(c.Operation), c.offset, p.group, most))
 		}
 	}
@@ -354,7 +355,7 @@ func (p *progress) checkStarts() {
 		case !s.committed && known.offset >= 0 && s.from > known.offset && !p.of.startMayExceed(known.offset, s.began):
 			p.add(StartAhead, start.after(known), s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
 		case !s.committed && before >= 0 && s.from > before && !p.of.startMayExceed(before, s.began):
-			p.add(StartAhead, start, s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
+			p.add(StartAhead, start.began(&p.spells[i-1]), s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
 		}
 	}
 }
@@ -362,27 +363,27 @@ func (p *progress) checkStarts() {
 // checkSteps: a member is handed the records from its start on, without gaps. Only records that may
 // have been deleted can be missing.
 func (p *progress) checkSteps() {
-	stands := make(map[*spell]api.Offset)
+	stands := make(map[*spell]mark)
 	for _, o := range p.handed {
 		s, records := p.holder(o), fetchedRecords(o)
 		if s == nil || len(records) == 0 {
 			continue
 		}
-		next, before := stands[s]
+		last, before := stands[s]
 		if !before {
-			next = s.from
+			last = mark{at: s.began, offset: s.from}
 		}
-		first := records[0].Offset
+		first, next := records[0].Offset, last.offset
 		message := fmt.Sprintf("%s was handed to member %d of group %q, which had come to offset %d", describe(o), s.member, p.group, next)
 		switch {
 		case next == histories.NoOffset:
 		case first < next:
-			p.add(NonmonotonicPoll, shownBy(o), first, message)
+			p.add(NonmonotonicPoll, shownBy(o).after(last), first, message)
 		case first > next && !p.of.startMayExceed(first-1, o.Deadline()):
-			p.add(PollSkip, shownBy(o), first, message+"; nothing between was deleted")
+			p.add(PollSkip, shownBy(o).after(last), first, message+"; nothing between was deleted")
 		}
-		if stands[s] = records[len(records)-1].Offset + 1; o.Outcome != histories.Ok {
-			stands[s] = histories.NoOffset // the member may or may not reread these records
+		if stands[s] = (mark{o.Completed, records[len(records)-1].Offset + 1, o}); o.Outcome != histories.Ok {
+			stands[s] = mark{offset: histories.NoOffset} // the member may or may not reread these records
 		}
 	}
 }
@@ -400,7 +401,7 @@ func (p *progress) checkHanded() {
 			}
 		}
 		if s == nil {
-			p.add(NotOwner, shownBy(o), o.Call.Offset, fmt.Sprintf("%s was handed to member %d of group %q, which does not read the partition then", describe(o), o.Call.Member, p.group))
+			p.add(NotOwner, p.byFormerOwner(o), o.Call.Offset, fmt.Sprintf("%s was handed to member %d of group %q, which does not read the partition then", describe(o), o.Call.Member, p.group))
 		}
 	}
 	if len(p.spells) == 0 {

@@ -99,9 +99,9 @@ func (p *partition) addViolation(v violation) {
 		if p.readEarly(x.Operation) {
 			return
 		}
-		a.Name = FutureEnd
+		a.Name, a.Culprit = FutureEnd, blame(y.Operation)
 		if y.class == byAppend {
-			a.Name = MisorderedSend
+			a.Name, a.Culprit = MisorderedSend, blame(x.Operation)
 		}
 	}
 	a.Message = fmt.Sprintf("%s %s, though %s, which was over before, %s",
@@ -122,7 +122,7 @@ func (p *partition) readEarly(produce *histories.Operation) bool {
 		for _, r := range o.Answer.Records {
 			if slices.Contains(produce.Call.Values, r.Value) {
 				p.add(Anomaly{
-					Name: FutureRead, Offset: r.Offset, Value: r.Value, Witness: witness(o, produce),
+					Name: FutureRead, Offset: r.Offset, Value: r.Value, Witness: witness(o, produce), Culprit: blame(o),
 					Message: fmt.Sprintf("%s returned value %d before it was sent by %s", describe(o), r.Value, describe(produce)),
 				})
 				return true

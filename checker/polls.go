@@ -136,7 +136,7 @@ func (p pollCheck) checkSequences(sends []*send) {
 }
 
 func (p pollCheck) outOfSequence(s, other *send, why string) {
-	a := Anomaly{Name: BrokenSequence, Offset: s.base, Value: s.Call.Values[0], Witness: witness(s.Operation)}
+	a := Anomaly{Name: BrokenSequence, Offset: s.base, Value: s.Call.Values[0], Witness: witness(s.Operation), Culprit: blame(s.Operation)}
 	if other != nil {
 		a.Witness = witness(other.Operation, s.Operation)
 	}
@@ -166,8 +166,13 @@ func (p pollCheck) checkProducers(sends []*send) {
 
 // reportDisorder reports two batches that are in the log in the wrong order.
 func (p pollCheck) reportDisorder(name Name, first, second *send, why string) {
+	wrong := second // it has overtaken the first
+	if name == Unfenced {
+		wrong = first // its epoch was over
+	}
 	p.add(Anomaly{
 		Name: name, Offset: second.base, Value: second.Call.Values[0], Witness: witness(first.Operation, second.Operation),
+		Culprit: blame(wrong.Operation),
 		Message: fmt.Sprintf("%s and %s %s, but stand at offsets %d and %d",
 			describe(first.Operation), describe(second.Operation), why, first.base, second.base),
 	})

@@ -153,6 +153,9 @@ type Anomaly struct {
 	// Notes has the indexes of the notes that are part of the proof, such as the one at which a
 	// member began to read the partition.
 	Notes []histories.Index `json:"notes,omitempty"`
+	// Culprit is the event of the proof that is wrong: the completion of an operation, or a note. It
+	// is 0 if the events only contradict each other, or if the last one is wrong. See WrongEvent.
+	Culprit histories.Index `json:"culprit,omitempty"`
 	// Group is the consumer group that the anomaly is about, or "". Members are the members involved.
 	Group   string   `json:"group,omitempty"`
 	Members []uint64 `json:"members,omitempty"`

@@ -161,7 +161,7 @@ func (p *partition) readItem(b *bound) (x item, ok bool) {
 func (p *partition) insideBatch(b *bound) {
 	s := p.sends[p.slots[b.least].send]
 	p.add(Anomaly{
-		Name: EndInsideBatch, Offset: b.least, Value: -1, Witness: witness(b.Operation, s.Operation),
+		Name: EndInsideBatch, Offset: b.least, Value: -1, Witness: witness(b.Operation, s.Operation), Culprit: blame(b.Operation),
 		Message: fmt.Sprintf("%s was told the end %d, which is inside the batch of %s (offsets %d to %d)",
 			describe(b.Operation), b.least, describe(s.Operation), s.base, s.end()-1),
 	})

@@ -112,7 +112,7 @@ func (p timeCheck) timeAt(offset api.Offset) (int64, bool) {
 
 func (p timeCheck) wrongTime(o *histories.Operation, offset api.Offset, what string) {
 	p.add(Anomaly{
-		Name: WrongTimeOffset, Offset: offset, Value: p.valueAt(offset), Witness: witness(o),
+		Name: WrongTimeOffset, Offset: offset, Value: p.valueAt(offset), Witness: witness(o, p.producerAt(offset)), Culprit: blame(o),
 		Message: fmt.Sprintf("%s, which looked for time stamp %d, %s", describe(o), o.Call.Time, what),
 	})
 }
