@@ -56,14 +56,8 @@ func (r *Result) anomalies() (all []Finding) {
 	return all
 }
 
-// proof returns the events of the history that show an anomaly: the completion of each operation in
-// a.Witness, and a.Notes.
-func proof(h *histories.History, a *checker.Anomaly) (events []histories.Index) {
-	for _, first := range a.Witness {
-		later := h.Events[first+1:]
-		if i := slices.IndexFunc(later, func(e histories.Event) bool { return e.Note == nil && e.Process == h.Events[first].Process }); i >= 0 {
-			events = append(events, later[i].Index)
-		}
-	}
-	return append(events, a.Notes...)
+// proof returns the answers and notes that show an anomaly. It leaves out operations that never
+// completed, because they do not tell when the anomaly showed.
+func proof(h *histories.History, a *checker.Anomaly) []histories.Index {
+	return slices.DeleteFunc(a.Proof(h), func(i histories.Index) bool { return slices.Contains(a.Witness, i) })
 }

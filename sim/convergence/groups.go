@@ -36,7 +36,7 @@ func (c *Check) missingInGroups() testbed.Unmet {
 		}
 		for _, r := range all[id] {
 			if what := c.run.Oracle.PendingRemoval(id, oracle.Place{Host: r.node.Host.Name, Folder: r.Folder}); what != "" {
-				return testbed.Unmet{About: oracle.About(oracle.Retention).In(id).On(r.node.Host.Name), Text: what}
+				return testbed.Unmet{About: oracle.About(oracle.Retention).In(id).On(r.node.Host.Name).File(r.Folder), Text: what}
 			}
 		}
 	}

@@ -104,6 +104,7 @@ type account struct {
 	Also        string    `json:"also"`
 	Commands    []command `json:"commands"`
 	Partition   string    `json:"partition"`
+	Replicas    []string  `json:"replicas"`
 	Offset      int64     `json:"offset"`
 	Record      string    `json:"record"`
 }
@@ -140,9 +141,12 @@ type fault struct {
 }
 
 func newData(p Page) *data {
-	packer := newPacker()
-	history := newTold(p.History)
-	r := p.Recording
+	// Records and clients have the names that they have in the text about the same run or history.
+	r, name, rename := p.Recording, recording.ByValue, func(text string) string { return text }
+	if r != nil {
+		name, rename = recording.RecordName, r.Renamer(p.History)
+	}
+	packer, history := newPacker(name), newTold(p.History, name)
 	if r == nil {
 		r = history.recording()
 	}
@@ -152,8 +156,8 @@ func newData(p Page) *data {
 	}
 	d := &packer.data
 	d.Faults = packer.faults(p.History)
-	d.Story = newAccount(p.Story, moved)
-	d.Findings = newFindings(p.Report)
+	d.Story = newAccount(p.Story, moved, name)
+	d.Findings = newFindings(p.Report, name, rename)
 	d.Plan, d.Picture = encodePlan(p.Plan), picture(p)
 	d.Omitted = r.Omitted
 	return d
@@ -172,10 +176,10 @@ func encodePlan(p *plan.Plan) string {
 
 // newAccount converts a run's summary to its JSON form. moved maps an event's index in the
 // recording to its index in data.Events.
-func newAccount(s *story.Story, moved []int) account {
+func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 	a := account{
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
-		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record),
+		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record, name), Replicas: s.Replicas,
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
 	}
 	for _, c := range s.Commands {
@@ -198,26 +202,26 @@ func newLines(lines []story.Line, moved []int) (all []line) {
 	return all
 }
 
-func newFindings(r *checker.Report) (all []finding) {
+func newFindings(r *checker.Report, name recording.Naming, rename func(string) string) (all []finding) {
 	if r == nil {
 		return nil
 	}
 	for i := range r.Anomalies {
 		a := &r.Anomalies[i]
 		all = append(all, finding{
-			Name: string(a.Name), Message: a.Message, Partition: story.Place(a.Topic, a.Partition),
-			Offset: int64(a.Offset), Record: recordName(a.Value), More: a.More,
+			Name: string(a.Name), Message: rename(a.Message), Partition: story.Place(a.Topic, a.Partition),
+			Offset: int64(a.Offset), Record: recordName(a.Value, name), More: a.More,
 		})
 	}
 	return all
 }
 
 // recordName returns the name of a record, or "" if there is no record.
-func recordName(v histories.Value) string {
+func recordName(v histories.Value, name recording.Naming) string {
 	if v == histories.Unreadable {
 		return ""
 	}
-	return recording.RecordName(v)
+	return name(v)
 }
 
 func micros(t env.Time) int64 { return int64(t / env.Microsecond) }

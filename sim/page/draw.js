@@ -63,16 +63,17 @@ class Drawing {
     this.drawOperations();
     this.drawMessages();
     this.drawTimes();
-    drawLogs(this);
+    if (this.view.scope === "overview") drawLeaders(this);
+    else drawLogs(this);
     this.drawCursor();
     this.root.setAttribute("viewBox", `0 0 ${this.width} ${this.height}`);
   }
 
   placeLanes() {
     const { run, view } = this;
-    const busy = hostsOf(run, this.visible);
+    const busy = view.scope === "overview" ? this.hosts : hostsOf(run, this.visible);
     this.lanes = [...run.hosts.values()].filter(
-      (host) => this.hosts.has(host.number) || (host.node && host.replicas.has(view.partition)),
+      (host) => this.hosts.has(host.number) || this.blamed(host) || (host.node && host.replicas.has(view.partition)),
     );
     // Histories have a lane for each of hundreds of processes.
     if (this.lanes.length > mostIdle) this.lanes = this.lanes.filter((host) => host.node || busy.has(host.number));
@@ -92,22 +93,25 @@ class Drawing {
     this.lanes.forEach((host, i) => {
       if (i && host.node && !this.lanes[i - 1].node) y += 14;
       const idle = !busy.has(host.number) && !this.roles(host).some((role) => this.span(role.from, role.to));
-      const height = laneHeights[idle ? "idle" : host.node ? "node" : "client"];
+      const height = laneHeights[idle || (!host.node && this.lanes.length > mostIdle) ? "idle" : host.node ? "node" : "client"];
       this.y.set(host.number, y + height / 2);
       y += height;
     });
     this.height = y;
   }
 
+  // blamed tells whether the failure is about a host's replica of the partition in sight.
+  blamed(host) {
+    const { story, texts } = this.run;
+    return story.partition === texts[this.view.partition] && (story.replicas ?? []).includes(host.name);
+  }
+
   drawLane(host) {
     const { run, view } = this;
     const y = this.y.get(host.number);
     const off = view.lanes.size && !view.lanes.has(host.number);
-    const name = svg(
-      "text",
-      { class: off ? "name off" : "name", x: left - 12, y: y + 4, "text-anchor": "end", "data-lane": host.number },
-      host.name,
-    );
+    const name = rowName(host.name, y + 4, off ? "off" : this.blamed(host) ? "blamed" : "");
+    name.dataset.lane = host.number;
     name.append(svg("title", {}, "show only what touches this lane"));
     this.bands.append(name, svg("line", { class: "lane", x1: left, x2: this.width - right + 8, y1: y, y2: y }));
     for (const { from, to, state } of this.roles(host)) {
@@ -131,11 +135,11 @@ class Drawing {
   }
 
   // roles are the times in which a node led the partition, or a member owned it.
-  roles(host) {
-    const { run, view } = this;
+  roles(host, partition = this.view.partition) {
+    const { run } = this;
     const spans = [];
     let open = null;
-    for (const event of host.replicas.get(view.partition) ?? []) {
+    for (const event of host.replicas.get(partition) ?? []) {
       const state = run.state[event];
       const role = state < 0 ? "" : run.texts[run.states.role[state]];
       const holds = role === "leader" || role === "owner";
@@ -143,7 +147,7 @@ class Drawing {
         open.to = run.at[event];
         open = null;
       }
-      if (holds && !open) spans.push((open = { from: run.at[event], to: run.end, state }));
+      if (holds && !open) spans.push((open = { from: run.at[event], to: run.end, state, event }));
     }
     return spans;
   }
@@ -183,7 +187,8 @@ class Drawing {
       if (this.strikes(fault) && this.y.has(fault.host)) {
         const x = this.x(fault.from);
         const y = this.y.get(fault.host) + (fault.host ? 12 : -5);
-        this.bands.append(svg("rect", { class: "strike", x: x - 1, y: y - 2, width: 3, height: 8 }));
+        const strike = this.bands.appendChild(svg("rect", { class: "strike", x: x - 1, y: y - 2, width: 3, height: 8 }));
+        strike.append(svg("title", {}, this.run.texts[fault.text]));
         this.bandText({ x: x - 2, width: Infinity }, y + 15, [this.run.texts[fault.text]], "fault-text halo", 10);
         continue;
       }
@@ -203,6 +208,10 @@ class Drawing {
         strip.append(svg("title", {}, names.join(", ")));
         this.bands.append(strip);
         this.bandText(at, y + 15, [names.join(", ")], "fault-text halo", 10);
+      }
+      // Faults that others have cut into short pieces are named where there is space left.
+      for (const f of faults) {
+        this.bandText({ x: f.from, width: Math.max(f.to - f.from, 90) }, y + 15, [f.name], "fault-text halo", 10);
       }
     }
   }

@@ -3,7 +3,6 @@ package page
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -13,13 +12,13 @@ import (
 )
 
 // recording makes a recording from a history that came without one. Each client process gets a lane
-// (its own timeline in the page's diagram). When a process ends, a later process may get its lane.
+// (its own timeline in the page's diagram).
 //
 // In histories written by hand, many events have the same time, and only their order counts. So the
 // recording gives each event a microsecond of its own.
 func (t *told) recording() *recording.Recording {
 	r := &recording.Recording{}
-	lanes, leaders := t.lanes(), make(map[api.GroupID]string)
+	leaders := make(map[api.GroupID]string)
 	var now env.Time
 	for i := range t.events {
 		h := &t.events[i]
@@ -27,7 +26,7 @@ func (t *told) recording() *recording.Recording {
 		e := recording.Event{At: now, Index: h.Index, Kind: recording.Told}
 		switch n := h.Note; {
 		case n == nil:
-			e.Host = lanes[h.Process]
+			e.Host = t.lane(i)
 			if h.Kind == histories.Invoke {
 				e.Kind = recording.Asked
 			}
@@ -36,6 +35,8 @@ func (t *told) recording() *recording.Recording {
 			continue
 		case n.Op == histories.Fault:
 			e.Kind, e.Host, e.Text = recording.Noted, hostOf(n.Target), "fault: "+n.Name+phases[n.Phase]
+		case n.Member != 0:
+			e.Kind, e.Host = recording.Owned, t.memberName(n.Member)
 		default:
 			continue
 		}
@@ -80,34 +81,10 @@ func group(r *recording.Recording, partition string) api.GroupID {
 	return number
 }
 
-// lanes returns for each client process the name of its lane, a timeline in the page's diagram.
-func (t *told) lanes() map[histories.Process]string {
-	names := make(map[histories.Process]string)
-	last := make(map[histories.Process]int) // the index of each process's last event
-	for i := range t.events {
-		if t.calls[i] != nil {
-			last[t.events[i].Process] = i
-		}
+// lane names the client of event i as the checker does: by its member id, or else by its process.
+func (t *told) lane(i int) string {
+	if call := t.calls[i]; call != nil && call.Member != 0 {
+		return t.memberName(call.Member)
 	}
-	var free []string
-	for i := range t.events {
-		call, process := t.calls[i], t.events[i].Process
-		if call == nil {
-			continue
-		}
-		if names[process] == "" {
-			switch {
-			case call.Member != 0:
-				names[process] = t.memberName(call.Member)
-			case len(free) > 0:
-				names[process], free = free[0], slices.Delete(free, 0, 1)
-			default:
-				names[process] = fmt.Sprintf("p%d", process)
-			}
-		}
-		if last[process] == i && call.Member == 0 {
-			free = append(free, names[process])
-		}
-	}
-	return names
+	return recording.ProcessName(t.events[i].Process)
 }

@@ -20,6 +20,13 @@ function drawLogs(d) {
   }
 }
 
+// rowName is the name to the left of a lane or row. A long name is squeezed to fit.
+function rowName(text, y, style) {
+  const x = left - 12;
+  const fit = textWidth(text, 13, true) > x ? { textLength: x, lengthAdjust: "spacingAndGlyphs" } : {};
+  return svg("text", { class: `name ${style}`, x, y, "text-anchor": "end", ...fit }, text);
+}
+
 function hasLog(d, host) {
   const { run, view } = d;
   const changes = host.replicas.get(view.partition) ?? [];
@@ -84,7 +91,7 @@ function drawLog(d, host, { low, high }, focus) {
     Math.round(bottom - ((Math.min(Math.max(value, low), high) - low) / (high - low)) * (bottom - top));
   const steps = logSteps(d, host, y, bottom);
   if (!steps.written) return;
-  d.root.append(svg("text", { class: "name", x: left - 12, y: bottom - 8, "text-anchor": "end" }, host.name));
+  d.root.append(rowName(host.name, bottom - 8, d.blamed(host) ? "blamed" : ""));
   for (const name of ["synced", "applied", "written", "committed"]) {
     if (host.node || name !== "synced") d.root.append(svg("path", { class: name, d: steps[name] }));
   }
@@ -148,12 +155,22 @@ function drawPlaces(d, seen, places) {
   rows.slice(0, mostPlaces).forEach((offset, i) => {
     if (i) d.height += rows[i - 1] === offset + 1 ? seenStep : 2 * seenStep;
     drawOffset(d, offset, d.height);
+    if (offset === d.run.story.offset) drawMissing(d, seen, offset);
     for (const s of seen) {
       if (offset < s.first || offset > s.last) continue;
       drawRecords(d, s.event, d.height, d.height, seenStep, s.mine.includes(offset) ? " way" : "");
       nameRecord(d, s, offset, d.height);
     }
   });
+}
+
+// drawMissing puts a cross where the wrong answer should have had a lost record.
+function drawMissing(d, seen, offset) {
+  if (!["lost-write", "unseen", "stale-read"].includes(d.run.story.name) || !d.visible.includes(d.wrong)) return;
+  if (seen.some((s) => s.event === d.wrong && s.first <= offset && offset <= s.last)) return;
+  const x = d.x(d.run.at[d.wrong]);
+  d.root.append(svg("path", { class: "cross", d: `M${x - 4} ${d.height - 4}l8 8m0-8l-8 8` }));
+  d.root.append(svg("text", { class: "halo wrong-text", x: x - 10, y: d.height + 4, "text-anchor": "end" }, "missing"));
 }
 
 // drawAll draws all offsets in sight to scale.
@@ -194,7 +211,7 @@ function recordsSeen(d) {
         if (run.recordAt(part, first + i) === view.record) mine.push(first + i);
       }
       seen.push({ event, part, first, last: first + count - 1, mine });
-      return true;
+      return false; // a fetch with a gap has several parts
     });
   }
   return seen;
@@ -228,8 +245,9 @@ function nameRecord(d, { event, part }, offset, y) {
   const { run, view } = d;
   const record = run.recordAt(part, offset);
   const name = run.records[record];
-  const x = d.x(run.at[event]) + 6;
   const width = textWidth(name, 11);
-  if (x + width > d.width || !d.free(x, y - 5, width, 10)) return;
+  let x = d.x(run.at[event]) + 6;
+  if (x + width > d.width) x -= width + 12;
+  if (!d.free(x, y - 5, width, 10)) return;
   d.root.append(svg("text", { class: record === view.record ? "halo way-text" : "halo", x, y: y + 4 }, name));
 }

@@ -57,7 +57,7 @@ func (t *told) memberName(member uint64) string {
 func (t *told) membersUntil(e *recording.Event, at histories.Time) (changes []memberEvent) {
 	for ; t.next < len(t.events); t.next++ {
 		h := &t.events[t.next]
-		if operation := e.Kind == recording.Asked || e.Kind == recording.Told; h.Time > at || operation && h.Index >= e.Index {
+		if operation := e.Kind == recording.Asked || e.Kind == recording.Told; h.Time > at || operation && h.Index >= e.Index || e.Kind == recording.Owned && h.Index > e.Index {
 			break
 		}
 		changes = append(changes, t.memberChanges(h)...)

@@ -11,6 +11,7 @@ import (
 // packer converts a run into the compact form that the page's JavaScript reads.
 type packer struct {
 	data data
+	name recording.Naming
 	// texts and records map a value to its index in data.Texts and data.Records, respectively.
 	texts   map[string]int
 	records map[histories.Value]int
@@ -24,8 +25,9 @@ type packer struct {
 	last, healed int64
 }
 
-func newPacker() *packer {
+func newPacker(name recording.Naming) *packer {
 	return &packer{
+		name:  name,
 		data:  data{Texts: []string{""}, Records: []string{""}},
 		texts: map[string]int{"": 0}, records: make(map[histories.Value]int),
 		hosts: make(map[string]bool), sent: make(map[uint64]int), asked: make(map[histories.Process]int), healed: -1,
@@ -47,7 +49,7 @@ func (p *packer) record(v histories.Value) int {
 	if !ok {
 		n = len(p.data.Records)
 		p.records[v] = n
-		p.data.Records = append(p.data.Records, recording.RecordName(v))
+		p.data.Records = append(p.data.Records, p.name(v))
 	}
 	return n
 }

@@ -47,6 +47,8 @@ var (
 	drawScript string
 	//go:embed logs.js
 	logsScript string
+	//go:embed overview.js
+	overviewScript string
 	//go:embed moment.js
 	momentScript string
 	//go:embed page.js
@@ -62,7 +64,7 @@ func Write(w io.Writer, p Page) error {
 	// The data is in Base64. So no name in the run can be taken for HTML markup.
 	_, err = strings.NewReplacer(
 		"{{style}}", style,
-		"{{script}}", runScript+scopeScript+drawScript+logsScript+momentScript+pageScript,
+		"{{script}}", runScript+scopeScript+drawScript+logsScript+overviewScript+momentScript+pageScript,
 		"{{data}}", base64.StdEncoding.EncodeToString(data),
 	).WriteString(w, frame)
 	return err

@@ -20,7 +20,7 @@ class Page {
     };
     this.view = {
       ...this.start,
-      scope: this.firstScope(),
+      scope: "",
       axis: "events",
       lanes: new Set(),
       event: -1,
@@ -35,7 +35,8 @@ class Page {
   }
 
   firstScope() {
-    if (this.run.story.lines?.filter((line) => line.event >= 0).length > 1) return "story";
+    if (!this.run.story.name && hasOverview(this.run)) return "overview";
+    if (this.run.story.lines?.filter((line) => line.event >= 0).length > (this.run.recorded ? 1 : 0)) return "story";
     if (this.run.recorded && (this.start.record || this.start.offset >= 0)) return "record";
     return this.start.partition ? "partition" : "all";
   }
@@ -135,7 +136,7 @@ class Page {
         partition: +e.target.value,
         offset: -1,
         record: 0,
-        scope: view.scope === "all" ? "all" : "partition",
+        scope: ["all", "overview"].includes(view.scope) ? view.scope : "partition",
       });
     $("search").onkeydown = (e) => {
       if (e.key === "Enter") this.find(e.target.value.trim(), e.shiftKey ? -1 : 1);
@@ -159,6 +160,9 @@ class Page {
   // show changes the view, and what follows from it. keep leaves the time in sight as it is.
   show(change, keep) {
     const { run, view } = this;
+    // The overview is to scale, and the other scopes begin by events.
+    if (change.scope === "overview") view.axis = "clock";
+    else if (change.scope && view.scope === "overview") view.axis = "events";
     Object.assign(view, change);
     view.entry = view.record ? run.entryOf(view.record, view.partition) : 0;
     this.selection = new Selection(run, view);
@@ -220,9 +224,9 @@ class Page {
     $("diagram").replaceChildren(this.drawing.root);
     for (const button of $("scopes").children) button.setAttribute("aria-pressed", button.dataset.scope === view.scope);
     for (const button of $("axes").children) button.setAttribute("aria-pressed", button.dataset.axis === view.axis);
-    $("scopes").children[0].disabled = !run.story.lines?.some((line) => line.event >= 0);
-    $("scopes").children[1].disabled = !view.record && view.offset < 0;
-    $("scopes").children[1].textContent = view.record ? `record ${run.records[view.record]}` : "this record";
+    $("scopes").children[1].disabled = !run.story.lines?.some((line) => line.event >= 0);
+    $("scopes").children[2].disabled = !view.record && view.offset < 0;
+    $("scopes").children[2].textContent = view.record ? `record ${run.records[view.record]}` : "this record";
     $("partition").value = view.partition;
     $("slider").max = Math.max(events.length - 1, 0);
     $("slider").value = Math.max(run.before(events, view.event), 0);
@@ -312,7 +316,8 @@ class Page {
 
   click(e) {
     if (this.dragged) return;
-    const lane = e.target.dataset.lane;
+    const { lane, partition, event } = e.target.dataset;
+    if (partition) return this.show({ scope: "partition", partition: +partition, event: +event, offset: -1, record: 0 });
     if (lane !== undefined) {
       const lanes = new Set(this.view.lanes);
       if (!lanes.delete(+lane)) lanes.add(+lane);
@@ -397,13 +402,10 @@ class Page {
     const { run, view } = this;
     const saved = new URLSearchParams(location.hash.slice(1));
     const number = (name) => run.numbers.get(saved.get(name)) ?? 0;
-    if (!["story", "record", "partition", "all"].includes(saved.get("scope"))) {
-      this.show({ event: this.wrong });
-      // A run without a failure begins with its first answer, not with the start of the cluster.
-      if (this.wrong < 0) {
-        view.event = this.selection.events.find((event) => run.kind[event] === Kind.told) ?? -1;
-        this.fit();
-      }
+    if (!["overview", "story", "record", "partition", "all"].includes(saved.get("scope"))) {
+      const scope = this.firstScope();
+      const last = scope === "overview" ? -1 : (run.story.lines?.at(-1)?.event ?? -1);
+      this.show({ scope, event: this.wrong >= 0 ? this.wrong : last });
       return;
     }
     const event = Number(saved.get("event"));

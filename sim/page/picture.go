@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
@@ -29,6 +30,9 @@ func picture(p Page) string {
 	r := &p.Report.Partitions[at]
 	if err := checker.Visualize(&b, p.History, checker.Key{Topic: r.Topic, Partition: r.Partition}, p.Report); err != nil {
 		return "" // the page is useful without the picture
+	}
+	if p.Recording != nil {
+		return recording.RenameRecords(b.String())
 	}
 	return b.String()
 }

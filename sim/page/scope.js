@@ -5,7 +5,9 @@ class Selection {
   constructor(run, view) {
     this.events = selectEvents(run, view);
     this.hosts = hostsOf(run, this.events);
-    this.scale = new Scale(run, this.events, view.axis === "clock");
+    const whole = view.scope === "overview" && run.size > 0;
+    if (whole) for (const fault of run.faults) this.hosts.add(fault.host);
+    this.scale = new Scale(run, whole ? [0, ...this.events, run.size - 1] : this.events, view.axis === "clock");
   }
 }
 
@@ -17,10 +19,8 @@ function hostsOf(run, events) {
 
 // selectEvents returns the events of a view, with both ends of each message and operation.
 function selectEvents(run, view) {
-  const test = { story: storyTest, record: recordTest, partition: partitionTest, all: () => () => true }[view.scope](
-    run,
-    view,
-  );
+  const tests = { overview: overviewTest, story: storyTest, record: recordTest, partition: partitionTest };
+  const test = tests[view.scope]?.(run, view) ?? (() => true);
   const chosen = new Uint8Array(run.size);
   for (let i = 0; i < run.size; i++) {
     if (view.lanes.size && !view.lanes.has(run.host[i]) && !view.lanes.has(run.peer[i])) continue;

@@ -34,24 +34,15 @@ func summary(r *checker.Report, events *recording.Recording, history *told) *sto
 	return s
 }
 
-// witness returns one line of text for each client operation that proves an anomaly.
+// witness returns one line of text for each event that proves an anomaly.
 func (t *told) witness(r *recording.Recording, a *checker.Anomaly) (lines []story.Line) {
-	// operations[p] is true if the current operation of process p is listed in a.Witness.
-	operations := make(map[histories.Process]bool)
+	h := &histories.History{Events: t.events}
+	proof, wrong := a.Proof(h), a.WrongEvent(h)
 	for i := range r.Events {
 		e := &r.Events[i]
-		if e.Kind != recording.Asked && e.Kind != recording.Told || int(e.Index) >= len(t.calls) {
-			continue
+		if (e.Kind == recording.Asked || e.Kind == recording.Told || e.Kind == recording.Owned) && slices.Contains(proof, e.Index) {
+			lines = append(lines, story.Line{Text: e.Host + " " + story.Testimony(h, e.Index, a, t.name), Event: i, Wrong: e.Index == wrong})
 		}
-		process := t.events[e.Index].Process
-		if e.Kind == recording.Asked {
-			operations[process] = slices.Contains(a.Witness, e.Index)
-		} else if operations[process] {
-			lines = append(lines, story.Line{Text: e.Host + " " + story.Learned(t.calls[e.Index], &t.events[e.Index], a.Value), Event: i})
-		}
-	}
-	if len(lines) > 0 {
-		lines[len(lines)-1].Wrong = true
 	}
 	return lines
 }

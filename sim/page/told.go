@@ -3,7 +3,6 @@ package page
 import (
 	"fmt"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/story"
@@ -12,6 +11,7 @@ import (
 // The type told stores the history of the clients: their requests and the answers.
 type told struct {
 	events []histories.Event
+	name   recording.Naming
 	// calls[i] is the request that event i begins or completes, or nil for any other event.
 	calls []*histories.Call
 	// members[id] is the name of the host on which a member of a consumer group runs.
@@ -22,8 +22,8 @@ type told struct {
 	positions map[position]*recording.State
 }
 
-func newTold(h *histories.History) *told {
-	t := &told{members: make(map[uint64]string), positions: make(map[position]*recording.State)}
+func newTold(h *histories.History, name recording.Naming) *told {
+	t := &told{name: name, members: make(map[uint64]string), positions: make(map[position]*recording.State)}
 	if h == nil {
 		return t
 	}
@@ -52,19 +52,19 @@ func (t *told) operation(e *recording.Event) recording.Event {
 	call, h := t.calls[e.Index], &t.events[e.Index]
 	part := recording.Part{Partition: story.Place(call.Topic, call.Partition), Offset: histories.NoOffset, Values: call.Values}
 	if h.Kind == histories.Invoke {
-		full.Text = "asks to " + story.Request(call)
+		full.Text = "asks to " + story.Request(call, t.name)
 	} else {
-		full.Text = story.Request(call) + ": " + story.Outcome(h)
+		full.Text = story.Request(call, t.name) + ": " + story.Outcome(h)
 		if a := h.Answer; a != nil {
 			part.Offset = a.Offset
 			if call.Op == histories.Fetch {
-				part.Offset, part.Values = offsets(a.Records)
+				part.Offset, full.Parts = histories.NoOffset, t.fetched(part.Partition, a.Records)
 			}
 		}
 	}
-	if part.Partition != "" {
+	if part.Partition != "" && len(full.Parts) == 0 {
 		if len(part.Values) > 0 {
-			part.Text = recording.Records(part.Values)
+			part.Text = t.name.Records(part.Values)
 		}
 		full.Parts = []recording.Part{part}
 	}
@@ -80,18 +80,19 @@ func (t *told) brief(i histories.Index) string {
 	case t.calls[i] == nil:
 		return ""
 	case t.events[i].Kind == histories.Invoke:
-		return story.Request(t.calls[i])
+		return story.Request(t.calls[i], t.name)
 	}
 	return story.Outcome(&t.events[i])
 }
 
-func offsets(records []histories.Record) (api.Offset, []histories.Value) {
-	if len(records) == 0 {
-		return histories.NoOffset, nil
+// fetched returns a part for each run of consecutive offsets in the answer to a fetch.
+func (t *told) fetched(partition string, records []histories.Record) (parts []recording.Part) {
+	for _, run := range story.Consecutive(records) {
+		values := make([]histories.Value, len(run))
+		for i := range run {
+			values[i] = run[i].Value
+		}
+		parts = append(parts, recording.Part{Partition: partition, Offset: run[0].Offset, Values: values, Text: t.name.Records(values)})
 	}
-	values := make([]histories.Value, len(records))
-	for i := range records {
-		values[i] = records[i].Value
-	}
-	return records[0].Offset, values
+	return parts
 }

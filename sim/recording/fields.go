@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,6 +99,13 @@ func (f *File) Segment() (api.GroupID, api.Index, bool) {
 	group, badGroup := strconv.ParseUint(parts[1], 10, 64)
 	index, badIndex := strconv.ParseUint(strings.TrimSuffix(parts[3], ".seg"), 10, 64)
 	return api.GroupID(group), api.Index(index), badGroup == nil && badIndex == nil
+}
+
+// GroupOfPath returns the raft group of a replica's file or folder, and false for other paths.
+func GroupOfPath(path string) (api.GroupID, bool) {
+	var group api.GroupID
+	_, err := fmt.Sscanf(path, "groups/%d/", &group)
+	return group, err == nil
 }
 
 // Fault is a fault that strikes. Event.Host is its target.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"strconv"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -339,7 +338,7 @@ func RecordName(v histories.Value) string {
 	client, operation, nth := workloads.SentBy(v)
 	switch {
 	case client < 0:
-		return strconv.FormatInt(int64(v), 10)
+		return ByValue(v)
 	case nth > 0:
 		return fmt.Sprintf("c%d.%d+%d", client+1, operation, nth)
 	}
@@ -347,7 +346,10 @@ func RecordName(v histories.Value) string {
 }
 
 // Records returns the names of several records, such as "records c5.30 and the next 2, c1.7".
-func Records(values []histories.Value) string {
+func Records(values []histories.Value) string { return Naming(RecordName).Records(values) }
+
+// Records returns the names of several records.
+func (name Naming) Records(values []histories.Value) string {
 	const most = 4 // how many ranges of records are named
 	if len(values) == 0 {
 		return "no record"
@@ -358,7 +360,7 @@ func Records(values []histories.Value) string {
 		for end < len(values) && values[end] == values[end-1]+1 {
 			end++
 		}
-		switch run := RecordName(values[i]); end - i {
+		switch run := name(values[i]); end - i {
 		case 1:
 			runs = append(runs, run)
 		case 2:

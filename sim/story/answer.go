@@ -42,15 +42,15 @@ func findResponse(f *facts, i int) int {
 	return -1
 }
 
-// doubtfulResponse finds the response that is probably wrong: the response to the last of the
-// operations that prove the failure. It returns the event that sent this response, or -1. It
+// doubtfulResponse finds the response that is probably wrong: the response to the operation
+// that the checker blames. It returns the event that sent this response, or -1. It
 // returns -1 for fetched records and for acknowledged writes, because these usually only reveal an
 // earlier mistake.
 func doubtfulResponse(f *facts) int {
 	if len(f.witness) == 0 {
 		return -1
 	}
-	last := &f.history.Events[slices.Max(f.witness)]
+	last := &f.history.Events[f.about.culprit]
 	i := slices.IndexFunc(f.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Told && e.Index == last.Index })
 	wrote := last.Kind == histories.Ok && (last.Op == histories.Commit || last.Op == histories.Produce)
 	if i < 0 || wrote || last.Answer != nil && len(last.Answer.Records) > 0 {
@@ -103,7 +103,7 @@ func responseDelay(f *facts, i int) string {
 // witnessOperation describes event i, the end of an operation that proves the failure.
 func witnessOperation(f *facts, i int) string {
 	e := &f.recording.Events[i]
-	text := operation(f.history, e.Host, e.Index, f.about.record)
+	text := e.Host + " " + Testimony(f.history, e.Index, f.about.anomaly, recording.RecordName)
 	if sent := findResponse(f, i); sent >= 0 {
 		text = fmt.Sprintf("%s (%s answered)", text, f.recording.Events[sent].Host)
 	}

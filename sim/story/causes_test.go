@@ -29,7 +29,7 @@ var causes = map[string][]string{
 	},
 	"older-address-wins": {"node 2 is n2", "revision 3)", "n2 is at 10.0.2.1:9092", ">", "another address: 10.0.2.2:9092"},
 	"read-without-quorum": {
-		"is record c4.71", "shrinking may remove some", "but not from clients", "n1 acknowledges record c4.71", "having heard from no other node",
+		"(c5: list latest", "produce c4.71", "shrinking may remove some", "but not from clients", "n1 acknowledges record c4.71", "having heard from no other node",
 		"leader in term 6", "but n1 leads in term 7", "(n3 answered)", "(broker/",
 	},
 	"retry-appended-again": {"moves from offset 60 to 64", "again to n1, sequence 60 of producer 1, and gets no answer", "the message is lost"},

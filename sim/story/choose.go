@@ -10,12 +10,11 @@ import (
 )
 
 // choose returns the events that say most about a failure, in the order in which they happened. It
-// sets Line.Wrong on the event at which the failure showed: the event in which an oracle found the
-// failure, or the last of the operations that prove it.
+// sets Line.Wrong on the culprit or, if that is unknown, on the event at which the failure showed.
 func choose(f *facts, d *dispatcher) []Line {
 	r := f.recording
 	found := fold(f, candidates(f, d))
-	found = append(found, d.hindsight()...)
+	found = append(withLastChange(f, found), d.hindsight()...)
 	later := laterCommit(f)
 	found = best(found, MaxLines-len(later))
 	last := len(found) - 1
@@ -24,8 +23,11 @@ func choose(f *facts, d *dispatcher) []Line {
 	}
 	if last >= 0 {
 		found = found[:last+1]
-	} else if n := len(found); n > 0 && !f.about.stuck() && r.Events[found[n-1].event].At == f.until {
+	} else if n := len(found); n > 0 && !f.about.stuck() && r.Events[found[n-1].event].At == f.until && !bystander(f, &r.Events[found[n-1].event]) {
 		last = n - 1 // a check between two events found the failure
+	}
+	if wrong := culprit(f, found); wrong >= 0 {
+		last = wrong
 	}
 	var lines []Line
 	for i, c := range append(found, later...) {
@@ -58,7 +60,7 @@ func candidates(f *facts, d *dispatcher) (found []candidate) {
 		if worth >= least && !repeats(f, found, e, text) {
 			found = append(found, candidate{event: i, text: text, worth: worth})
 		}
-		if i == r.Found-1 {
+		if i == r.Found-1 && !bystander(f, e) {
 			found = markFailure(f, found, i, text)
 		}
 	}

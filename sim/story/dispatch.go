@@ -117,7 +117,7 @@ func (d *dispatcher) hindsight() (found []candidate) {
 	f := d.facts
 	if f.about.Has(oracle.Consumers) {
 		found = lastHeartbeats(f)
-	} else if f.about.Has(oracle.Leaders) || f.about.stuck() && f.about.Path == "" {
+	} else if f.about.Has(oracle.Leaders) || f.about.stuck() {
 		found = d.replicas.lastStates()
 	}
 	if f.about.stuck() {

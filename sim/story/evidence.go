@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// fetchBehindRead applies if the last operation that proves the failure is a read. It finds the
+// fetchBehindRead applies if the operation that the checker blames is a read. It finds the
 // fetch that brought the failure's record to that read. The fetch shows whether the client asked
 // for the wrong thing or the node answered wrongly.
 func fetchBehindRead(f *facts) []candidate {
 	if len(f.witness) == 0 {
 		return nil
 	}
-	read, client := slices.Max(f.witness), ""
+	read, client := f.about.culprit, ""
 	call := findCall(f.history, read)
 	for i := f.end - 1; i >= 0 && call.Op == histories.Fetch; i-- {
 		e := &f.recording.Events[i]
@@ -43,13 +43,18 @@ func laterCommit(f *facts) []candidate {
 	if s.record < 0 || s.offset < 0 || !slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail }) {
 		return nil
 	}
-	i := slices.IndexFunc(f.recording.Events, func(e recording.Event) bool {
-		return e.State != nil && e.State.Offset > s.offset && f.recording.Partition(e.State.Group) == s.partition
-	})
+	i := firstApplied(f)
 	if i < f.end {
 		return nil
 	}
 	e := &f.recording.Events[i]
 	text := fmt.Sprintf("afterwards record %s is committed: %s, %s in term %d, applies it at offset %d", recording.RecordName(s.record), e.Host, e.State.Role, e.State.Term, s.offset)
 	return []candidate{{event: i, text: text}}
+}
+
+// firstApplied returns the first event in which a replica applies the failure's offset, or -1.
+func firstApplied(f *facts) int {
+	return slices.IndexFunc(f.recording.Events, func(e recording.Event) bool {
+		return e.State != nil && e.State.Offset > f.about.offset && f.recording.Partition(e.State.Group) == f.about.partition
+	})
 }

@@ -55,7 +55,7 @@ func (f *facts) events() []recording.Event { return f.recording.Events[:f.end] }
 // showsViolation reports whether a judge has named an event of the history as evidence.
 func (f *facts) showsViolation(e *recording.Event) bool {
 	ofHistory := e.Kind == recording.Asked || e.Kind == recording.Told || e.Kind == recording.Owned
-	return ofHistory && slices.Contains(f.about.Events, e.Index)
+	return ofHistory && (slices.Contains(f.about.Events, e.Index) || slices.Contains(f.witness, e.Index))
 }
 
 // endTime returns the time of the last event that leads up to the failure. There must be one.

@@ -1,10 +1,13 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -56,4 +59,35 @@ func diskWords(r *recording.Recording, e *recording.Event) string {
 		return fmt.Sprintf("%s has synced %d bytes in %s%s", e.Host, e.File.Bytes, file, parts(e))
 	}
 	return fmt.Sprintf("%s writes %d bytes to %s%s", e.Host, e.File.Bytes, file, parts(e))
+}
+
+// lastChange returns the last event that changed the file or folder that the failure is about, or
+// -1. If records are missing, it prefers the last removal.
+func lastChange(f *facts) int {
+	last := -1
+	for i := f.end - 1; i >= 0; i-- {
+		e := &f.recording.Events[i]
+		if e.Kind != recording.Wrote || e.File == nil || !e.File.In(f.about.Path) || !f.about.names(e.Host) {
+			continue
+		}
+		if f.about.name != oracle.RecordsMissing || e.File.Op == disk.Remove {
+			return i
+		}
+		last = max(last, i)
+	}
+	return last
+}
+
+// withLastChange adds the last change of the files that the failure is about, however old it is.
+func withLastChange(f *facts, found []candidate) []candidate {
+	i := lastChange(f)
+	if i < 0 {
+		return found
+	}
+	if known := slices.IndexFunc(found, func(c candidate) bool { return c.event == i }); known >= 0 {
+		found[known].worth = max(found[known].worth, most)
+		return found
+	}
+	e := &f.recording.Events[i]
+	return append(found, candidate{event: i, text: shorten(cmp.Or(diskWords(f.recording, e), Event(f.recording, f.history, e))), worth: most})
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/checker"
-	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -41,41 +39,12 @@ func legend(r *sim.Result, f sim.Finding, about subject) string {
 	return "Here " + strings.Join(all, ", ") + "."
 }
 
-// anomalyLegend names the records, the clients and the times of the proof of an anomaly.
+// anomalyLegend gives the times of the notes in the proof of an anomaly.
 func anomalyLegend(r *sim.Result, f sim.Finding) (all []string) {
-	for _, v := range valuesOf(r.History, f.Anomaly, f.Proof) {
-		if name := recording.RecordName(v); name != fmt.Sprint(v) {
-			all = append(all, fmt.Sprintf("value %d is record %s", v, name))
-		}
-	}
-	for i := range r.Recording.Events {
-		if e := &r.Recording.Events[i]; e.Kind == recording.Asked && slices.Contains(f.Anomaly.Witness, e.Index) {
-			all = append(all, fmt.Sprintf("operation %d is %s's", e.Index, e.Host))
-		}
-	}
 	for _, i := range f.Anomaly.Notes {
 		all = append(all, fmt.Sprintf("event %d is at %s", i, millis(int64(env.Time(r.History.Events[i].Time)/env.Microsecond))))
 	}
 	return all
-}
-
-// valuesOf returns the record of an anomaly, the first record of each produce in its proof, and the
-// records that the proof's reads found at its offset.
-func valuesOf(h *histories.History, a *checker.Anomaly, proof []histories.Index) []histories.Value {
-	values := []histories.Value{a.Value}
-	for _, i := range proof {
-		if answer := h.Events[i].Answer; answer != nil {
-			sent := findCall(h, i).Values
-			values = append(values, sent[:min(len(sent), 1)]...)
-			for _, read := range answer.Records {
-				if read.Offset == a.Offset {
-					values = append(values, read.Value)
-				}
-			}
-		}
-	}
-	slices.Sort(values)
-	return slices.Compact(values)
 }
 
 // nodeNames says on which host each of some nodes runs.

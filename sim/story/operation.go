@@ -16,9 +16,9 @@ import (
 func operation(h *histories.History, host string, index histories.Index, record histories.Value) string {
 	e, call := &h.Events[index], findCall(h, index)
 	if e.Kind == histories.Invoke {
-		return fmt.Sprintf("%s asks to %s%s", host, Request(call), partitionInBrackets(call))
+		return fmt.Sprintf("%s asks to %s%s", host, Request(call, recording.RecordName), partitionInBrackets(call))
 	}
-	return host + " " + Learned(call, e, record)
+	return host + " " + learned(call, e, record, recording.RecordName)
 }
 
 // findCall returns the call with which an operation began. index is the event that began or ended
@@ -34,10 +34,10 @@ func findCall(h *histories.History, index histories.Index) *histories.Call {
 }
 
 // Request says what an operation asks for. The text names partitions only for a commit.
-func Request(c *histories.Call) string {
+func Request(c *histories.Call, name recording.Naming) string {
 	switch c.Op {
 	case histories.Produce:
-		return "produce " + recording.Records(c.Values)
+		return "produce " + name.Records(c.Values)
 	case histories.Fetch:
 		return fmt.Sprintf("fetch from offset %d", c.Offset)
 	case histories.ListOffsets:
@@ -80,20 +80,39 @@ func Outcome(e *histories.Event) string {
 	return "done"
 }
 
+// offsets lists the offsets of some records in their order, so that a gap or a step back shows.
 func offsets(records []histories.Record) string {
-	first, last := records[0].Offset, records[len(records)-1].Offset
-	if first == last {
-		return fmt.Sprintf("offset %d", first)
+	if len(records) == 1 {
+		return fmt.Sprintf("offset %d", records[0].Offset)
 	}
-	return fmt.Sprintf("offsets %d to %d", first, last)
+	var all []string
+	for _, run := range Consecutive(records) {
+		text := fmt.Sprint(run[0].Offset)
+		if len(run) > 1 {
+			text += fmt.Sprintf(" to %d", run[len(run)-1].Offset)
+		}
+		all = append(all, text)
+	}
+	return shorten("offsets " + strings.Join(all, ", "))
 }
 
-// Learned describes the result of a client operation, given its call c and its completion e. If the
+// Consecutive splits records into runs with consecutive offsets. A correct fetch has one run.
+func Consecutive(records []histories.Record) (runs [][]histories.Record) {
+	first := 0
+	for i := range records {
+		if i+1 == len(records) || records[i+1].Offset != records[i].Offset+1 {
+			runs, first = append(runs, records[first:i+1]), i+1
+		}
+	}
+	return runs
+}
+
+// learned describes the result of a client operation, given its call c and its completion e. If the
 // result includes the given record, the text reports only that record's offset. Pass
 // histories.Unreadable if no record is of special interest.
-func Learned(c *histories.Call, e *histories.Event, record histories.Value) string {
+func learned(c *histories.Call, e *histories.Event, record histories.Value, name recording.Naming) string {
 	place := Place(c.Topic, c.Partition)
-	if found := find(e.Answer, record); found != "" {
+	if found := find(e.Answer, record, name); found != "" {
 		return fmt.Sprintf("reads %s of %s", found, place)
 	}
 	nth := slices.Index(c.Values, record)
@@ -103,23 +122,23 @@ func Learned(c *histories.Call, e *histories.Event, record histories.Value) stri
 	switch {
 	case e.Kind != histories.Ok:
 	case c.Op == histories.Produce && nth >= 0:
-		return fmt.Sprintf("learns that record %s is at offset %d of %s", recording.RecordName(c.Values[nth]), e.Answer.Offset+api.Offset(nth), place)
+		return fmt.Sprintf("learns that record %s is at offset %d of %s", name(c.Values[nth]), e.Answer.Offset+api.Offset(nth), place)
 	case c.Op == histories.Fetch && len(e.Answer.Records) == 0:
 		return fmt.Sprintf("reads %s from offset %d, and finds nothing", place, c.Offset)
 	case c.Op == histories.Fetch:
-		return fmt.Sprintf("reads %s of %s, from record %s on", offsets(e.Answer.Records), place, recording.RecordName(e.Answer.Records[0].Value))
+		return fmt.Sprintf("reads %s of %s, from record %s on", offsets(e.Answer.Records), place, name(e.Answer.Records[0].Value))
 	case c.Op == histories.ListOffsets && c.Spec == api.OffsetSpec_EARLIEST:
 		return fmt.Sprintf("learns that %s begins at offset %d", place, e.Answer.Offset)
 	case c.Op == histories.ListOffsets && c.Spec == api.OffsetSpec_LATEST:
 		return fmt.Sprintf("learns that %s ends at offset %d", place, e.Answer.Offset)
 	}
-	return fmt.Sprintf("asked to %s: %s%s", Request(c), Outcome(e), partitionInBrackets(c))
+	return fmt.Sprintf("asked to %s: %s%s", Request(c, name), Outcome(e), partitionInBrackets(c))
 }
 
 // find looks for a record in an answer. It returns the record's name and its offsets, or "" if the
 // record is not there. If the answer has only one record, find describes that record and ignores
 // the parameter record.
-func find(a *histories.Answer, record histories.Value) string {
+func find(a *histories.Answer, record histories.Value, name recording.Naming) string {
 	switch {
 	case a == nil:
 		return ""
@@ -137,7 +156,7 @@ func find(a *histories.Answer, record histories.Value) string {
 	if len(places) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("record %s %s", recording.RecordName(record), strings.Join(places, " and "))
+	return fmt.Sprintf("record %s %s", name(record), strings.Join(places, " and "))
 }
 
 // partitionInBrackets returns the partition of a call in brackets. The function Event writes the

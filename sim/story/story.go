@@ -74,6 +74,8 @@ type Story struct {
 	Commands []Command
 	// Partition is the partition that the failure is about, or "".
 	Partition string
+	// Replicas are the nodes whose replicas of Partition the failure is about.
+	Replicas []string
 	// Offset is the offset that the failure is about, or histories.NoOffset.
 	Offset api.Offset
 	// Record is the record that the failure is about, or histories.Unreadable.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -24,6 +25,9 @@ type subject struct {
 	record    histories.Value
 	// hosts are the short names of the nodes and clients involved.
 	hosts []string
+	// anomaly is nil for a violation. culprit is the event of the history that the anomaly blames.
+	anomaly *checker.Anomaly
+	culprit histories.Index
 }
 
 // rogue is the client that breaks rules on purpose.
@@ -34,6 +38,7 @@ func subjectOf(r *sim.Result, f sim.Finding) subject {
 	s := subject{name: oracle.Name(f.Name), offset: histories.NoOffset, record: histories.Unreadable}
 	if a := f.Anomaly; a != nil {
 		s.partition, s.offset, s.record, s.Members = Place(a.Topic, a.Partition), a.Offset, a.Value, a.Members
+		s.anomaly, s.culprit = a, a.WrongEvent(r.History)
 		if a.Group != "" {
 			s.Aspects = []oracle.Aspect{oracle.Consumers}
 		}
@@ -61,6 +66,9 @@ func (s *subject) addViolation(r *sim.Result) {
 	for _, host := range s.Hosts {
 		s.hosts = append(s.hosts, recording.Name(host))
 	}
+	if group, ok := recording.GroupOfPath(s.Path); ok && len(s.Groups) == 0 {
+		s.Subject = s.In(group)
+	}
 	if len(s.Groups) > 0 {
 		s.partition = r.Recording.Partition(s.Groups[0])
 	}
@@ -85,3 +93,8 @@ func (s *subject) names(host string) bool { return slices.Contains(s.hosts, host
 
 // stuck reports whether the failure is that something did not happen.
 func (s *subject) stuck() bool { return s.name == testbed.Stuck || s.Has(oracle.Waiting) }
+
+// ofReplica reports whether the failure is about the replica on the first of its hosts.
+func (s *subject) ofReplica() bool {
+	return len(s.Groups) > 0 && len(s.Hosts) > 0 && recording.IsNode(s.hosts[0]) && s.record < 0
+}

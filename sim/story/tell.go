@@ -3,6 +3,7 @@ package story
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -36,6 +37,11 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 		if s.Code == nil {
 			s.Code = r.Recording.Code
 		}
+	}
+	rename := r.Recording.Renamer(r.History)
+	s.Detail, s.Also = rename(s.Detail), rename(s.Also)
+	if about.ofReplica() {
+		s.Replicas = slices.DeleteFunc(slices.Clone(about.hosts), func(host string) bool { return !recording.IsNode(host) })
 	}
 	s.Headline, s.LookAt = sentence(cmp.Or(meaning.What, s.Name, "something went wrong")), meaning.LookAt
 	s.Facts = append(s.Facts, fmt.Sprintf("%s at %d ms", s.Name, (until-r.Recording.Ready)/env.Millisecond))
