@@ -32,6 +32,7 @@ no two campaigns run the same ones.`,
 	flags.IntVar(&minutes, "minutes", 10, "how long to go on")
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
 	flags.StringVar(&f.save, "save", "", "keep plan, history and account of each failure in this `folder`")
+	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed instead of text")
 	return cmd
 }

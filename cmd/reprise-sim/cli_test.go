@@ -305,7 +305,7 @@ func TestTally(t *testing.T) {
 		t.Error("99 passes failed")
 	}
 	tally.add(&outcome{Verdict: checker.Weak})
-	if !tally.failed() || !strings.Contains(tally.summary(), "99 pass, 1 weak") || !strings.Contains(tally.summary(), "198  (99)") {
-		t.Error(tally.summary())
+	if !tally.failed() || !strings.Contains(tally.summary(true), "99 pass, 1 weak") || !strings.Contains(tally.summary(true), "198  (99)") {
+		t.Error(tally.summary(true))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -84,6 +86,9 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
   reprise-sim inspect --workload group --seed 7
   reprise-sim inspect failures/seed-7.plan.json --out report.html`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkOut(out, ".html", ".htm", saved.Suffix, ".jsonl", ".jsonl.gz"); err != nil {
+				return err
+			}
 			a, err := runOrRead(args, &of, &how, cmd.ErrOrStderr())
 			if err != nil {
 				return err
@@ -106,7 +111,7 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
 	of.addPlanFlags(cmd, "run this seed and show it")
 	how.addJudgingFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&out, "out", "", "write the page of the run to this HTML `file`, or the run to *.run.gz, or its history to *.jsonl")
+	flags.StringVar(&out, "out", "", "write the page of the run to this `file`, *.html, or the run to *.run.gz, or its history to *.jsonl")
 	flags.BoolVar(&text, "text", false, "print the account (the default without --out)")
 	flags.BoolVar(&all, "all", false, "print all that happened: every fault and change of leader, and what the clients saw")
 	return cmd
@@ -178,10 +183,15 @@ func (a *account) write(w io.Writer) error {
 		a.biography(&b)
 		b.WriteString("\nWhat the clients saw:\n")
 	}
-	if _, err := io.WriteString(w, b.String()); err != nil {
+	if err := checker.Explain(&b, a.history, &a.report); err != nil {
 		return err
 	}
-	return checker.Explain(w, a.history, &a.report)
+	text := b.String()
+	if a.result != nil && a.result.Recording != nil {
+		text = a.result.Recording.Renamer(a.history)(text)
+	}
+	_, err := io.WriteString(w, text)
+	return err
 }
 
 // biography writes to b all client operations on the record that an oracle's violation is about, if
@@ -201,16 +211,16 @@ func (a *account) biography(b *strings.Builder) {
 // .jsonl.gz, the saved run for .run.gz, and otherwise an HTML page. The page of a recorded history
 // has the checker's report in place of the story of a run.
 func (a *account) page(name string) error {
-	if strings.HasSuffix(name, ".jsonl") {
+	if hasExtension(name, ".jsonl") {
 		return writeFile(name, a.history.Write)
 	}
-	if strings.HasSuffix(name, ".jsonl.gz") {
+	if hasExtension(name, ".jsonl.gz") {
 		return writeFile(name, func(w io.Writer) error {
 			packed := gzip.NewWriter(w)
 			return errors.Join(a.history.Write(packed), packed.Close())
 		})
 	}
-	if strings.HasSuffix(name, saved.Suffix) {
+	if hasExtension(name, saved.Suffix) {
 		if a.result == nil {
 			return cli.Usagef("--out %s: a history has no run to save; a page has another name, such as report.html", name)
 		}
@@ -221,6 +231,19 @@ func (a *account) page(name string) error {
 		p.Story, p.Recording = a.story(), a.result.Recording
 	}
 	return writeFile(name, func(w io.Writer) error { return page.Write(w, p) })
+}
+
+// checkOut refuses a file name for --out that has none of the extensions that the command writes. A
+// name without any extension, such as /dev/stdout, promises no format and gets the first.
+func checkOut(name string, extensions ...string) error {
+	if filepath.Ext(name) == "" || slices.ContainsFunc(extensions, func(e string) bool { return hasExtension(name, e) }) {
+		return nil
+	}
+	return cli.Usagef("--out %s: this command writes no %s file; end the name in %s", name, filepath.Ext(name), strings.Join(extensions, " or "))
+}
+
+func hasExtension(name, extension string) bool {
+	return strings.HasSuffix(strings.ToLower(name), extension)
 }
 
 // writeFile writes a file, and returns an error if any step fails.

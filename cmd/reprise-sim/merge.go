@@ -18,7 +18,7 @@ import (
 )
 
 func newMerge() *cobra.Command {
-	var asJSON bool
+	var asJSON, faultCounts bool
 	cmd := &cobra.Command{
 		Use:   "merge FILE...",
 		Short: "Join what several 'run --json' have printed, and sum up",
@@ -38,10 +38,11 @@ is a failure.`,
 			if asJSON {
 				return m.writeJSON(cmd.OutOrStdout())
 			}
-			return m.write(cmd.OutOrStdout())
+			return m.write(cmd.OutOrStdout(), faultCounts)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the joined lines, by seed, instead of text")
+	cmd.Flags().BoolVar(&faultCounts, "fault-counts", false, faultCountsUsage)
 	return cmd
 }
 
@@ -90,7 +91,7 @@ func (m *merged) add(o *outcome) {
 }
 
 // write describes the seeds that did not pass, and prints a summary.
-func (m *merged) write(w io.Writer) error {
+func (m *merged) write(w io.Writer, faultCounts bool) error {
 	t := newTally()
 	for _, seed := range slices.Sorted(maps.Keys(m.bySeed)) {
 		o := m.bySeed[seed]
@@ -100,7 +101,7 @@ func (m *merged) write(w io.Writer) error {
 			fmt.Fprint(w, o.describe(commandToRepeat(task{Seed: seed})))
 		}
 	}
-	fmt.Fprint(w, t.summary())
+	fmt.Fprint(w, t.summary(faultCounts))
 	if t.failed() {
 		return cli.ErrSilent
 	}

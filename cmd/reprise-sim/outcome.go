@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -100,7 +101,7 @@ func (o *outcome) describe(again string) string {
 		fmt.Fprintf(&b, ": %s", strings.Join(o.Anomalies, ", "))
 	}
 	b.WriteByte('\n')
-	for _, line := range append(firstLines(o.Witness, witnessLines), o.Reasons...) {
+	for _, line := range append(firstLines(recording.RenameRecords(o.Witness), witnessLines), o.Reasons...) {
 		fmt.Fprintf(&b, "    %s\n", line)
 	}
 	fmt.Fprintf(&b, "    again: %s\n", again)
@@ -177,16 +178,23 @@ func (t *tally) progress(of string) string {
 		t.verdicts[checker.Unknown], t.verdicts[checker.Fail])
 }
 
-// summary returns the text that is printed after the last seed.
-func (t *tally) summary() string {
+// faultCountsUsage describes the flag --fault-counts.
+const faultCountsUsage = "also print how often each kind of fault fired"
+
+// summary returns the text that is printed after the last seed. It ends with the verdicts.
+func (t *tally) summary(faultCounts bool) string {
 	var b strings.Builder
 	wall := t.took
 	if wall == 0 {
 		wall = time.Since(t.began)
 	}
+	if faultCounts {
+		b.WriteString("faults fired (in so many seeds)\n")
+		for _, kind := range slices.Sorted(maps.Keys(t.fired)) {
+			fmt.Fprintf(&b, "    %-16s %6d  (%d)\n", kind, t.fired[kind], t.firedSeeds[kind])
+		}
+	}
 	fmt.Fprintf(&b, "seeds        %d\n", t.seeds)
-	fmt.Fprintf(&b, "verdicts     %d pass, %d weak, %d unknown, %d fail\n", t.verdicts[checker.Pass],
-		t.verdicts[checker.Weak], t.verdicts[checker.Unknown], t.verdicts[checker.Fail])
 	fmt.Fprintf(&b, "virtual time %s\n", t.virtual.Round(time.Second))
 	fmt.Fprintf(&b, "real time    %s, %.0f seeds a minute, %.0f times as fast as the clock\n", wall.Round(100*time.Millisecond),
 		float64(t.seeds)/max(wall.Minutes(), 1e-9), t.virtual.Seconds()/max(wall.Seconds(), 1e-9))
@@ -195,9 +203,7 @@ func (t *tally) summary() string {
 	if t.gap > 0 {
 		fmt.Fprintf(&b, "longest gap  %d ms without an answer from a healthy majority, in seed %d\n", t.gap, t.gapSeed)
 	}
-	b.WriteString("faults fired (in so many seeds)\n")
-	for _, kind := range slices.Sorted(maps.Keys(t.fired)) {
-		fmt.Fprintf(&b, "    %-16s %6d  (%d)\n", kind, t.fired[kind], t.firedSeeds[kind])
-	}
+	fmt.Fprintf(&b, "verdicts     %d pass, %d weak, %d unknown, %d fail\n", t.verdicts[checker.Pass],
+		t.verdicts[checker.Weak], t.verdicts[checker.Unknown], t.verdicts[checker.Fail])
 	return b.String()
 }

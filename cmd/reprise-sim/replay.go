@@ -56,6 +56,7 @@ Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
 		},
 	}
 	flags := cmd.Flags()
+	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object instead of text")
 	flags.StringVar(&f.trace, "trace", "", "write everything that happens to this `file`, one line each")
 	flags.StringVar(&f.until, "until", "", "stop at this `millisecond`, and print the state of every node")

@@ -34,6 +34,7 @@ type runFlags struct {
 	save         string
 	trace        string
 	json         bool
+	faultCounts  bool
 	// blackBox: the verdict depends only on what clients saw. The oracles, which see the nodes, do
 	// not count.
 	blackBox bool
@@ -72,6 +73,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
 	flags.StringVar(&f.plan, "plan", "", "run the plan in this `file`")
 	flags.StringVar(&f.save, "save", "", "keep plan, history and account of each failure in this `folder`")
+	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed instead of text")
 	flags.StringVar(&f.trace, "trace", "", "write everything that happens to this `file`, one line each (one seed only)")
 	flags.BoolVar(&f.blackBox, "black-box", false, "judge by what the clients saw alone, and let a run go on whatever the oracles find")
@@ -213,7 +215,7 @@ func (b *board) play(ctx context.Context, tasks chan task, one bool) error {
 	}
 	b.line.clear()
 	if !b.flags.json {
-		fmt.Fprint(b.out, b.tally.summary()+b.failures.summary())
+		fmt.Fprint(b.out, b.tally.summary(b.flags.faultCounts)+b.failures.summary())
 	}
 	switch {
 	case b.tally.failed():

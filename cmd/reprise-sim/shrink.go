@@ -54,7 +54,7 @@ becomes a test: that the plan passes, and still reaches what it reached.`,
 	f.of.addPlanFlags(cmd, "reduce the plan of this seed")
 	flags := cmd.Flags()
 	flags.DurationVar(&f.budget, "budget", time.Minute, "how long to go on at most")
-	flags.StringVar(&f.out, "out", "", "write the result to this `file` (default: beside FILE, or here)")
+	flags.StringVar(&f.out, "out", "", "write the result to this JSON `file` (default: beside FILE, or here)")
 	flags.StringVar(&f.keep, "keep", "", "also keep the result as the test of this `name` under "+keptFolder)
 	flags.BoolVar(&f.json, "json", false, "say how far it came as one JSON object instead of text")
 	flags.BoolVar(&f.blackBox, "black-box", false, "judge by what the clients saw alone")
@@ -75,6 +75,9 @@ func (f *shrinkFlags) planToShrink(args []string, notes io.Writer) (p *plan.Plan
 func (f *shrinkFlags) run(cmd *cobra.Command, args []string) error {
 	if f.budget <= 0 {
 		return cli.Usagef("--budget %v: it is above 0", f.budget)
+	}
+	if err := checkOut(f.out, ".json"); err != nil {
+		return err
 	}
 	p, out, err := f.planToShrink(args, cmd.ErrOrStderr())
 	if err != nil {
