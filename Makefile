@@ -1,4 +1,4 @@
-# The two commands of the README are `make sim` and `make test`; the rest is for
+# The README has `make dev`, `make demo`, `make sim` and `make test`; the rest is for
 # whoever works on Reprise.
 
 GO      ?= go
@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev e2e clients race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -27,6 +27,15 @@ test:
 # A cluster in one process, to try things. It prints how.
 dev: build
 	bin/reprise dev
+
+# Plants a bug in the broker, finds it, and shrinks the run. The page and the answer go to out/demo.
+demo:
+	$(GO) run ./sim/planted/demo $(ARGS)
+
+# Records the run that `reprise-sim demo` shows.
+record-demo:
+	$(GO) run ./sim/planted/demo --bug acknowledge-before-sync --scenario minority-behind --out out/record-demo $(ARGS)
+	cp out/record-demo/failure.run.gz cmd/reprise-sim/demo.run.gz
 
 # The tests that take minutes or need other builds: real clusters under faults, earlier releases (which
 # git must have), other systems and processors, and Kafka's clients in Go. Tests with kcat or Chromium run

@@ -65,5 +65,5 @@ func (c *chosen) recordedRun(args []string, notes io.Writer) (p *plan.Plan, r *s
 	if err != nil {
 		return nil, nil, err
 	}
-	return p, sim.Run(p, sim.Options{Record: true}), nil
+	return p, sim.Run(p, sim.Options{Record: true, BlackBox: c.BlackBox}), nil
 }

@@ -114,6 +114,7 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
 	flags.StringVar(&out, "out", "", "write the page of the run to this `file`, *.html, or the run to *.run.gz, or its history to *.jsonl")
 	flags.BoolVar(&text, "text", false, "print the account (the default without --out)")
 	flags.BoolVar(&all, "all", false, "print all that happened: every fault and change of leader, and what the clients saw")
+	flags.BoolVar(&of.BlackBox, "black-box", false, "judge a seed or plan by what the clients saw alone")
 	return cmd
 }
 
@@ -125,6 +126,8 @@ type account struct {
 	report  checker.Report
 	// commands are the command lines that are suggested to the user if the run has failed.
 	commands []story.Command
+	// facts are added to those of the story.
+	facts []string
 }
 
 func newAccount(p *plan.Plan, r *sim.Result) *account {
@@ -157,6 +160,7 @@ func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*accou
 // story tells what led to the verdict.
 func (a *account) story() *story.Story {
 	s := story.Tell(a.plan, a.result)
+	s.Facts = append(s.Facts, a.facts...)
 	if a.result.Verdict == checker.Fail {
 		s.Commands = a.commands
 	}

@@ -24,6 +24,7 @@ func newRoot() *cobra.Command {
 clock, disks and a network that a seed determines, lets faults happen, and judges
 what the clients saw and what the nodes did.
 
+  reprise-sim demo                   what a failure looks like
   reprise-sim run --seeds 1..200     200 clusters, a verdict for each
   reprise-sim run --seed 7           one of them again: the same, bit for bit
   reprise-sim inspect --seed 7       what happened in it, in plain words`,
@@ -32,7 +33,7 @@ what the clients saw and what the nodes did.
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.AddCommand(newRun(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newWorker())
-	for _, cmd := range []*cobra.Command{newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
+	for _, cmd := range []*cobra.Command{newDemo(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
 		root.AddCommand(cli.Abandonable(cmd))
 	}
 	return root

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/server/eventlog"
 	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim"
@@ -50,7 +51,7 @@ Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.plan = planOf(args[0])
 			if f.until == "" && f.logs == nil {
-				return f.run(cmd)
+				return f.replay(cmd)
 			}
 			return f.watch(cmd)
 		},
@@ -66,6 +67,18 @@ Times are milliseconds since the cluster was ready, as 'trace' prints them.`,
 		cmd.MarkFlagsMutuallyExclusive(other, "log")
 	}
 	return cmd
+}
+
+// replay runs the plan in a child process, and prints its verdict.
+func (f *replayFlags) replay(cmd *cobra.Command) error {
+	if err := f.run(cmd); err != nil {
+		return err
+	}
+	p, err := readPlan(f.plan, io.Discard) // run has named the unknown fields
+	if err == nil {
+		tellIfGone(cmd.ErrOrStderr(), f.plan, p)
+	}
+	return err
 }
 
 // watch runs the plan in this process. It prints the logs of the nodes selected by --log, and the
@@ -95,7 +108,11 @@ func (f *replayFlags) watch(cmd *cobra.Command) error {
 	} else {
 		fmt.Fprintf(out, "seed %d: %s\n", p.Seed, result.Verdict)
 	}
-	return out.Flush()
+	err = out.Flush()
+	if until == 0 && result.Verdict != checker.Fail {
+		tellIfGone(cmd.ErrOrStderr(), f.plan, p)
+	}
+	return err
 }
 
 // parseMoment reads a time in milliseconds. It returns 0 for "".

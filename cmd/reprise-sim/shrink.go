@@ -24,6 +24,9 @@ import (
 // keptFolder holds plans that once failed and are now tests. It is relative to the project's root.
 const keptFolder = "histories/kept"
 
+// errNoFailure: the plan to shrink does not fail.
+var errNoFailure = errors.New("there is nothing to shrink")
+
 // shrinkFlags are the flags of shrink.
 type shrinkFlags struct {
 	of       chosen
@@ -95,6 +98,10 @@ func (f *shrinkFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	defer r.end()
 	small, err := r.reduce(p, f.budget)
+	// With --black-box, a failure that only an oracle sees is not gone.
+	if errors.Is(err, errNoFailure) && len(args) > 0 && !f.blackBox {
+		tellIfGone(cmd.ErrOrStderr(), planOf(args[0]), p)
+	}
 	if err != nil {
 		return err
 	}
@@ -188,7 +195,7 @@ func (r *reducer) reduce(p *plan.Plan, budget time.Duration) (*plan.Plan, error)
 	case err != nil:
 		return nil, err
 	case o.Verdict != checker.Fail:
-		return nil, fmt.Errorf("seed %d: the verdict is %s: there is nothing to shrink", p.Seed, o.Verdict)
+		return nil, fmt.Errorf("seed %d: the verdict is %s: %w", p.Seed, o.Verdict, errNoFailure)
 	}
 	r.verdict, r.early = o.Anomalies[0], endedEarly(o)
 	r.limit = max(leastLimit, limitFactor*time.Duration(o.WallMs)*time.Millisecond)

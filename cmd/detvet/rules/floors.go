@@ -122,6 +122,7 @@ var plan = map[string]int{
 	"sim/planted/internal/lab":    9,
 	"sim/planted/internal/source": 9,
 	"sim/planted/coverage":        15,
+	"sim/planted/demo":            15,
 	"sim/planted/killsheet":       15,
 	"sim/planted/mutants":         15,
 

@@ -76,7 +76,7 @@ type row struct {
 	// all is the search with all judges. box is the one with the clients' history alone, nil unless
 	// the bug loses data.
 	all, box *lab.Hunt
-	small    *reduction // nil unless the plan was shrunk
+	small    *lab.Reduction // nil unless the plan was shrunk
 	err      error
 }
 

@@ -47,7 +47,7 @@ func (l *Lab) Hunt(ctx context.Context, s *Simulator, b *planted.Bug, search Sea
 		if earlier := search.Skip[seed]; earlier != nil && !earlier.Failed() {
 			continue
 		}
-		t := Trial{Seed: seed, Plans: strings.Join(b.Plans, " "), BlackBox: search.BlackBox}
+		t := TrialOf(b, seed, search.BlackBox)
 		o, err := s.Run(ctx, t)
 		if err != nil {
 			return nil, err

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/reprise-mq/reprise/sim/planted"
 )
 
 // A bug may loop or allocate without end, so the operating system limits each process.
@@ -38,6 +40,20 @@ type Trial struct {
 	BlackBox bool
 }
 
+// TrialOf returns the trial of a seed in the plans of a bug.
+func TrialOf(b *planted.Bug, seed uint64, blackBox bool) Trial {
+	return Trial{Seed: seed, Plans: strings.Join(b.Plans, " "), BlackBox: blackBox}
+}
+
+// flags returns the flags that choose the trial, for run and shrink.
+func (t Trial) flags() []string {
+	flags := append([]string{"--seed", fmt.Sprint(t.Seed)}, strings.Fields(t.Plans)...)
+	if t.BlackBox {
+		flags = append(flags, "--black-box")
+	}
+	return flags
+}
+
 // Outcome is the part of a line of reprise-sim run --json that a search needs.
 type Outcome struct {
 	Verdict   string        `json:"verdict"`
@@ -57,6 +73,18 @@ func (s *Simulator) Command(ctx context.Context, cpu time.Duration, args ...stri
 	return cmd
 }
 
+// Output runs a command that takes at most a minute of CPU time, and returns its standard output.
+func (s *Simulator) Output(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := s.Command(ctx, time.Minute, args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	text, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("reprise-sim %s: %w\n%.1000s", strings.Join(args, " "), err, stderr.Bytes())
+	}
+	return text, nil
+}
+
 // limited returns a command whose processes are each limited in CPU time and memory.
 func limited(ctx context.Context, cpu time.Duration, program string, args ...string) *exec.Cmd {
 	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$0" "$@"`, cpu/time.Second, memoryBytes>>10)
@@ -69,10 +97,7 @@ func limited(ctx context.Context, cpu time.Duration, program string, args ...str
 
 // Run runs one trial. A run that exceeds a limit fails with "hang" or "crash".
 func (s *Simulator) Run(ctx context.Context, t Trial) (*Outcome, error) {
-	args := append([]string{"run", "--json", "--jobs", "1", "--seed", fmt.Sprint(t.Seed)}, strings.Fields(t.Plans)...)
-	if t.BlackBox {
-		args = append(args, "--black-box")
-	}
+	args := append([]string{"run", "--json", "--jobs", "1"}, t.flags()...)
 	cmd := s.Command(ctx, seedLimit, args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	_ "embed" // the recorded run
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/sim/saved"
+)
+
+// demoRun is the shrunk run of a broker with a planted bug. 'make record-demo' records it again.
+//
+//go:embed demo.run.gz
+var demoRun []byte
+
+const demoIntroduction = `This failure was recorded from a broker with a planted bug, which this build does not have.
+The simulator found it among random faults, and shrank the run to what the failure needs.
+Names such as n1 are nodes, c1 is a client, and c1.5 is a record that it sent.
+`
+
+// demoConclusion takes the name of the written file.
+const demoConclusion = `
+The planted bug: a node acknowledges records before it has synced them to its disk.
+
+written:                 %s
+test this build:         reprise-sim run --seeds 1..20
+hunt another bug live:   make demo, in a clone of the repository
+`
+
+func newDemo() *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:   "demo",
+		Short: "Show what a failure looks like: the recorded run of a planted bug",
+		Long: `Show what a failure looks like: print the story of a failed run, and write its page
+for a browser. The run was recorded from a broker with a planted bug, so it says
+nothing about this build, and the exit code is 0.`,
+		Example: `  reprise-sim demo
+  reprise-sim demo --out demo.run.gz && reprise-sim trace demo.run.gz`,
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return showDemo(cmd.OutOrStdout(), out) },
+	}
+	cmd.Flags().StringVar(&out, "out", "reprise-demo.html", "write the page to this HTML `file`, or the run to *.run.gz, or its history to *.jsonl")
+	return cmd
+}
+
+// showDemo prints the story of the recorded run, and writes the file of --out.
+func showDemo(w io.Writer, out string) error {
+	p, r, err := saved.Read(bytes.NewReader(demoRun))
+	if err != nil {
+		return err
+	}
+	a := newAccount(p, r)
+	a.facts = []string{"recorded with a planted bug"}
+	fmt.Fprint(w, demoIntroduction+"\n")
+	if err := a.story().Write(w); err != nil {
+		return err
+	}
+	if err := a.page(out); err != nil {
+		return fmt.Errorf("%w; --out chooses another file", err)
+	}
+	_, err = fmt.Fprintf(w, demoConclusion, out)
+	return err
+}

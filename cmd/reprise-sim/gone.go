@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/saved"
+)
+
+// whyGone takes the name of a file.
+const whyGone = `
+%s is a saved failure, but it does not fail on this build. Possible reasons:
+  - The bug has been fixed, or it was planted in the build that saved the file.
+  - The bug is still there, but a change of the code or the plan has shifted the timing, so
+    the faults miss it now. 'reprise-sim campaign' looks for it with fresh seeds.
+`
+
+// tellIfGone is called with a plan that did not fail, and the file that it came from. If that file
+// is a saved failure, it writes to notes why the failure may be gone.
+func tellIfGone(notes io.Writer, file string, p *plan.Plan) {
+	if p.Kept != nil {
+		fmt.Fprintf(notes, "\n%s once failed with %q. It does not fail on this build: it is kept as the test of the fix.\n", file, p.Kept.Was)
+		return
+	}
+	original := originalFailure(file)
+	if original == "" && !p.Minimal && !strings.HasSuffix(file, ".small.plan.json") {
+		return
+	}
+	fmt.Fprintf(notes, whyGone, file)
+	if original != "" {
+		fmt.Fprintf(notes, "the failure as it was:   %s\n", original)
+	}
+	fmt.Fprintf(notes, "where two builds differ: reprise-sim diff %s --build COMMIT\n", file)
+}
+
+// originalFailure returns a command that shows the failure that was saved in a file, or beside it by
+// 'run --save'. It returns "" if there is none.
+func originalFailure(file string) string {
+	if strings.HasSuffix(file, saved.Suffix) {
+		if _, r, err := readRun(file); err != nil || r.Verdict != checker.Fail {
+			return ""
+		}
+		return "reprise-sim inspect " + file
+	}
+	name := strings.TrimSuffix(file, ".plan.json") + ".txt"
+	account, err := os.Open(name)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = account.Close() }()
+	var seed uint64
+	if _, err := fmt.Fscanf(account, "seed %d: fail", &seed); err != nil {
+		return ""
+	}
+	return "cat " + name
+}
