@@ -23,12 +23,19 @@ const (
 
 // heal ends every fault and waits until the cluster has recovered.
 func (r *run) heal() {
+	r.endFaults()
+	r.awaitRecovery("the heal")
+}
+
+func (r *run) endFaults() {
+	if r.Healed() {
+		return
+	}
 	r.EndFaults()
 	r.nemesis.Heal()
 	r.cluster.Heal()
 	r.clients.Heal()
 	r.LogEvent("", recording.Healed)
-	r.awaitRecovery("the heal")
 }
 
 // awaitRecovery waits until the cluster has recovered and all clients are done. If that takes

@@ -115,7 +115,7 @@ type Concerned struct {
 
 // recordOf returns the record that a violation is about, or nil if there is none.
 func (r *run) recordOf(v *oracle.Violation) *Concerned {
-	if v == nil || v.Record == nil {
+	if v == nil || v.Record == nil || r.program != nil {
 		return nil
 	}
 	for _, t := range r.Oracle.Topics() {
@@ -172,6 +172,9 @@ func (r *run) options() checker.Options {
 // history. It returns nil if the run has failed already, is judged only by what clients saw, or may
 // have damaged a majority of the nodes.
 func (r *run) logs() *checker.Facts {
+	if r.program != nil {
+		return r.program.Logs()
+	}
 	if r.Violation() != nil || r.BlackBox || r.Plan.Unrestricted {
 		return nil
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/convergence"
 	"github.com/reprise-mq/reprise/sim/internal/availability"
+	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -67,6 +68,8 @@ type run struct {
 	election trace.Event
 	// elected is the node that reported that event.
 	elected env.Endpoint
+	// program is nil unless a user's program takes the place of the workload.
+	program program.Program
 }
 
 // Run runs a plan to its end or to the first failure.
@@ -129,14 +132,20 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 // foundingLimit is the time within which a new cluster must be ready.
 const foundingLimit = 30 * env.Second
 
-// foundCluster creates the cluster: first the nodes, then the shared topic.
-func (r *run) foundCluster() {
+// bootNodes starts the nodes, and waits until they have joined.
+func (r *run) bootNodes() {
 	for range r.Plan.Nodes {
 		r.cluster.Add().Boot()
 	}
 	r.clients.StartAdmin()
 	if !r.Until(foundingLimit, r.cluster.Joined) {
 		r.failFounding("a new cluster of " + nodeCount(r.Plan.Nodes))
+	}
+}
+
+// foundCluster creates the cluster: first the nodes, then the shared topic.
+func (r *run) foundCluster() {
+	if r.bootNodes(); r.Over() {
 		return
 	}
 	created := false

@@ -50,6 +50,9 @@ func (w watcher) SyncFailed(host env.Endpoint, name string, err error) {
 
 // Sent implements world.Watcher.
 func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
+	if w.program != nil {
+		w.program.Sent(from, to, m) // first, because it numbers the records that the recording names
+	}
 	w.Recording.Sent(from, to, m, number)
 	w.Oracle.Sent(from, to, m)
 	w.cluster.Sent(from, m)

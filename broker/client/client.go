@@ -30,8 +30,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/client/hosted"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/osenv"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/rpc"
 )
@@ -86,8 +86,10 @@ const (
 
 // Client is a connection to a cluster.
 type Client struct {
-	config  Config
-	driver  *osenv.Driver
+	config    Config
+	driver    hosted.Driver
+	scheduler hosted.Scheduler
+	// network is nil on a simulated machine.
 	network *rpc.ClientNetwork
 	core    *core.Client
 	budget  *budget
@@ -101,6 +103,8 @@ type Client struct {
 	stop    sync.Once
 
 	mu sync.Mutex
+	// random chooses partitions for records without a key.
+	random *prng.Stream
 	// spread has a partitioner for each topic, which chooses the partition for AnyPartition.
 	spread map[string]*partitioner
 	// The field told maps a topic name and partition to the id that the topic had when the client
@@ -111,7 +115,10 @@ type Client struct {
 
 // New makes a client. It does not connect yet, so only the first call reports that the cluster
 // cannot be reached.
-func New(config Config) (*Client, error) {
+func New(config Config) (*Client, error) { return newClient(config, (*Client).realHost) }
+
+// newClient makes a client on the machine that hostOf returns.
+func newClient(config Config, hostOf func(*Client) hosted.Host) (*Client, error) {
 	nodes, err := endpoints(config.Bootstrap)
 	if err != nil {
 		return nil, err
@@ -130,16 +137,15 @@ func New(config Config) (*Client, error) {
 		config.Credentials.Login = rpc.Password(config.User, config.Password)
 	}
 	c := &Client{
-		config: config, driver: osenv.NewDriver(),
-		stopped: make(chan struct{}), spread: map[string]*partitioner{}, told: map[string]map[int32]api.TopicID{},
+		config: config, stopped: make(chan struct{}), spread: map[string]*partitioner{}, told: map[string]map[int32]api.TopicID{},
 	}
 	c.observer = newObserver(config, c.trouble)
 	c.budget = newBudget(config.Buffer, func() { c.observer.log.isFull(config.Buffer) }, c.observer.buffered)
-	c.network = rpc.NewClientNetwork(c.driver, config.Credentials)
-	c.network.LogRenewalsTo(config.Logger)
-	c.contexts = contexts{driver: c.driver, watches: map[<-chan struct{}]*watch{}}
-	c.intake = intake{driver: c.driver, clock: heldClock{Clock: c.driver.Clock()}}
-	c.core = core.New(c.coreConfig(nodes, codec), &c.intake.clock, c.network, prng.New(seed()))
+	host := hostOf(c)
+	c.driver, c.scheduler, c.random = host.Driver, host.Scheduler, prng.New(host.Seed).Split("partitions")
+	c.contexts = contexts{scheduler: c.scheduler, watches: map[<-chan struct{}]*watch{}}
+	c.intake.driver, c.intake.clock.Clock = c.driver, c.driver.Clock()
+	c.core = core.New(c.coreConfig(nodes, codec), &c.intake.clock, host.Network, prng.New(host.Seed))
 	c.driver.Start(c.core)
 	return c, nil
 }
@@ -164,6 +170,9 @@ func (c *Client) coreConfig(nodes []env.Endpoint, codec batch.Codec) core.Config
 // trouble says why the last link to a node broke or could not be made. lasting is true if links
 // will fail until the configuration is changed.
 func (c *Client) trouble(with env.Endpoint) (why string, lasting bool) {
+	if c.network == nil {
+		return "", false
+	}
 	t := c.network.Trouble(with)
 	return t.Why, t.Lasting
 }
@@ -234,7 +243,9 @@ func (c *Client) Close(ctx context.Context) error {
 		close(c.stopped)
 		c.driver.Stop()
 		c.contexts.close()
-		c.network.Close()
+		if c.network != nil {
+			c.network.Close()
+		}
 		c.observer.close()
 		c.budget.abandon()
 	})

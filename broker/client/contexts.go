@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/reprise-mq/reprise/broker/client/core"
-	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/broker/client/hosted"
 )
 
 // contexts cancels operations when their contexts end. Operations with the same context share one
 // call of context.AfterFunc (a watch), because that call costs more than encoding a record. Only
 // the driver's goroutine may use this type.
 type contexts struct {
-	driver *osenv.Driver
+	scheduler hosted.Scheduler
 	// watches groups the pending operations by the Done channel of their context. An entry is
 	// deleted when its last operation completes.
 	watches map[<-chan struct{}]*watch
@@ -47,7 +47,7 @@ func (c *contexts) add(ctx context.Context, o core.Operation) watched {
 
 func (c *contexts) newWatch(ctx context.Context) *watch {
 	w := &watch{done: ctx.Done()}
-	w.stop = context.AfterFunc(ctx, func() { c.driver.Post(w.giveUp) })
+	w.stop = c.scheduler.PostWhenDone(ctx, w.giveUp)
 	return w
 }
 

@@ -5,14 +5,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/client/hosted"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/osenv"
 )
 
 // intake passes produce calls to the driver's goroutine. Calls that arrive while the driver is busy
 // are started together, with one call of Driver.Post and one reading of the clock.
 type intake struct {
-	driver *osenv.Driver
+	driver hosted.Driver
+	// separate: each produce is posted by itself, so that a simulator can order concurrent calls.
+	separate bool
 	// clock is the core's clock. Only the driver's goroutine may use it and the next two fields.
 	clock heldClock
 	// spare is an empty slice that startAll swaps with queue, to reuse its memory.
@@ -28,6 +30,9 @@ type intake struct {
 
 // add queues a produce. It returns false if it finds that the driver has stopped.
 func (n *intake) add(p *production) bool {
+	if n.separate {
+		return n.driver.Post(func() { p.run(p.start, p.finish) })
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	// Post may block while this goroutine holds n.mu. That cannot deadlock: the driver takes n.mu

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -47,7 +46,7 @@ func (c *Client) choose(s *partitioner, key []byte, bytes int) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.left <= 0 {
-		s.sticky, s.left = rand.Int32N(s.partitions), stickyBytes
+		s.sticky, s.left = int32(c.random.Below(int64(s.partitions))), stickyBytes
 	}
 	s.left -= bytes
 	return s.sticky

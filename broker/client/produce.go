@@ -148,6 +148,7 @@ func (c *Client) newProduced(ctx context.Context, mode Mode, topic string, parti
 // produce starts to append records, and returns p. For AnyPartition, the given partitioner chooses
 // the partition; if it is nil, produce looks up the topic's partitioner.
 func (p *production) produce(records []Record, spread *partitioner) *production {
+	p.client.scheduler.Called()
 	p.records, p.bytes = append(p.one[:0], records...), size(records)
 	p.ended = p.client.observer.timeProduce(p.topic, p.records, p.ended)
 	err := p.choosePartition(spread)
@@ -240,6 +241,7 @@ func (p *production) finish(r core.Result) {
 	// Free the records' buffer space only after reporting the result, because a waiting Close stops
 	// the client as soon as the buffer is empty.
 	p.client.budget.release(p.bytes)
+	p.client.scheduler.Yield()
 }
 
 // report passes the result to p.ended and wakes the waiting goroutines. It drops the references to

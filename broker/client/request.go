@@ -36,6 +36,7 @@ func (c *Client) do(ctx context.Context, q request) (core.Result, error) {
 
 // begin starts a request in the core.
 func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
+	c.scheduler.Called()
 	if err := ctx.Err(); err != nil {
 		return nil, neverBegunError(q.op, err)
 	}
@@ -48,6 +49,7 @@ func (c *Client) begin(ctx context.Context, q request) (*pending, error) {
 		event.end(r)
 		p.result = r
 		p.end()
+		c.scheduler.Yield()
 	}
 	if !c.driver.Post(func() { p.run(q.start, done) }) {
 		event.end(closedResult())

@@ -240,6 +240,7 @@ const pollWait = 5 * time.Second
 func (s *Subscription) Poll(ctx context.Context) ([]GroupRecord, error) {
 	op := fmt.Sprintf("poll in group %q", s.options.Group)
 	for {
+		s.client.scheduler.Called()
 		s.runEvents()
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -271,8 +272,8 @@ func (s *Subscription) pollOnce(ctx context.Context) bool {
 			close(answered)
 		})
 	})
-	if !begun {
-		return false
+	if !begun || isClosed(answered) {
+		return begun
 	}
 	ended := ctx.Done()
 	for {

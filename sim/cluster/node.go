@@ -75,7 +75,7 @@ func (n *Node) Boot() {
 	n.reports.restart()
 	n.lowSpace = n.Host.Disk.Free() < n.neededSpace()
 	n.run.Oracle.Restarting(n.Host.Name)
-	if n.level >= api.KafkaLevel && n.run.Plan.Kafka.Used() {
+	if n.level >= api.KafkaLevel && (n.run.Plan.Kafka.Used() || n.run.Program != nil) {
 		n.Host.Start(n.serveKafka)
 	} else {
 		n.Host.Start(n.startBroker)
@@ -126,6 +126,9 @@ func (n *Node) Config() broker.Config {
 	}
 	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, n.run.Plan.ScrubBytes()
 	config.Codecs = testbed.NewCodecs()
+	if n.run.Program != nil {
+		config.Codecs = n.run.Program.Codecs()
+	}
 	config.Version, config.Level = version, n.level
 	config.GroupShards, config.GroupSegmentBytes = plan.GroupShards, plan.GroupSegmentBytes
 	tune(n.run.Plan.Thresholds, &config)

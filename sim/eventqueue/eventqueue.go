@@ -43,6 +43,14 @@ func (a *Agenda) At(t env.Time, do func()) {
 // After schedules a call of a function after a pause.
 func (a *Agenda) After(d env.Time, do func()) { a.At(a.now+d, do) }
 
+// Due returns the time to which Next would move with the same limit.
+func (a *Agenda) Due(limit env.Time) env.Time {
+	if len(a.events) == 0 {
+		return limit
+	}
+	return min(a.events[0].at, limit)
+}
+
 // Next runs the next event and returns true. If the event is later than the limit, Next only moves
 // the time to the limit and returns false.
 func (a *Agenda) Next(limit env.Time) bool {

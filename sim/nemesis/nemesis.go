@@ -36,6 +36,8 @@ type Nemesis struct {
 	admin    administration
 	operator *operator.Operator
 	seconds  secondClusters
+	// unplanned counts the calls of Inject.
+	unplanned int
 }
 
 // New makes a nemesis that has not injected anything yet.
@@ -60,11 +62,17 @@ func (n *Nemesis) Schedule() {
 	}
 }
 
+// Inject injects a fault that is not in the plan, now.
+func (n *Nemesis) Inject(f *plan.Fault) {
+	n.begin(&injection{run: n.run, index: len(n.run.Plan.Faults) + n.unplanned, fault: f})
+	n.unplanned++
+}
+
 // Heal ends the faults of the network, and drops the faults that still wait for their triggering
 // event.
 func (n *Nemesis) Heal() {
 	n.moments.waiting, n.aims.waiting, n.aims.raftWaiters = nil, nil, 0
-	for i := range n.run.Plan.Faults {
+	for i := range len(n.run.Plan.Faults) + n.unplanned {
 		n.run.World.HealFault(i)
 	}
 }

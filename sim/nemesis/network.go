@@ -99,6 +99,9 @@ func notTransitive(kind plan.Kind, node string, others []string) [][]string {
 
 func (w *network) clientNames() []string {
 	var names []string
+	if w.run.Program != nil {
+		names = slices.Clone(w.run.Program.Hosts)
+	}
 	for _, c := range w.clients.All {
 		names = append(names, string(c.Host.Name))
 	}

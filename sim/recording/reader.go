@@ -23,8 +23,10 @@ import (
 
 // reader says in words what messages and log entries contain.
 type reader struct {
-	codecs batch.Codecs
-	topics TopicNames
+	// numbered returns the values of a batch. It is nil if the records carry their values.
+	numbered func(batch []byte) []histories.Value
+	codecs   batch.Codecs
+	topics   TopicNames
 	// batches caches the decoded record values of each batch by checksum, because the same batch is
 	// sent many times.
 	batches map[uint32][]histories.Value
@@ -317,6 +319,9 @@ func (r *reader) records(batches []byte) Part {
 
 // values returns the values of the records in one batch.
 func (r *reader) values(data []byte) []histories.Value {
+	if r.numbered != nil {
+		return r.numbered(data)
+	}
 	sum := crc32.ChecksumIEEE(data[min(len(data), 8):]) // skip the base offset: the broker sets it
 	if known, ok := r.batches[sum]; ok {
 		return known

@@ -48,6 +48,14 @@ func New(now func() env.Time, codecs batch.Codecs, topics TopicNames) *Recorder 
 	}
 }
 
+// NumberRecordsBy sets the function that returns the values of a batch, for a run whose records do not
+// carry them.
+func (r *Recorder) NumberRecordsBy(values func(batch []byte) []histories.Value) {
+	if r != nil {
+		r.reader.numbered = values
+	}
+}
+
 // End returns the finished recording. The caller says when the cluster was ready, and which names
 // the raft groups have.
 func (r *Recorder) End(ready env.Time, names map[api.GroupID]string) *Recording {

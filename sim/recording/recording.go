@@ -52,6 +52,10 @@ const (
 const (
 	// Healed: all faults end.
 	Healed = "everything heals"
+	// Logged: a user's program logs a line.
+	Logged = "program logs"
+	// Warned: a user's program logs a warning or an error, or it fails or restarts.
+	Warned = "program warns"
 	// SyncFailed: a process is told that a sync has failed.
 	SyncFailed = "gets an error for the sync of"
 	// Closes: a member closes its consumer.

@@ -80,6 +80,13 @@ func Shrink(p *plan.Plan, at plan.Milliseconds, o Options) *plan.Plan {
 	return s.best
 }
 
+// Faults is like Shrink, but only removes faults.
+func Faults(p *plan.Plan, o Options) *plan.Plan {
+	s := &shrinker{Options: o, best: clone(p), tried: make(map[string]bool)}
+	s.reduce(faults, 1)
+	return s.best
+}
+
 // round tries every reduction once, and returns the best plan after that. Large reductions come
 // first, because smaller plans run faster.
 func (s *shrinker) round() *plan.Plan {

@@ -72,7 +72,9 @@ func (h *hosts) note(e *recording.Event) (string, int) {
 		if named || h.replicas.heldBy(e.Host) {
 			worth = aLot
 		}
-	case recording.SyncFailed:
+	case recording.Logged:
+		worth = some
+	case recording.SyncFailed, recording.Warned:
 		worth = aLot
 	case recording.Closes:
 		if worth = 0; h.members.reads(e.Host) {

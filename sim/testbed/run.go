@@ -7,6 +7,7 @@
 package testbed
 
 import (
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -31,6 +32,8 @@ type Run struct {
 	BlackBox bool
 	// StopAt is the virtual time at which the run ends early, 0 if it does not.
 	StopAt env.Time
+	// Program is nil unless a user's program takes the place of the plan's workload.
+	Program *Program
 
 	Phases
 	*History
@@ -38,6 +41,14 @@ type Run struct {
 
 	failure *oracle.Violation
 	events  []Event
+}
+
+// Program is what the parts of a run know of a user's program.
+type Program struct {
+	// Hosts are the names of the program's machines.
+	Hosts []string
+	// Codecs returns the codecs for a node, because the program may use any compression.
+	Codecs func() batch.Codecs
 }
 
 // New returns the shared state of a run. The clients' history also feeds the run's trace hash.

@@ -56,8 +56,11 @@ func (r *Run) SharedTopic() api.TopicID {
 // RecordedTopic returns the history's name for the nth topic that was created under a name. The
 // shared topic is never recreated, so it keeps its plain name.
 func (r *Run) RecordedTopic(name string, nth int) string {
-	if name == r.Plan.Workload.Topic {
+	switch {
+	case name == r.Plan.Workload.Topic, r.Program != nil && nth == 1:
 		return name
+	case r.Program != nil:
+		return fmt.Sprintf("%s.(%d)", name, nth) // a program may have a topic such as orders.2
 	}
 	return fmt.Sprintf("%s.%d", name, nth)
 }

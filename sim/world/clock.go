@@ -101,8 +101,8 @@ type clock struct {
 	life uint64
 }
 
-// epoch is the wall clock's time at the start of every world, in milliseconds since 1970.
-const epoch = 1_750_000_000_000
+// Epoch is the wall clock's time at the start of every world, in milliseconds since 1970.
+const Epoch = 1_750_000_000_000
 
 func (c clock) Now() env.Time {
 	if c.h.hand.frozen {
@@ -112,7 +112,7 @@ func (c clock) Now() env.Time {
 }
 
 func (c clock) Wall() int64 {
-	return epoch + int64(c.h.world.Agenda.Now()/env.Millisecond) + c.h.shift
+	return Epoch + int64(c.h.world.Agenda.Now()/env.Millisecond) + c.h.shift
 }
 
 func (c clock) WakeAt(t env.Time) {

@@ -26,6 +26,9 @@ type World struct {
 	Digest *tracehash.Digest
 	// Failed is called after a process has panicked. The process is down by then.
 	Failed func(h *Host, what string)
+	// Pace, if not nil, is called before each step of Run, with the time at which Run ends. It may
+	// schedule events.
+	Pace func(limit env.Time)
 
 	seed      uint64
 	disks     DiskWatcher
@@ -47,7 +50,13 @@ func New(seed uint64, profile netsim.Profile, d *tracehash.Digest, watcher Watch
 
 // Run runs events up to a virtual time. It ends earlier if the function stop returns true.
 func (w *World) Run(t env.Time, stop func() bool) {
-	for !stop() && w.Agenda.Next(t) {
+	for !stop() {
+		if w.Pace != nil {
+			w.Pace(t)
+		}
+		if !w.Agenda.Next(t) {
+			return
+		}
 	}
 }
 

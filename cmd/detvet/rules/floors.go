@@ -39,16 +39,17 @@ var plan = map[string]int{
 	"sim/prng":         1,
 	"histories":        1,
 
-	"broker/batch/zstd":  2,
-	"broker/env/envtest": 2,
-	"broker/files":       2,
-	"broker/limits":      2,
-	"broker/liveness":    2,
-	"broker/timers":      2,
-	"checker":            2,
-	"workloads":          2,
-	"sim/eventqueue":     2,
-	"sim/tracehash":      2,
+	"broker/batch/zstd":    2,
+	"broker/env/envtest":   2,
+	"broker/client/hosted": 2,
+	"broker/files":         2,
+	"broker/limits":        2,
+	"broker/liveness":      2,
+	"broker/timers":        2,
+	"checker":              2,
+	"workloads":            2,
+	"sim/eventqueue":       2,
+	"sim/tracehash":        2,
 
 	"broker/journal": 3,
 	"broker/segment": 3,
@@ -102,10 +103,12 @@ var plan = map[string]int{
 	"sim/cluster":              9,
 	"sim/internal/kafkaclient": 9,
 	"sim/internal/promises":    9,
+	"sim/internal/wirehistory": 9,
 	"sim/ownership":            9,
 
 	"sim/adversary":         10,
 	"sim/clients":           10,
+	"sim/internal/program":  10,
 	"sim/convergence":       10,
 	"sim/internal/operator": 10,
 
@@ -118,6 +121,8 @@ var plan = map[string]int{
 
 	"sim/page":  14,
 	"sim/saved": 14,
+
+	"sim/simtest": 15,
 
 	"sim/planted/internal/lab":    9,
 	"sim/planted/internal/source": 9,

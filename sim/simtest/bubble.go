@@ -1,0 +1,82 @@
+package simtest
+
+import (
+	"fmt"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// breakdown is a failure of a bubble as a whole.
+type breakdown struct{ name, message string }
+
+var bubbleName = regexp.MustCompile(`synctest bubble \d+`)
+
+// enclose runs f in a new bubble. It returns nil if f and all its goroutines have ended.
+func (s *scheduler) enclose(t T, f func()) *breakdown {
+	// synctest.Test uses its T only as the parent of another, which nothing here uses. So an empty one
+	// serves where the test has none.
+	parent, ok := t.(*testing.T)
+	if !ok {
+		parent = new(testing.T)
+	}
+	ended := make(chan *breakdown, 1)
+	go func() {
+		result := make(chan *breakdown, 1)
+		defer func() { ended <- s.diagnose(recover(), result) }()
+		synctest.Test(parent, func(*testing.T) {
+			s.bubble.Store(new(bubbleName.FindString(stackHeader())))
+			// f has a goroutine of its own, because a panic or Goexit on this one ends the test binary.
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				guard(f, result)
+			}()
+			<-done
+		})
+	}()
+	return <-ended
+}
+
+// guard calls f, and sends nil if it returns.
+func guard(f func(), result chan<- *breakdown) {
+	b := &breakdown{misuse, "Config.Client or a hook of a client has ended its goroutine; call Errorf there, not Fatalf"}
+	defer func() {
+		if what := recover(); what != nil {
+			b = &breakdown{string(testbed.Panicked), fmt.Sprintf("%v\n%s", what, debug.Stack())}
+		}
+		result <- b
+	}()
+	f()
+	b = nil
+}
+
+// diagnose says how a bubble has ended. synctest.Test panics if goroutines are left in it.
+func (s *scheduler) diagnose(panicked any, result <-chan *breakdown) *breakdown {
+	const shown = 3
+	if len(result) == 0 {
+		return &breakdown{misuse, fmt.Sprintf("%v; do not call Run inside a bubble, and do not block in Config.Client or a hook of a client", panicked)}
+	}
+	if b := <-result; b != nil || panicked == nil {
+		return b
+	}
+	left := s.goroutines()
+	return &breakdown{goroutineLeak, fmt.Sprintf("goroutines left %v after all contexts had ended: %d\n\n%s",
+		stopTime, len(left), strings.Join(left[:min(len(left), shown)], "\n\n"))}
+}
+
+// goroutines returns the stack traces of the bubble's goroutines.
+func (s *scheduler) goroutines() (stacks []string) {
+	buffer, name := make([]byte, 16<<20), s.bubble.Load()
+	for stack := range strings.SplitSeq(string(buffer[:runtime.Stack(buffer, true)]), "\n\n") {
+		if name != nil && bubbleName.FindString(stack) == *name {
+			stacks = append(stacks, stack)
+		}
+	}
+	return stacks
+}

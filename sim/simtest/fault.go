@@ -1,0 +1,189 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// Fault is a fault as data. It has no effect if its target is down at its time.
+type Fault struct {
+	// Kind is a single kind.
+	Kind Kind
+	// Target is a process, a node such as "n2", or a partition such as "payments/0", which stands for its
+	// leader at the time. With "", the seed chooses.
+	Target string
+	// At is when the fault begins, and For is how long it lasts. Each is 0, or from 1 ms to an hour. With
+	// a For of 0, the fault lasts until Cluster.Settle.
+	At, For time.Duration
+}
+
+// Kind is a kind of fault, or a set of kinds joined with |.
+type Kind uint64
+
+// Faults of nodes.
+const (
+	// Crash: a node loses power, and with it some unsynced writes. It restarts when the fault ends.
+	Crash Kind = 1 << iota
+	// CrashAll: all nodes crash, and restart one after the other.
+	CrashAll
+	// Shutdown: a node shuts down gracefully. It restarts when the fault ends.
+	Shutdown
+	// PauseNode: a node stands still, with its connections open.
+	PauseNode
+	// Isolate: a node is cut off from the other nodes. Clients still reach it.
+	Isolate
+	// CutOffNode: a node is cut off from the other nodes, and from the processes that exist by then.
+	CutOffNode
+	// SlowDisk: a node's disk takes 100 times as long.
+	SlowDisk
+	// BadNetwork: all links delay and lose messages, and connections break.
+	BadNetwork
+)
+
+// Faults of processes. A killed process restarts when the fault ends; see Cluster.Go.
+//
+// Three kinds wait for their moment from Fault.At on. Without a target, they hit the first process that
+// gets there.
+const (
+	// Kill: a process is killed.
+	Kill Kind = 1 << (32 + iota)
+	// KillBeforeCommit: a process is killed as it sends a commit of offsets, and the commit is lost. So
+	// the records that it has handled are delivered again.
+	KillBeforeCommit
+	// KillAfterCommit: a process is killed when a commit has succeeded, before it gets the answer. So the
+	// records that it has committed but not handled are not delivered again.
+	KillAfterCommit
+	// KillAfterProduce: a process is killed when a produce has succeeded, before it gets the answer.
+	KillAfterProduce
+	// Pause: a process's client stands still, and sends no heartbeats. The goroutines of the process run
+	// on until they call the client.
+	Pause
+	// CutOff: a process reaches no node.
+	CutOff
+	// Slow: the messages from and to a process take up to half a second longer.
+	Slow
+)
+
+// Sets of kinds. Later releases may add to them.
+const (
+	NodeFaults    = Crash | CrashAll | Shutdown | PauseNode | Isolate | CutOffNode | SlowDisk | BadNetwork
+	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow
+	AnyFaults     = NodeFaults | ProcessFaults
+)
+
+// aimedKills are the kinds that wait for a moment.
+const aimedKills = KillBeforeCommit | KillAfterCommit | KillAfterProduce
+
+const millisecond = netsim.Time(time.Millisecond)
+
+// kinds has each kind's name, and its form for the nemesis and the story.
+var kinds = map[Kind]struct {
+	name  string
+	fault plan.Fault
+}{
+	Crash:      {"Crash", plan.Fault{Kind: plan.Crash, Lose: 50, Mix: 25, Tear: 50}},
+	CrashAll:   {"CrashAll", plan.Fault{Kind: plan.CrashAll, Lose: 50, Mix: 25, Tear: 50}},
+	Shutdown:   {"Shutdown", plan.Fault{Kind: plan.Shutdown}},
+	PauseNode:  {"PauseNode", plan.Fault{Kind: plan.Pause}},
+	Isolate:    {"Isolate", plan.Fault{Kind: plan.Isolate}},
+	CutOffNode: {"CutOffNode", plan.Fault{Kind: plan.CutOff}},
+	SlowDisk:   {"SlowDisk", plan.Fault{Kind: plan.SlowDisk, Strength: 100}},
+	BadNetwork: {"BadNetwork", plan.Fault{Kind: plan.Weather, Worse: netsim.Profile{Jitter: 50 * millisecond, Loss: 100_000, Break: 30_000}}},
+
+	Kill:             {"Kill", plan.Fault{Kind: "killed, and down"}},
+	KillBeforeCommit: {"KillBeforeCommit", plan.Fault{Kind: "killed just before a commit, and down"}},
+	KillAfterCommit:  {"KillAfterCommit", plan.Fault{Kind: "killed just after a commit, and down"}},
+	KillAfterProduce: {"KillAfterProduce", plan.Fault{Kind: "killed just after a produce, and down"}},
+	Pause:            {"Pause", plan.Fault{Kind: "paused"}},
+	CutOff:           {"CutOff", plan.Fault{Kind: "cut off from all nodes"}},
+	Slow:             {"Slow", plan.Fault{Kind: "slow links", Worse: netsim.Profile{Latency: 100 * millisecond, Jitter: 400 * millisecond}}},
+}
+
+// Kinds returns the single kinds in a set, for example for rapid.SampledFrom.
+func (k Kind) Kinds() (list []Kind) {
+	for ; k != 0; k &= k - 1 {
+		list = append(list, k&-k)
+	}
+	return list
+}
+
+// String returns the names of the kinds, such as "Crash|Kill".
+func (k Kind) String() string { return k.format("") }
+
+// GoString returns the kinds as Go source.
+func (k Kind) GoString() string { return k.format("simtest.") }
+
+func (k Kind) format(prefix string) string {
+	var names []string
+	for _, one := range k.Kinds() {
+		names = append(names, prefix+cmp.Or(kinds[one].name, fmt.Sprintf("Kind(%d)", uint64(one))))
+	}
+	return cmp.Or(strings.Join(names, "|"), "0")
+}
+
+// GoString returns the fault as Go source, with its times in whole milliseconds.
+func (f Fault) GoString() string {
+	target := ""
+	if f.Target != "" {
+		target = fmt.Sprintf(" Target: %q,", f.Target)
+	}
+	return fmt.Sprintf("simtest.Fault{Kind: %#v,%s At: %d * time.Millisecond, For: %d * time.Millisecond}", f.Kind, target, f.At.Milliseconds(), f.For.Milliseconds())
+}
+
+func (f Fault) check(nodes int) error {
+	if _, known := kinds[f.Kind]; !known {
+		return fmt.Errorf("the fault's kind is %v; give one of %v", f.Kind, AnyFaults)
+	}
+	for _, d := range []time.Duration{f.At, f.For} {
+		if d != 0 && d < time.Millisecond || d > maxTime {
+			return fmt.Errorf("%v at %v for %v: each time must be 0, or from 1ms to %v", f.Kind, f.At, f.For, maxTime)
+		}
+	}
+	if t := nodeTarget(f.Target); f.Kind&NodeFaults != 0 && f.Target != "" && t.Topic == "" && (t.Node < 1 || t.Node > nodes) {
+		return fmt.Errorf(`%v hits a node, and %q is none; give n1 to n%d, or a partition such as "orders/0" for its leader`, f.Kind, f.Target, nodes)
+	}
+	return nil
+}
+
+// nodeTarget parses the name of a node or a partition. For any other text it returns the zero value.
+func nodeTarget(name string) plan.Target {
+	topic, number, _ := strings.Cut(name, "/")
+	if p, err := strconv.ParseUint(number, 10, 31); err == nil {
+		return plan.Target{Role: plan.Leader, Topic: topic, Partition: int32(p)}
+	}
+	if n, err := strconv.Atoi(strings.TrimPrefix(name, "n")); err == nil && name[0] == 'n' {
+		return plan.Target{Node: n}
+	}
+	return plan.Target{}
+}
+
+// drawFaults draws the faults of a seed. Each seed uses only some of the kinds, because one kind of fault
+// can hide the effect of another (swarm testing).
+func (c *Config) drawFaults(seed uint64) (faults []Fault) {
+	const spacing = 2 * time.Second
+	s, all := prng.New(seed).Split("faults"), c.Faults.Kinds()
+	if len(all) == 0 {
+		return nil
+	}
+	sure := pick(s, all)
+	used := slices.DeleteFunc(all, func(k Kind) bool { return k != sure && s.Chance(1, 2) })
+	for range s.Between(1, 2+int64(c.FaultTime/spacing)) {
+		// The longest faults outlast the default session of a consumer group's member.
+		length := pick(s, []int64{s.Between(10, 1_000), s.Between(1_000, 5_000), s.Between(5_000, 15_000)})
+		faults = append(faults, Fault{
+			Kind: pick(s, used), At: time.Duration(s.Between(1, c.FaultTime.Milliseconds())) * time.Millisecond, For: time.Duration(length) * time.Millisecond,
+		})
+	}
+	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	return faults
+}
+
+func pick[E any](s *prng.Stream, list []E) E { return list[s.Below(int64(len(list)))] }

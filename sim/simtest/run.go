@@ -1,0 +1,293 @@
+package simtest
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/batch/zstd"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/sim"
+	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/program"
+	"github.com/reprise-mq/reprise/sim/internal/wirehistory"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
+)
+
+// run is one run of the body. It implements program.Program. Only the world's goroutine may use it, except
+// for its scheduler and config.
+type run struct {
+	program.Stage
+	config    *Config
+	body      func(*Cluster)
+	planned   []Fault
+	scheduler scheduler
+	faults    injector
+	history   *wirehistory.Recorder
+	// processes has the latest process of each name, in the order of their starts. The first is the body's.
+	processes []*process
+	// owners has the instance of each goroutine that spawn has started.
+	owners map[goroutineID]*instance
+	// busyAt is when a record was last produced or fetched, or an offset moved.
+	busyAt    env.Time
+	committed map[groupPartition]int64
+	// panicked is the value with which the program has panicked.
+	panicked any
+}
+
+type groupPartition struct {
+	group     string
+	topic     uint64
+	partition int32
+}
+
+// outcome is the result of a run.
+type outcome struct {
+	// name is the name of the failure, or "" if the run has passed.
+	name, message string
+	faults        []Fault
+	// plan has the faults that struck. It and result are nil if the run broke down.
+	plan   *plan.Plan
+	result *sim.Result
+	// final: the seed must not run again.
+	final bool
+	// minimal: the failure needs each of the faults. scripted: the body has injected others.
+	minimal, scripted bool
+}
+
+// bodyName is the name of the body's machine.
+const bodyName = "test"
+
+var runProgram = program.Run.(func(*plan.Plan, sim.Options, program.Program) *sim.Result)
+
+// run runs the current seed with the given faults.
+func (s *search) run(faults []Fault, record bool) *outcome {
+	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, committed: map[groupPartition]int64{}}
+	r.faults.run = r
+	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.t.Failed()
+	broken := r.scheduler.enclose(s.t, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
+	if broken != nil && broken.name != goroutineLeak {
+		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
+	}
+	s.passOnEnd(r.panicked)
+	o.plan.Faults, o.scripted = r.faults.struck, r.faults.scripted
+	switch findings := o.result.Findings(); {
+	case s.t.Failed() && !failedBefore:
+		o.name, o.message = outerFailure, "see the test's messages above"
+	case len(findings) > 0:
+		o.name, o.message = findings[0].Name, findings[0].Message
+	case broken != nil:
+		r.Fail(goroutineLeak, "%s", broken.message)
+		o.name, o.message = broken.name, broken.message
+		o.result.Verdict, o.result.Violation = checker.Fail, r.Violation()
+	}
+	o.final = o.name == outerFailure
+	return o
+}
+
+// passOnEnd ends the test's goroutine if the body has tried that: by t.Skip, or by one of the panics with
+// which rapid ends a test case.
+func (s *search) passOnEnd(panicked any) {
+	if panicked != nil && strings.HasSuffix(reflect.TypeOf(panicked).PkgPath(), "pgregory.net/rapid") {
+		panic(panicked)
+	}
+	if t, ok := s.t.(testing.TB); ok && t.Skipped() {
+		t.SkipNow()
+	}
+}
+
+// Codecs implements program.Program.
+func (r *run) Codecs() batch.Codecs {
+	return batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
+}
+
+// Play implements program.Program.
+func (r *run) Play(stage program.Stage) {
+	r.Stage = stage
+	r.scheduler.attach(r.World, r.Plan.Seed)
+	c := &Cluster{run: r, self: r.addProcess(bodyName, nil).boot()}
+	for _, phase := range []func(){
+		func() { r.perform(c, (*Cluster).createTopics, maxTime) },
+		r.Begin,
+		r.scheduleFaults,
+		func() { r.perform(c, r.body, r.config.TimeLimit) },
+		r.stopProcesses,
+	} {
+		if phase(); r.Over() {
+			break
+		}
+	}
+	r.tearDown()
+}
+
+// perform runs the world until f, on a goroutine of the body's machine, has returned.
+func (r *run) perform(c *Cluster, f func(*Cluster), limit time.Duration) {
+	returned := false
+	c.self.spawn(func() error { f(c); return nil }, func(error) { returned = true })
+	if !r.Until(env.Time(limit), func() bool { return returned }) && !r.Over() {
+		stacks := slices.DeleteFunc(r.scheduler.goroutines(), func(stack string) bool { return !strings.Contains(stack, "(*instance).spawn") })
+		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, strings.Join(stacks, "\n\n"))
+	}
+}
+
+func (c *Cluster) createTopics() {
+	for _, t := range c.run.config.Topics {
+		options := client.TopicOptions{Partitions: int32(cmp.Or(t.Partitions, 1)), Configs: t.Configs}
+		if err := c.Client().CreateTopic(c.Context(), t.Name, options); err != nil {
+			c.do(func(r *run) { r.Fail(misuse, "Config.Topics: %v", err) })
+		}
+	}
+}
+
+func (r *run) scheduleFaults() {
+	r.history = wirehistory.New(r.Run)
+	for _, f := range r.planned {
+		f.At = max(f.At, time.Millisecond) // the body first starts its processes
+		r.faults.schedule(f)
+	}
+}
+
+// stopProcesses ends the faults, and waits until all processes have returned.
+func (r *run) stopProcesses() {
+	for _, name := range r.faults.targets {
+		r.mustFind(name)
+	}
+	all := slices.Clone(r.processes[1:])
+	for _, p := range all {
+		p.stop()
+	}
+	r.faults.heal()
+	r.Until(env.Time(stopTime)+env.Second, func() bool {
+		return !slices.ContainsFunc(all, func(p *process) bool { return p.current != nil })
+	})
+}
+
+// tearDown ends what is left of the program.
+func (r *run) tearDown() {
+	r.scheduler.detach()
+	r.scheduler.yield()
+	for _, p := range r.processes {
+		if p.current != nil {
+			p.current.kill()
+		}
+		p.stopping = true
+	}
+	if r.history != nil {
+		r.history.Close()
+	}
+	time.Sleep(stopTime)
+}
+
+func (r *run) addProcess(name string, main func(context.Context, *client.Client) error) *process {
+	p := &process{run: r, name: name, main: main, done: make(chan struct{})}
+	if former := r.find(name); former != nil {
+		p.host, r.processes[slices.Index(r.processes, former)] = former.host, p
+		return p
+	}
+	p.host = r.ClientHost(name)
+	p.host.After = r.scheduler.yield
+	r.processes, r.Program.Hosts = append(r.processes, p), append(r.Program.Hosts, name)
+	return p
+}
+
+// find returns the process with a name, or nil.
+func (r *run) find(name string) *process {
+	for _, p := range r.processes {
+		if p.name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// mustFind is find for a name that the user has given. It fails the run if Go was not called with it.
+func (r *run) mustFind(name string) *process {
+	if p := r.find(name); p != nil && name != bodyName {
+		return p
+	}
+	r.Fail(misuse, "there is no process %q; the processes are %q", name, r.Program.Hosts[1:])
+	return nil
+}
+
+// leader returns the latest leader of a partition, or "" if it has had none. It fails the run if there is
+// no such partition.
+func (r *run) leader(t plan.Target) string {
+	p := r.Partition(t)
+	if p == nil {
+		r.Fail(misuse, "there is no partition %d of a topic %q", t.Partition, t.Topic)
+		return ""
+	}
+	host, _, _ := r.Oracle.Leader(p.Group)
+	return recording.Name(host)
+}
+
+func (r *run) addresses() (list []string) {
+	for i := range r.config.Nodes {
+		list = append(list, string(cluster.NodeName(i+1)))
+	}
+	return list
+}
+
+// Sent implements program.Program.
+func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
+	if r.history == nil || m.GetPeer() != nil {
+		return
+	}
+	if q, p := m.GetRequest(), r.find(recording.Name(from)); q != nil && p != nil {
+		r.history.Request(from, q)
+		r.requested(p, q)
+	} else if a, p := m.GetResponse(), r.find(recording.Name(to)); a != nil && p != nil {
+		r.history.Response(to, a)
+		r.answered(p, a)
+	}
+	if isClosed(r.scheduler.over) {
+		r.history.Close() // a node has taken up a Kafka request late, and may never answer it
+	}
+}
+
+func (r *run) requested(p *process, q *api.Request) {
+	commit := q.GetCommitOffsets()
+	for _, o := range commit.GetOffsets() {
+		if key := (groupPartition{commit.Group, o.Partition.GetTopicId(), o.Partition.GetPartition()}); r.committed[key] != o.Offset {
+			r.committed[key], r.busyAt = o.Offset, r.World.Agenda.Now()
+		}
+	}
+	switch {
+	case q.GetProduce() != nil:
+		r.busyAt = r.World.Agenda.Now()
+	case commit != nil && commit.Kafka == nil && p.current != nil: // a Kafka request has arrived by now
+		p.current.reached(KillBeforeCommit)
+	}
+}
+
+func (r *run) answered(p *process, a *api.Response) {
+	switch {
+	case a.Error != nil || p.current == nil:
+	case len(a.GetFetch().GetBatches()) > 0:
+		r.busyAt = r.World.Agenda.Now()
+	case a.GetProduce() != nil:
+		p.current.reached(KillAfterProduce)
+	case a.GetCommitOffsets() != nil:
+		p.current.reached(KillAfterCommit)
+	}
+}
+
+// Logs implements program.Program.
+func (r *run) Logs() *checker.Facts {
+	if r.history == nil {
+		return nil
+	}
+	if logs := r.history.Logs(); r.Violation() == nil {
+		return logs
+	}
+	return nil // the run has ended early, so the oracle's logs may lag
+}

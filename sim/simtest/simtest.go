@@ -1,0 +1,187 @@
+// Package simtest tests your program against a simulated cluster: in virtual time, under faults, and
+// repeatably. The nodes and the client are the real ones; clock, disks and network are simulated.
+//
+//	simtest.Run(t, simtest.Config{Topics: topics, Faults: simtest.AnyFaults}, func(c *simtest.Cluster) {
+//		ledger := NewLedger()
+//		c.Go("till", till)
+//		c.Go("ledger", ledger.Run)
+//		c.Sleep(5 * time.Second)
+//		c.Isolate(c.Leader("payments", 0), 10*time.Second)
+//		c.Settle()
+//		if got := ledger.Total(); got != want {
+//			c.Errorf("the total is %d, want %d", got, want)
+//		}
+//	})
+//
+// The body runs once for each seed, and again to repeat and shrink a failure. So it must create all the
+// state that it changes, and report failures to the [Cluster], not to t.
+//
+// # Virtual time
+//
+// The body runs in a bubble of [testing/synctest]. Sleeps, timers and deadlines take no real time. The
+// clock moves only while every goroutine is blocked on a channel, timer, WaitGroup or Cond of the
+// bubble. So use no real sockets, and hold no contended mutex during a sleep or a call of the client.
+//
+// # Repeating
+//
+// A seed repeats if the program's behavior depends only on the clock, its clients and [Cluster.Seed].
+// Unseeded random numbers, the order of a map, a select with several ready cases, and goroutines that
+// race for shared state all break that. The report of a failure says whether it repeated.
+//
+// # Flags
+//
+// Flags of the test binary, or environment variables, override the [Config]:
+//
+//	-simtest.seed=7     SIMTEST_SEED   run this seed only, or begin with it if seeds is set too
+//	-simtest.seeds=500  SIMTEST_SEEDS  run this many seeds
+//	-simtest.out=DIR    SIMTEST_OUT    write the pages of failures here, not to a temporary folder
+//
+// # With rapid
+//
+// Run accepts a *rapid.T. Draw Config.Seed, Config.Schedule and your inputs before the call, not in the
+// body. Run then runs one seed, ignores the flags for seeds, and leaves shrinking to rapid.
+package simtest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/shrink"
+)
+
+// T is the part of a test that Run needs. *testing.T, *testing.B and *rapid.T implement it.
+type T interface {
+	Helper()
+	Name() string
+	Failed() bool
+	Logf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// Failure describes a seed that has failed.
+type Failure struct {
+	Seed uint64
+	// Name is the kind of failure. The program's are "assertion", "process-error", "program-panic",
+	// "time-limit", "ignored-context", "goroutine-leak" and "frozen". Other names are failures of the broker.
+	Name    string
+	Message string
+	// Trace is a digest of all that happened in the seed's first run.
+	Trace string
+	// Repeated: a second run of the seed failed in the same way, and had the same trace.
+	Repeated bool
+	// Faults are the drawn and scheduled faults that are left after shrinking. They can serve as
+	// Config.Schedule. The faults that the body injects are not among them.
+	Faults []Fault
+	// Page is the path of an HTML page of the run, or "" if there is none. The file outlives the test.
+	Page string
+	// Report is the text that Run prints.
+	Report string
+}
+
+// Run calls body with a new cluster for each seed. At the first seed that fails, it prints a report and
+// ends the test. Tests may call Run in parallel.
+//
+// When body returns, all faults end and all processes are stopped. Then the simulator's oracles and the
+// checker finish judging the broker.
+func Run(t T, config Config, body func(*Cluster)) {
+	t.Helper()
+	if f := Find(t, config, body); f != nil {
+		t.Logf("%s", f.Report)
+		t.Fatalf("simtest: seed %d failed: %s", f.Seed, f.Name)
+	}
+}
+
+// Find is like Run, but returns the first failure, or nil if all seeds pass. It serves to show that a
+// test finds a known bug. A wrong use of this package still ends the test.
+func Find(t T, config Config, body func(*Cluster)) *Failure {
+	t.Helper()
+	_, standard := t.(testing.TB)
+	s := search{t: t, config: config, body: body, underRapid: !standard}
+	if err := s.config.complete(s.underRapid); err != nil {
+		t.Fatalf("simtest: %v", err)
+	}
+	for i := range s.config.Seeds {
+		s.seed = s.config.Seed + uint64(i)
+		first := s.run(slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), false)
+		switch first.name {
+		case "":
+			continue
+		case misuse:
+			t.Fatalf("simtest: seed %d: %s", s.seed, first.message)
+		}
+		return s.investigate(first)
+	}
+	return nil
+}
+
+// search is one call of Find.
+type search struct {
+	t          T
+	config     Config
+	body       func(*Cluster)
+	underRapid bool
+	// seed is the current seed.
+	seed uint64
+}
+
+const (
+	// maxRepeats is how often a seed runs again to show its failure once more.
+	maxRepeats = 3
+	// maxShrinks bounds the runs that shrink a failure.
+	maxShrinks = 100
+)
+
+// investigate repeats a failure, shrinks it, and describes it.
+func (s *search) investigate(first *outcome) *Failure {
+	if first.final {
+		return s.report(first, nil, first)
+	}
+	again := s.record(first.faults, first.name)
+	if again == nil {
+		return s.report(first, nil, first)
+	}
+	if !s.config.NoShrink && !s.underRapid {
+		faults, minimal := s.shrink(first)
+		if shrunk := s.record(faults, first.name); shrunk != nil {
+			shrunk.minimal = minimal
+			return s.report(first, again, shrunk)
+		}
+	}
+	return s.report(first, again, again)
+}
+
+// record returns a recorded run that has the named failure, or nil if the failure does not show.
+func (s *search) record(faults []Fault, name string) *outcome {
+	for range maxRepeats {
+		if o := s.run(faults, true); o.name == name {
+			return o
+		}
+	}
+	return nil
+}
+
+// shrink returns the faults that a failure needs, and whether it has tried to remove each of them.
+func (s *search) shrink(failed *outcome) (faults []Fault, minimal bool) {
+	all := &plan.Plan{}
+	for i := range failed.faults {
+		all.Faults = append(all.Faults, plan.Fault{Number: i})
+	}
+	faultsOf := func(p *plan.Plan) (list []Fault) {
+		for _, f := range p.Faults {
+			list = append(list, failed.faults[f.Number])
+		}
+		return list
+	}
+	over := false
+	least := shrink.Faults(all, shrink.Options{
+		Try: func(p *plan.Plan) shrink.Outcome {
+			o := s.run(faultsOf(p), false)
+			over = o.final
+			return shrink.Outcome{Fails: o.name == failed.name}
+		},
+		Tell: func(p shrink.Progress) { over = over || p.Tries >= maxShrinks },
+		Over: func() bool { return over },
+	})
+	return faultsOf(least), !over
+}
