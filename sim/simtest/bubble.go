@@ -2,12 +2,11 @@ package simtest
 
 import (
 	"fmt"
-	"regexp"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -15,22 +14,22 @@ import (
 // breakdown is a failure of a bubble as a whole.
 type breakdown struct{ name, message string }
 
-var bubbleName = regexp.MustCompile(`synctest bubble \d+`)
-
-// enclose runs f in a new bubble. It returns nil if f and all its goroutines have ended.
-func (s *scheduler) enclose(t T, f func()) *breakdown {
+// enclose runs f in a new bubble. It returns nil if f and all its goroutines have ended. A frozen bubble
+// is left behind.
+func (s *scheduler) enclose(t T, freezeLimit time.Duration, f func()) *breakdown {
 	// synctest.Test uses its T only as the parent of another, which nothing here uses. So an empty one
 	// serves where the test has none.
 	parent, ok := t.(*testing.T)
 	if !ok {
 		parent = new(testing.T)
 	}
-	ended := make(chan *breakdown, 1)
+	var broken *breakdown
+	ended := make(chan struct{})
 	go func() {
+		defer close(ended)
 		result := make(chan *breakdown, 1)
-		defer func() { ended <- s.diagnose(recover(), result) }()
+		defer func() { broken = s.diagnose(recover(), result) }()
 		synctest.Test(parent, func(*testing.T) {
-			s.bubble.Store(new(bubbleName.FindString(stackHeader())))
 			// f has a goroutine of its own, because a panic or Goexit on this one ends the test binary.
 			done := make(chan struct{})
 			go func() {
@@ -40,7 +39,10 @@ func (s *scheduler) enclose(t T, f func()) *breakdown {
 			<-done
 		})
 	}()
-	return <-ended
+	if err := s.watchdog.Wait(ended, freezeLimit); err != nil {
+		return &breakdown{frozen, err.Error()}
+	}
+	return broken
 }
 
 // guard calls f, and sends nil if it returns.
@@ -65,18 +67,7 @@ func (s *scheduler) diagnose(panicked any, result <-chan *breakdown) *breakdown 
 	if b := <-result; b != nil || panicked == nil {
 		return b
 	}
-	left := s.goroutines()
+	left := s.watchdog.Stacks()
 	return &breakdown{goroutineLeak, fmt.Sprintf("goroutines left %v after all contexts had ended: %d\n\n%s",
 		stopTime, len(left), strings.Join(left[:min(len(left), shown)], "\n\n"))}
-}
-
-// goroutines returns the stack traces of the bubble's goroutines.
-func (s *scheduler) goroutines() (stacks []string) {
-	buffer, name := make([]byte, 16<<20), s.bubble.Load()
-	for stack := range strings.SplitSeq(string(buffer[:runtime.Stack(buffer, true)]), "\n\n") {
-		if name != nil && bubbleName.FindString(stack) == *name {
-			stacks = append(stacks, stack)
-		}
-	}
-	return stacks
 }

@@ -38,6 +38,9 @@ type Config struct {
 	Seeds int
 	// TimeLimit is the virtual time after which a body that has not returned fails, at most an hour (10 min).
 	TimeLimit time.Duration
+	// FreezeLimit is the real time for which the program may keep virtual time from advancing, by computing
+	// or by waiting for a mutex or real I/O (10 s). A busy machine gets longer.
+	FreezeLimit time.Duration
 	// NoShrink reports a failure with all its faults, which is faster.
 	NoShrink bool
 
@@ -90,6 +93,7 @@ func (c *Config) complete(underRapid bool) error {
 	}
 	c.Nodes, c.Seed, c.Seeds = cmp.Or(c.Nodes, 3), cmp.Or(c.Seed, 1), cmp.Or(c.Seeds, 20)
 	c.FaultTime, c.TimeLimit = cmp.Or(c.FaultTime, 20*time.Second), cmp.Or(c.TimeLimit, 10*time.Minute)
+	c.FreezeLimit = cmp.Or(c.FreezeLimit, 10*time.Second)
 	if underRapid {
 		return c.check()
 	}
@@ -110,6 +114,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("Config.Seeds is %d; it cannot be negative", c.Seeds)
 	case min(c.FaultTime, c.TimeLimit) < time.Millisecond || max(c.FaultTime, c.TimeLimit) > maxTime:
 		return fmt.Errorf("Config.FaultTime is %v and TimeLimit is %v; each must be from 1ms to %v", c.FaultTime, c.TimeLimit, maxTime)
+	case c.FreezeLimit < 100*time.Millisecond:
+		return fmt.Errorf("Config.FreezeLimit is %v; it must be at least 100ms", c.FreezeLimit)
 	case c.Faults&^AnyFaults != 0:
 		return fmt.Errorf("Config.Faults has an unknown kind; the kinds are %v", AnyFaults)
 	case len(c.Schedule) > maxSchedule:

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/memconn"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -33,6 +34,7 @@ type instance struct {
 	process *process
 	host    *world.Host
 	client  *client.Client
+	dialer  *memconn.Dialer
 	ctx     context.Context
 	cancel  context.CancelFunc
 	// down is set before ctx ends by a kill, and dead is closed after that.
@@ -63,6 +65,7 @@ func instanceOf(ctx context.Context) *instance {
 func (p *process) boot() *instance {
 	in := &instance{run: p.run, process: p, host: p.host, dead: make(chan struct{}), calm: p.run.Healed() && p.run.Recovered()}
 	in.ctx, in.cancel = context.WithCancel(context.WithValue(context.Background(), instanceKey{}, in))
+	in.dialer = memconn.NewDialer(p.host, connOwner{in, p.run.scheduler.newRank()})
 	if p.host.Start(in.startClient); in.client == nil {
 		return nil
 	}
@@ -172,6 +175,7 @@ func (in *instance) kill() {
 	in.cancel()
 	in.Yield()
 	close(in.dead)
+	in.dialer.Kill()
 	in.Yield()
 	go in.client.Close(in.ctx)
 	in.Yield()

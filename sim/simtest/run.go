@@ -74,7 +74,7 @@ func (s *search) run(faults []Fault, record bool) *outcome {
 	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, committed: map[groupPartition]int64{}}
 	r.faults.run = r
 	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.t.Failed()
-	broken := r.scheduler.enclose(s.t, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
+	broken := r.scheduler.enclose(s.t, s.config.FreezeLimit, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
 	if broken != nil && broken.name != goroutineLeak {
 		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
 	}
@@ -134,7 +134,7 @@ func (r *run) perform(c *Cluster, f func(*Cluster), limit time.Duration) {
 	returned := false
 	c.self.spawn(func() error { f(c); return nil }, func(error) { returned = true })
 	if !r.Until(env.Time(limit), func() bool { return returned }) && !r.Over() {
-		stacks := slices.DeleteFunc(r.scheduler.goroutines(), func(stack string) bool { return !strings.Contains(stack, "(*instance).spawn") })
+		stacks := slices.DeleteFunc(r.scheduler.watchdog.Stacks(), func(stack string) bool { return !strings.Contains(stack, "(*instance).spawn") })
 		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, strings.Join(stacks, "\n\n"))
 	}
 }
@@ -185,6 +185,8 @@ func (r *run) tearDown() {
 		r.history.Close()
 	}
 	time.Sleep(stopTime)
+	r.scheduler.yield()
+	r.scheduler.watchdog.Stop() // the checker may take long
 }
 
 func (r *run) addProcess(name string, main func(context.Context, *client.Client) error) *process {

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing/synctest"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/watchdog"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -22,10 +22,8 @@ import (
 // One goroutine runs the world. The others never touch the world: they post functions, which become its
 // events. The world takes a step only when they are all blocked.
 type scheduler struct {
-	// steps counts the events of the world.
-	steps atomic.Uint64
-	// bubble is how stack traces name the bubble, such as "synctest bubble 7".
-	bubble atomic.Pointer[string]
+	// watchdog gets a beat for each event of the world.
+	watchdog watchdog.Watchdog
 	// over is closed when the world takes no more posts.
 	over chan struct{}
 	// posted wakes the world's goroutine.
@@ -64,11 +62,12 @@ func (s *scheduler) attach(w *world.World, seed uint64) {
 	s.world, s.random, s.ranks = w, prng.New(seed).Split("scheduler"), make(map[goroutineID]int)
 	s.over, s.posted, s.timer = make(chan struct{}), make(chan struct{}, 1), time.NewTimer(0)
 	w.Pace = s.pace
+	s.watchdog.Beat()
 }
 
 // detach lets the world run on alone.
 func (s *scheduler) detach() {
-	s.world.Pace = func(env.Time) { s.steps.Add(1) }
+	s.world.Pace = nil
 	close(s.over)
 }
 
@@ -91,7 +90,7 @@ func (s *scheduler) add(p post) {
 
 // pace runs the program until the world's next event is due, but not beyond a limit.
 func (s *scheduler) pace(limit env.Time) {
-	s.steps.Add(1)
+	s.watchdog.Beat()
 	for {
 		synctest.Wait()
 		s.admitPosts()

@@ -159,7 +159,7 @@ var only = map[string][]string{
 	"golang.org/x/tools":                  {"cmd/detvet"},
 	"golang.org/x/sys":                    {"broker/osenv", "cmd/cli", "cmd/e2e", "cmd/internal/processtest", "cmd/bench/machine"},
 	"golang.org/x/sync":                   {"cmd/bench"},
-	"github.com/twmb/franz-go":            {"cmd/bench/cluster"},
+	"github.com/twmb/franz-go":            {"cmd/bench/cluster", "sim/simtest/examples"},
 	"github.com/twmb/franz-go/pkg/kmsg":   {"broker/internal/kafka", "sim", "cmd"},
 	"github.com/nats-io/nats.go":          {"cmd/bench/cluster"},
 	"golang.org/x/net":                    {"cmd/reprise"},

@@ -25,10 +25,11 @@ type conn struct {
 	// changed wakes Read and Write. A wait for a sync.Cond is durable, and one for a mutex is not.
 	changed *sync.Cond
 
-	unread  bytes.Buffer
-	unsent  []byte
-	untaken int  // bytes in unsent, on their way, or at a paused node; at most windowBytes
-	writing bool // a Write is under way, so others wait
+	unread   bytes.Buffer
+	unsent   []byte
+	requests scanner
+	untaken  int  // bytes in unsent, on their way, or at a paused node; at most windowBytes
+	writing  bool // a Write is under way, so others wait
 
 	readDeadline, writeDeadline time.Time
 
@@ -109,7 +110,12 @@ func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: c.remote, Err: err}
 }
 
-func (c *conn) Close() error { return c.set("close", func() { c.closed = true }) }
+func (c *conn) Close() error {
+	return c.set("close", func() {
+		c.closed = true
+		c.dialer.wake()
+	})
+}
 
 func (c *conn) SetDeadline(t time.Time) error {
 	return c.set("set", func() { c.readDeadline, c.writeDeadline = t, t })
@@ -144,12 +150,7 @@ func (c *conn) change(f func()) {
 	c.dialer.mutex.Lock()
 	defer c.dialer.mutex.Unlock()
 	f()
-	c.signal()
-}
-
-func (c *conn) signal() {
 	c.changed.Broadcast()
-	c.dialer.wake()
 }
 
 func (c *conn) flush() {
@@ -157,6 +158,7 @@ func (c *conn) flush() {
 		c.stream = c.dialer.host.Dial(env.Endpoint(c.remote), c)
 		c.stream.Taken = func(n int) { c.change(func() { c.untaken -= n }) }
 	}
+	c.requests.scan(c.unsent, c.dialer.owner.Sending)
 	c.stream.Write(c.unsent)
 	c.unsent = nil
 	if c.closed {

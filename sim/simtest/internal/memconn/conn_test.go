@@ -7,10 +7,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
@@ -21,7 +24,9 @@ import (
 
 type idle struct{ env.Process }
 
-func (idle) Flush() {}
+func (idle) Flush()           {}
+func (idle) Wake()            {}
+func (idle) Sending(kmsg.Key) {}
 
 // lab has a connection to a node that sends back what it gets.
 type lab struct {
@@ -42,7 +47,7 @@ func inLab(t *testing.T, f func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world.New(1, netsim.Profile{}, tracehash.New(nil), world.Unwatched{})
 		client := w.Host("c", world.Config{Client: true, Disk: disk.Normal})
-		l := &lab{T: t, world: w, node: w.Host("n:1", world.Config{Disk: disk.Normal}), dialer: NewDialer(client, func() {})}
+		l := &lab{T: t, world: w, node: w.Host("n:1", world.Config{Disk: disk.Normal}), dialer: NewDialer(client, idle{})}
 		for _, h := range []*world.Host{client, l.node} {
 			h.Start(func(world.Place) env.Process { return idle{} })
 		}
@@ -136,6 +141,20 @@ func TestCloseSendsWhatWasWritten(t *testing.T) {
 			l.Errorf("the node got %d bytes; closed: %t", l.received, l.sawClosed)
 		}
 	})
+}
+
+func TestScannerFindsRequestsInAnyPieces(t *testing.T) {
+	stream := []byte{0, 0, 0, 4, 0, 8, 9, 9, 0, 0, 0, 2, 0, 1, 255, 255, 255, 255, 0, 3, 0, 0, 0, 2, 0, 8}
+	for size := range len(stream) {
+		var s scanner
+		var keys []kmsg.Key
+		for piece := range slices.Chunk(stream, size+1) {
+			s.scan(piece, func(k kmsg.Key) { keys = append(keys, k) })
+		}
+		if !slices.Equal(keys, []kmsg.Key{kmsg.OffsetCommit, kmsg.Fetch, kmsg.Metadata}) {
+			t.Errorf("pieces of %d bytes: %v", size+1, keys)
+		}
+	}
 }
 
 func TestDialFails(t *testing.T) {

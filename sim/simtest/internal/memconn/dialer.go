@@ -15,27 +15,37 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // maxConns bounds the open connections of a process, as the limit on its file descriptors would.
 const maxConns = 1024
 
+// Owner is the process to which connections belong.
+type Owner interface {
+	// Wake asks for a call of Flush. Any goroutine may call it, and it must not block.
+	Wake()
+	// Sending is called during Flush with the API key of each Kafka request that sets out.
+	Sending(kmsg.Key)
+}
+
 // Dialer has the connections of one process, from its start to its end.
 type Dialer struct {
-	host *world.Host
-	wake func()
+	host  *world.Host
+	owner Owner
 
 	// mutex guards the fields below and those of the connections. Nobody waits while holding it.
 	mutex sync.Mutex
 	// dialed are the connections since the last Flush, which gives them streams and moves them to open.
 	dialed, open []*conn
-	killed       bool
+	// awake: a Flush has been asked for.
+	awake, killed bool
 }
 
-// NewDialer returns a dialer for the process that a host runs. It calls wake, from any goroutine, when
-// it needs a Flush or may have woken a goroutine. That function must not block.
-func NewDialer(host *world.Host, wake func()) *Dialer { return &Dialer{host: host, wake: wake} }
+// NewDialer returns a dialer for the process that a host runs.
+func NewDialer(host *world.Host, owner Owner) *Dialer { return &Dialer{host: host, owner: owner} }
 
 // DialContext opens a connection. It does not wait for the other end, because some clients hold a
 // mutex while they dial. As with TCP Fast Open, a later Read or Write reports a refusal.
@@ -62,11 +72,19 @@ func (d *Dialer) DialContext(ctx context.Context, network, to string) (net.Conn,
 	return nil, c.opError("dial", err)
 }
 
+func (d *Dialer) wake() {
+	if !d.awake {
+		d.awake = true
+		d.owner.Wake()
+	}
+}
+
 // Flush carries out what the program has done since the last call. The order depends on the
 // connections, and not on which goroutine came first.
 func (d *Dialer) Flush() {
 	d.mutex.Lock()
 	defer d.mutex.Unlock()
+	d.awake = false
 	slices.SortStableFunc(d.dialed, func(a, b *conn) int {
 		return cmp.Or(cmp.Compare(a.remote, b.remote), bytes.Compare(a.unsent, b.unsent))
 	})
@@ -84,7 +102,7 @@ func (d *Dialer) Kill() {
 	for _, c := range slices.Concat(d.open, d.dialed) {
 		c.unread.Reset()
 		c.ended = syscall.ECONNRESET
-		c.signal()
+		c.changed.Broadcast()
 	}
 	d.killed, d.open, d.dialed = true, nil, nil
 }

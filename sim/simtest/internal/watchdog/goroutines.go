@@ -76,7 +76,7 @@ func (g goroutine) cause() cause {
 
 func explain(culprits []goroutine) error {
 	var b strings.Builder
-	b.WriteString("the run is frozen: virtual time advances only while every goroutine sleeps, or waits for the simulated network or for another goroutine's signal")
+	b.WriteString("virtual time advances only while every goroutine waits for the cluster, or for a timer, channel, WaitGroup or Cond of the run")
 	for _, g := range culprits[:min(len(culprits), maxNamed)] {
 		c := g.cause()
 		fmt.Fprintf(&b, "\n\ngoroutine %s %s. %s\n%s", g.id, c.does, c.advice, g.stack)

@@ -6,6 +6,7 @@
 package watchdog
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,16 +16,12 @@ import (
 // Counting looks, and not time, keeps a suspended process or a breakpoint from raising an alarm.
 const looks = 10
 
-// Watchdog watches one bubble.
+// Watchdog watches one bubble. The zero value is ready for use.
 type Watchdog struct {
-	patience time.Duration
-	bubble   atomic.Uint64 // the runtime's number; 0 before the first Beat
-	beats    atomic.Uint64
+	bubble  atomic.Uint64 // the runtime's number; 0 before the first Beat
+	beats   atomic.Uint64
+	stopped atomic.Bool
 }
-
-// New returns a watchdog that allows a bubble to go without a Beat for the given time. On a busy
-// machine it allows more.
-func New(patience time.Duration) *Watchdog { return &Watchdog{patience: patience} }
 
 // Beat reports progress. Call it inside the bubble. The watch begins with the first call.
 func (w *Watchdog) Beat() {
@@ -33,14 +30,25 @@ func (w *Watchdog) Beat() {
 	}
 }
 
-// Wait returns nil when done is closed, or an error that names the culprits if the bubble freezes
-// first. Call it outside the bubble.
-func (w *Watchdog) Wait(done <-chan struct{}) error {
+// Stop ends the watch. The bubble may then take as long as it needs.
+func (w *Watchdog) Stop() { w.stopped.Store(true) }
+
+// Stacks returns the stack traces of the bubble's goroutines.
+func (w *Watchdog) Stacks() (stacks []string) {
+	for _, g := range w.members() {
+		stacks = append(stacks, fmt.Sprintf("goroutine %s [%s]:\n%s", g.id, g.state, g.stack))
+	}
+	return stacks
+}
+
+// Wait returns nil when done is closed. If the bubble goes without a Beat for longer than patience, it
+// returns an error that names the culprits. On a busy machine it waits longer. Call it outside the bubble.
+func (w *Watchdog) Wait(done <-chan struct{}, patience time.Duration) error {
 	var culprits []goroutine
 	for stalled := 0; stalled < looks; stalled++ {
 		before := w.beats.Load()
-		still := func() bool { return w.beats.Load() == before }
-		pause := w.patience / looks
+		still := func() bool { return w.beats.Load() == before && !w.stopped.Load() }
+		pause := patience / looks
 		if slices.ContainsFunc(culprits, goroutine.computes) {
 			compete(pause, still)
 			pause = 0
@@ -51,7 +59,7 @@ func (w *Watchdog) Wait(done <-chan struct{}) error {
 		case <-time.After(pause):
 		}
 		if still() {
-			culprits = w.culprits()
+			culprits = slices.DeleteFunc(w.members(), goroutine.durable)
 		}
 		if !still() || len(culprits) == 0 {
 			culprits, stalled = nil, -1
@@ -60,13 +68,12 @@ func (w *Watchdog) Wait(done <-chan struct{}) error {
 	return explain(culprits)
 }
 
-// culprits returns the goroutines of the bubble that are not durably blocked.
-func (w *Watchdog) culprits() []goroutine {
+func (w *Watchdog) members() []goroutine {
 	bubble := w.bubble.Load()
 	if bubble == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(goroutines(true), func(g goroutine) bool { return g.bubble != bubble || g.durable() })
+	return slices.DeleteFunc(goroutines(true), func(g goroutine) bool { return g.bubble != bubble })
 }
 
 // compete spins while a condition holds, until it has had a processor for the given time. Schedulers

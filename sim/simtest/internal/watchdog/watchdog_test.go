@@ -13,13 +13,13 @@ import (
 
 // watch runs a function in a bubble, and returns the watchdog's verdict. The test waits for the bubble.
 func watch(t *testing.T, patience time.Duration, f func(*Watchdog)) error {
-	w, done := New(patience), make(chan struct{})
+	w, done := new(Watchdog), make(chan struct{})
 	go func() {
 		defer close(done)
 		synctest.Test(t, func(*testing.T) { f(w) })
 	}()
 	t.Cleanup(func() { <-done })
-	return w.Wait(done)
+	return w.Wait(done, patience)
 }
 
 func culprit(w *Watchdog, freeze func()) {

@@ -1,0 +1,57 @@
+package simtest
+
+import (
+	"context"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// DialFunc opens an in-memory connection to a simulated node, which speaks Kafka's protocol on it. The
+// nodes are at [Cluster.Addresses]. Any other address is refused; the real network is never used.
+//
+// It returns without waiting for the node, so it is a later Read or Write that reports a refusal.
+type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Dial calls d without a context, as sarama's Config.Net.Proxy.Dialer requires.
+func (d DialFunc) Dial(network, address string) (net.Conn, error) {
+	return d(context.Background(), network, address)
+}
+
+// Dialer returns the dialer of the process to which ctx belongs. The faults of that process hit its
+// connections, and it stops working when the process is killed or returns.
+//
+//	kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(simtest.Dialer(ctx)))
+//
+// Dialer panics unless ctx derives from [Cluster.Context] or from the context of a process.
+func Dialer(ctx context.Context) DialFunc {
+	in := instanceOf(ctx)
+	if in == nil {
+		panic("simtest: Dialer needs the context that Cluster.Go passes to a process, or Cluster.Context")
+	}
+	return in.dialer.DialContext
+}
+
+// connOwner implements memconn.Owner.
+type connOwner struct {
+	in *instance
+	// rank is that of all its posts, because it is chance which of a client's goroutines writes first.
+	rank int
+}
+
+func (o connOwner) Wake() {
+	in := o.in
+	in.run.scheduler.add(post{rank: o.rank, do: func() {
+		if !in.down.Load() {
+			in.host.Do(func(env.Process) { in.dialer.Flush() })
+		}
+	}})
+}
+
+func (o connOwner) Sending(key kmsg.Key) {
+	if key == kmsg.OffsetCommit {
+		o.in.reached(KillBeforeCommit)
+	}
+}
