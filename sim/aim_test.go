@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // scripted returns a short plan of three nodes that has only the given faults.
@@ -73,5 +74,17 @@ func TestFaultAimedAtRecovery(t *testing.T) {
 	}
 	if r.Counts.Faults[string(plan.Pause)] > 0 || r.Verdict == checker.Fail {
 		t.Errorf("%v: %v, faults %v", r.Verdict, r.Violation, r.Counts.Faults)
+	}
+}
+
+// A fault for clients that waits for a request hits the client that sends it.
+func TestFaultAimedAtRequestOfClient(t *testing.T) {
+	t.Parallel()
+	p := plan.New(1)
+	p.Safety = 2_000
+	p.Faults = []plan.Fault{{Kind: plan.CrashClient, Length: 10, Moment: plan.Sending, Event: "produce"}}
+	p.Operations = []workloads.Op{{Client: 2, At: 1e9, Action: workloads.Produce, Topic: p.Workload.Topic, Count: 1, Size: 100}}
+	if note, _ := firstBegin(Run(p, Options{}), plan.CrashClient); note == nil || note.Target != "c3" {
+		t.Errorf("the crash is %+v, want one of c3", note)
 	}
 }

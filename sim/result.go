@@ -23,6 +23,8 @@ type Result struct {
 	Violation *oracle.Violation `json:"violation,omitempty"`
 	// Reasons explain an inconclusive verdict (checker.Weak or checker.Unknown).
 	Reasons []string `json:"reasons,omitempty"`
+	// Missed has the indexes in Plan.Faults of the faults that did not fire, if the plan is Strict.
+	Missed []int `json:"missed,omitempty"`
 	// Trace is the digest of everything that happened.
 	Trace string `json:"trace"`
 	// Received is a digest of only the messages and answers that nodes and clients received, with
@@ -62,6 +64,7 @@ func (r *run) conclude() *Result {
 	if missed := r.missedFaults(); len(missed) > 0 && result.Verdict == checker.Pass {
 		result.Verdict, result.Reasons = checker.Weak, missed
 	}
+	r.reportMissed(result)
 	switch {
 	case result.Violation != nil:
 		result.Verdict, result.Reasons = checker.Fail, nil
@@ -91,6 +94,33 @@ func (r *run) topicName(id api.TopicID) string {
 		}
 	}
 	return ""
+}
+
+// reportMissed adds the faults of a strict plan that did not fire to a result, which is then no pass.
+func (r *run) reportMissed(result *Result) {
+	if !r.Plan.Strict {
+		return
+	}
+	for i, f := range r.Plan.Faults {
+		if why := r.nemesis.WhyMissed(i); why != "" {
+			result.Missed = append(result.Missed, i)
+			result.Reasons = append(result.Reasons, fmt.Sprintf("faults[%d], %s at %d ms, did not fire: %s", i, f.Kind, f.At, why))
+		}
+	}
+	if len(result.Missed) > 0 && result.Verdict == checker.Pass {
+		result.Verdict = checker.Weak
+	}
+}
+
+// InvalidPlan: Run was given a plan that plan.Plan.Check refuses, and ran nothing.
+const InvalidPlan oracle.Name = "invalid-plan"
+
+// refusal is the result of an invalid plan.
+func refusal(seed uint64, why error) *Result {
+	return &Result{
+		Seed: seed, Verdict: checker.Fail, Violation: &oracle.Violation{Name: InvalidPlan, Message: why.Error()},
+		History: &histories.History{}, Recording: &recording.Recording{},
+	}
 }
 
 // missedFaults names the faults of the plan's scenario that never fired.

@@ -72,8 +72,11 @@ type run struct {
 	program program.Program
 }
 
-// Run runs a plan to its end or to the first failure.
+// Run runs a plan to its end or to the first failure. An invalid plan fails at once, as InvalidPlan.
 func Run(p *plan.Plan, o Options) *Result {
+	if err := p.Check(); err != nil {
+		return refusal(p.Seed, err)
+	}
 	stopsBeforeReady := o.Until > 0 && !becomesReady(p, o.BlackBox)
 	d := tracehash.New(o.Text)
 	r := &run{asked: o}

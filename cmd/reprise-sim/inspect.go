@@ -151,7 +151,7 @@ func runOrRead(args []string, of *chosen, how *judging, notes io.Writer) (*accou
 		return &account{history: h, report: checker.Check(h, nil, how.options())}, nil
 	case strings.HasSuffix(args[0], ".jsonl"):
 		return nil, other
-	case errors.Is(err, os.ErrNotExist), errors.Is(err, saved.ErrRun):
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, saved.ErrRun), strings.HasSuffix(args[0], ".yaml"), strings.HasSuffix(args[0], ".yml"):
 		return nil, err
 	}
 	return nil, fmt.Errorf("%s is neither a plan nor a history: %w; and %w", args[0], err, other)

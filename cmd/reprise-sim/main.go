@@ -33,7 +33,7 @@ what the clients saw and what the nodes did.
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.AddCommand(newRun(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newWorker())
-	for _, cmd := range []*cobra.Command{newDemo(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
+	for _, cmd := range []*cobra.Command{newDemo(), newPlan(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
 		root.AddCommand(cli.Abandonable(cmd))
 	}
 	return root

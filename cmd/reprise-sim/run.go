@@ -41,6 +41,8 @@ type runFlags struct {
 	// twice: each seed runs in two processes, and their traces must be equal.
 	twice bool
 	shard string
+	// reseed: the plan of a file runs under the seeds of the command line.
+	reseed bool
 }
 
 func newRun() *cobra.Command {
@@ -60,6 +62,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
   reprise-sim run --scenario double-failover --seeds 1..20
   reprise-sim run --workload retention --seeds 1..20
   reprise-sim run --unrestricted --seeds 1..20
+  reprise-sim run --plan plan.yaml --seeds 1..20
   reprise-sim run --plan failures/seed-7.plan.json`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -71,7 +74,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
 	flags.StringVar(&f.workload, "workload", "", "run plans with the workload of this `name`: log, retention, group, membership, mixed, idle or direct; otherwise each seed draws one")
 	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let damage hit any number of nodes: they may refuse to serve, but what they serve must be right")
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
-	flags.StringVar(&f.plan, "plan", "", "run the plan in this `file`")
+	flags.StringVar(&f.plan, "plan", "", "run the plan in this `file`, YAML or JSON, under its own seed or those given; 'plan' prints one to edit")
 	flags.StringVar(&f.save, "save", "", "keep plan, history and account of each failure in this `folder`")
 	flags.BoolVar(&f.faultCounts, "fault-counts", false, faultCountsUsage)
 	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed instead of text")
@@ -79,7 +82,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
 	flags.BoolVar(&f.blackBox, "black-box", false, "judge by what the clients saw alone, and let a run go on whatever the oracles find")
 	flags.BoolVar(&f.twice, "twice", false, "run each seed in two processes that are scheduled and collected otherwise, and compare the traces")
 	flags.StringVar(&f.shard, "shard", "", "run only part `I/N` of the seeds, from 0/N to N-1/N; 'merge' joins what --json prints")
-	cmd.MarkFlagsMutuallyExclusive("seed", "seeds", "plan")
+	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
 	cmd.MarkFlagsMutuallyExclusive("scenario", "plan", "unrestricted", "workload")
 	return cmd
 }
@@ -123,7 +126,9 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		first, last = p.Seed, p.Seed
+		if f.reseed = f.seeds != "" || cmd.Flags().Changed("seed"); !f.reseed {
+			first, last = p.Seed, p.Seed
+		}
 	}
 	b := newBoard(cmd.OutOrStdout(), cmd.ErrOrStderr(), f)
 	seed, count, step := part.seeds(first, last)
@@ -150,12 +155,12 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 // chosenSeeds returns the seeds to run.
 func (f *runFlags) chosenSeeds(cmd *cobra.Command) (first, last uint64, err error) {
 	switch {
-	case f.plan != "":
-		return 0, 0, nil
 	case f.seeds != "":
 		return parseSeeds(f.seeds)
 	case cmd.Flags().Changed("seed"):
 		return f.seed, f.seed, nil
+	case f.plan != "":
+		return 0, 0, nil
 	}
 	return 0, 0, cli.Usagef("which seeds? Give --seed N, --seeds A..B or --plan FILE")
 }
@@ -175,7 +180,7 @@ func parseSeeds(text string) (first, last uint64, err error) {
 }
 
 func (f *runFlags) task(seed uint64) task {
-	return task{Seed: seed, Scenario: f.scenario, Workload: f.workload, Unrestricted: f.unrestricted, Plan: absolute(f.plan), Save: absolute(f.save), Trace: absolute(f.trace), BlackBox: f.blackBox}
+	return task{Seed: seed, Scenario: f.scenario, Workload: f.workload, Unrestricted: f.unrestricted, Plan: absolute(f.plan), Reseed: f.reseed, Save: absolute(f.save), Trace: absolute(f.trace), BlackBox: f.blackBox}
 }
 
 func absolute(name string) string {
@@ -246,6 +251,14 @@ func (b *board) show(t task, o *outcome, one bool) {
 	}
 }
 
+// shellWord quotes a file's name if a shell would split or expand it.
+func shellWord(name string) string {
+	if !strings.ContainsAny(name, " \t\n'\"`$&|;<>()[]{}*?!#") {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
 // commandToRepeat is the command that repeats a task.
 func commandToRepeat(t task) string {
 	command := "reprise-sim run"
@@ -253,8 +266,10 @@ func commandToRepeat(t task) string {
 		command += " --black-box"
 	}
 	switch {
+	case t.Reseed, t.Plan != "" && t.BlackBox:
+		command += " --plan " + shellWord(t.Plan)
 	case t.Plan != "":
-		return "reprise-sim replay " + t.Plan
+		return "reprise-sim replay " + shellWord(t.Plan)
 	case t.Unrestricted:
 		command += " --unrestricted"
 	case t.Scenario != "":

@@ -38,7 +38,8 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 		return err
 	}
 	whole, file := p, f.task.Plan
-	if file == "" { // only a seed's plan is shrunk; a plan from a file is shown as it is
+	shrunk := file == "" || f.task.Reseed // a file that determines the run by itself is shown as it is
+	if shrunk {
 		r, err := newReducer(cmd, f.task.BlackBox)
 		if err != nil {
 			return err
@@ -60,7 +61,7 @@ func tellStory(cmd *cobra.Command, f *failure) error {
 		}
 	}
 	s := story.Tell(p, result)
-	if f.task.Plan == "" {
+	if shrunk {
 		s.Facts = append(s.Facts, fmt.Sprintf("shrunk from %d faults and %d operations to %d and %d", len(whole.Faults), len(whole.Operations), len(p.Faults), len(p.Operations)))
 	}
 	s.Commands = commandsFor(file)

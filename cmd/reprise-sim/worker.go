@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/planfile"
 	"github.com/reprise-mq/reprise/sim/saved"
 )
 
@@ -32,6 +33,8 @@ type task struct {
 	Unrestricted bool `json:"unrestricted,omitempty"`
 	// Plan is the file with the plan to run; "" to run the plan of the seed.
 	Plan string `json:"plan,omitempty"`
+	// Reseed: the file's plan runs under Seed instead of its own seed.
+	Reseed bool `json:"reseed,omitempty"`
 	// Save is the folder for failed runs; "" saves nothing.
 	Save string `json:"save,omitempty"`
 	// Trace is the file for the trace as text; "" for none.
@@ -116,6 +119,12 @@ func (t *task) run() (*outcome, error) {
 
 func (t *task) plan() (*plan.Plan, error) {
 	switch {
+	case t.Reseed:
+		file, err := readPlanFile(t.Plan)
+		if err != nil {
+			return nil, err
+		}
+		return file.Plan(t.Seed), nil
 	case t.Plan != "":
 		return readPlan(t.Plan, io.Discard) // the parent process has reported unknown fields
 	case t.Unrestricted:
@@ -128,22 +137,31 @@ func (t *task) plan() (*plan.Plan, error) {
 	return plan.Generate(t.Seed), nil
 }
 
-// readPlan reads a plan from a file. It ignores unknown fields, and writes their names to notes.
+// readPlan reads a plan from a file, and writes the names of ignored fields to notes.
 func readPlan(name string, notes io.Writer) (*plan.Plan, error) {
+	file, err := readPlanFile(name)
+	if err != nil {
+		return nil, err
+	}
+	tellUnknown(notes, name, file.Ignored)
+	return file.Plan(file.Seed), nil
+}
+
+// readPlanFile reads a hand-written plan, a saved plan, or the plan of a saved run.
+func readPlanFile(name string) (*planfile.File, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	p, unknown, err := plan.Read(f)
-	if err != nil {
-		if p, _, other := readRun(name); other == nil {
-			return p, nil
-		}
-		return nil, fmt.Errorf("%s: %w; a plan is what 'run --save' keeps", name, err)
+	file, err := planfile.Read(f)
+	if err == nil {
+		return file, nil
 	}
-	tellUnknown(notes, name, unknown)
-	return p, nil
+	if p, _, other := readRun(name); other == nil {
+		return planfile.Read(bytes.NewReader(plan.Encode(p)))
+	}
+	return nil, fmt.Errorf("%s: %w", name, err)
 }
 
 // readRun reads a saved run.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -125,7 +126,7 @@ func (a *aims) requested(from, to env.Endpoint, q *api.Request) {
 		return
 	}
 	a.occurred(event{plan.Sending, q.Kind()}, receiver.Host.Name, func(i *injection, _ *cluster.Node) bool {
-		sender := slices.IndexFunc(a.clients.All, func(c *clients.Client) bool { return c.Host.Name == from })
+		sender := slices.IndexFunc(a.clients.All, func(c *clients.Client) bool { return recording.Name(c.Host.Name) == recording.Name(from) })
 		if sender >= 0 {
 			i.client = a.clients.All[sender]
 		}

@@ -30,7 +30,9 @@ const triggerTimeout = 2 * env.Second
 func (m *moments) await(i *injection) {
 	_, i.term, _ = m.run.Oracle.Leader(i.group)
 	m.waiting = append(m.waiting, i)
-	m.run.World.Agenda.After(triggerTimeout, func() { m.trigger(i, 0) })
+	if !m.run.Plan.Strict {
+		m.run.World.Agenda.After(triggerTimeout, func() { m.trigger(i, 0) })
+	}
 }
 
 // trigger injects a waiting fault after a delay, unless it was triggered before.

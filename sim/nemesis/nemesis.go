@@ -38,11 +38,13 @@ type Nemesis struct {
 	seconds  secondClusters
 	// unplanned counts the calls of Inject.
 	unplanned int
+	// latest has the latest attempt at each fault, by its index in the plan.
+	latest map[int]*injection
 }
 
 // New makes a nemesis that has not injected anything yet.
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversary.Adversary) *Nemesis {
-	n := &Nemesis{run: run, cluster: c, clients: all, adversary: a}
+	n := &Nemesis{run: run, cluster: c, clients: all, adversary: a, latest: make(map[int]*injection)}
 	n.targets = targets{run: run, cluster: c}
 	n.moments = moments{run: run, cluster: c, inject: n.inject}
 	n.aims = aims{run: run, cluster: c, clients: all, inject: n.inject, waiting: make(map[event][]*injection)}
@@ -98,7 +100,8 @@ func (n *Nemesis) inject(i *injection) {
 	if i.node == nil {
 		i.node, i.group = n.targets.choose(i.fault)
 	}
-	if n.injectKind(i) {
+	n.latest[i.index] = i
+	if i.fired = n.injectKind(i); i.fired {
 		n.run.Counts.Faults[string(i.fault.Kind)]++
 	}
 }
@@ -224,6 +227,8 @@ type injection struct {
 	// term shows that a new leader was elected.
 	term      api.Term
 	triggered bool
+	// fired: the fault was carried out.
+	fired bool
 	// seen counts the occurrences of the event at which the fault is aimed.
 	seen int
 }

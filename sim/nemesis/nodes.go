@@ -175,6 +175,9 @@ func (n *Nemesis) upgrade(i *injection) bool {
 
 // readdress restarts nodes at other addresses.
 func (n *Nemesis) readdress(i *injection) bool {
+	if n.run.Plan.Strict && (i.node == nil || !i.node.Host.Up()) {
+		return false
+	}
 	movers := n.cluster.Movable(i.node, int(i.fault.Strength))
 	if len(movers) == 0 {
 		return false

@@ -17,9 +17,14 @@ type targets struct {
 }
 
 // choose returns the node and the raft group that a fault hits. If no node has the wanted role, or
-// the node with this role is down, choose returns any node that is up.
+// the node with this role is down, choose returns any node that is up. In a strict plan it never
+// returns another node than the target: a numbered node may be down, and a role may give nil.
 func (t targets) choose(f *plan.Fault) (*cluster.Node, api.GroupID) {
 	group := t.group(f.Target)
+	strict := t.run.Plan.Strict && (f.Target.Role != "" || f.Target.Node != 0)
+	if strict && f.Target.Topic != "" && t.run.Partition(f.Target) == nil {
+		return nil, group
+	}
 	var n *cluster.Node
 	switch f.Target.Role {
 	case plan.Leader, plan.MetaLeader:
@@ -33,8 +38,11 @@ func (t targets) choose(f *plan.Fault) (*cluster.Node, api.GroupID) {
 			n = t.cluster.Nodes[f.Target.Node-1]
 		}
 	}
-	if n != nil && n.Host.Up() {
+	switch {
+	case n != nil && n.Host.Up(), strict && f.Target.Role == "":
 		return n, group
+	case strict:
+		return nil, group
 	}
 	return t.anyUp(f), group
 }

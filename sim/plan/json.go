@@ -25,7 +25,7 @@ func Encode(p *Plan) []byte {
 	return append(b, '\n')
 }
 
-// Decode reads a plan written by Encode or by hand.
+// Decode reads a plan written by Encode. Package planfile also reads those written by hand.
 func Decode(b []byte) (*Plan, error) {
 	p, _, err := Read(bytes.NewReader(b))
 	return p, err
@@ -41,24 +41,35 @@ func Read(from io.Reader) (p *Plan, unknown []string, err error) {
 
 // Bounds of a plan, so that no plan written by hand can exhaust a machine.
 const (
-	maxNodes    = 9
-	maxReplicas = 7
-	maxTime     = Milliseconds(24 * 60 * 60 * 1000)
-	maxFaults   = 10_000
-	maxBytes    = 64 << 20
-	maxFiles    = 64
-	maxMillis   = 60_000
-	maxCount    = 1_000_000
-	maxSize     = 1 << 20
-	minRate     = 500 // of a drifting clock, in thousandths of the true rate
-	maxRate     = 2_000
-	maxLoop     = 100
+	maxNodes      = 9
+	maxReplicas   = 7
+	maxTime       = Milliseconds(24 * 60 * 60 * 1000)
+	maxFaults     = 10_000
+	maxBytes      = 64 << 20
+	maxFiles      = 64
+	maxMillis     = 60_000
+	maxCount      = 1_000_000
+	maxSize       = 1 << 20
+	minRate       = 500 // of a drifting clock, in thousandths of the true rate
+	maxRate       = 2_000
+	maxClients    = 1_000
+	maxPartitions = 10_000
+	maxLoop       = 100
 )
 
 func (p *Plan) check() error {
-	switch {
-	case p.Format != Format:
+	if p.Format != Format {
 		return fmt.Errorf("format %d; this program reads format %d", p.Format, Format)
+	}
+	return p.Check()
+}
+
+// Check returns an error if the plan has an unknown name, or a number that is out of range. It accepts
+// faults that cannot fire, because drawn and shrunk plans have them.
+func (p *Plan) Check() error {
+	switch w := &p.Workload; {
+	case max(w.Clients, w.Members) > maxClients || max(w.Partitions, w.Added) > maxPartitions:
+		return fmt.Errorf("a workload has at most %d clients, as many members, and %d partitions", maxClients, maxPartitions)
 	case p.Nodes < 1 || p.Nodes > maxNodes:
 		return fmt.Errorf("%d nodes; from 1 to %d are possible", p.Nodes, maxNodes)
 	case p.Replicas < 0 || p.Replicas > maxReplicas:
@@ -79,32 +90,41 @@ func (p *Plan) check() error {
 
 func (p *Plan) checkFaults() error {
 	for i := range p.Faults {
-		f := &p.Faults[i]
-		if f.At < 0 || f.Length < 0 || f.At+f.Length > maxTime || f.Strength < 0 || f.Delay < 0 || f.Client < 0 {
-			return fmt.Errorf("fault %d (%s): times, delays, strengths and clients are not negative, and end within a day", i, f.Kind)
-		}
-		if err := errors.Join(f.Worse.Check(), f.checkMoment()); err != nil {
-			return fmt.Errorf("fault %d (%s): %w", i, f.Kind, err)
-		}
-		if !slices.Contains(Kinds, f.Kind) {
-			return fmt.Errorf("fault %d: there is no kind %q; the kinds are %v", i, f.Kind, Kinds)
-		}
-		switch {
-		case f.Target.Node < 0 || f.Target.Nth < 0 || f.Target.Partition < 0:
-			return fmt.Errorf("fault %d (%s): the numbers of nodes, followers and partitions are not negative", i, f.Kind)
-		case (f.Kind == BitFlip || f.Kind == BadSector) && f.Target.Node == 0:
-			return fmt.Errorf("fault %d (%s): name the node with the damaged disk by its number, target.node, from 1", i, f.Kind)
-		case (f.Kind == Drift || f.Kind == ClientClock) && (f.Strength < minRate || f.Strength > maxRate):
-			return fmt.Errorf("fault %d (%s): strength %d; a clock runs at %d to %d thousandths of the true rate", i, f.Kind, f.Strength, minRate, maxRate)
-		case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
-			return fmt.Errorf("fault %d (set-replicas): strength %d; from 1 to %d replicas are possible", i, f.Strength, maxReplicas)
-		case (f.Kind == Permit || f.Kind == SetOffsets) && f.Strength > maxLoop:
-			return fmt.Errorf("fault %d (%s): strength %d; at most %d changes are possible", i, f.Kind, f.Strength, maxLoop)
-		case f.Kind == CrashLoop && f.Strength > maxLoop:
-			return fmt.Errorf("fault %d (crash-loop): strength %d; at most %d crashes are possible", i, f.Strength, maxLoop)
+		if err := p.Faults[i].Check(); err != nil {
+			return fmt.Errorf("fault %d (%.40q): %w", i, p.Faults[i].Kind, err)
 		}
 	}
 	return nil
+}
+
+var roles = []Role{Leader, Follower, MetaLeader}
+
+// repeated lists the kinds of faults whose cost grows with their strength, up to maxCount.
+var repeated = []Kind{BitFlip, BadSector, StaleRead, LostSegment, Malformed, RogueProducer, RogueMember, Flap, SlowDisk, SlowNode}
+
+// Check returns an error if the fault has an unknown name, or a number that is out of range.
+func (f *Fault) Check() error {
+	switch {
+	case !slices.Contains(Kinds, f.Kind):
+		return fmt.Errorf("there is no kind %q; the kinds are %v", f.Kind, Kinds)
+	case f.Target.Role != "" && !slices.Contains(roles, f.Target.Role):
+		return fmt.Errorf("there is no role %q; the roles are %v", f.Target.Role, roles)
+	case f.At < 0 || f.Length < 0 || f.Length > maxTime-f.At || f.Strength < 0 || f.Delay < 0 || f.Client < 0:
+		return errors.New("times, delays, strengths and clients are not negative, and a fault ends within a day")
+	case f.Target.Node < 0 || f.Target.Nth < 0 || f.Target.Partition < 0:
+		return errors.New("the numbers of nodes, followers and partitions are not negative")
+	case (f.Kind == BitFlip || f.Kind == BadSector) && f.Target.Node == 0:
+		return errors.New("name the node with the damaged disk by its number, target.node, from 1")
+	case (f.Kind == Drift || f.Kind == ClientClock) && (f.Strength < minRate || f.Strength > maxRate):
+		return fmt.Errorf("strength %d; a clock runs at %d to %d thousandths of the true rate", f.Strength, minRate, maxRate)
+	case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
+		return fmt.Errorf("strength %d; from 1 to %d replicas are possible", f.Strength, maxReplicas)
+	case (f.Kind == Permit || f.Kind == SetOffsets || f.Kind == CrashLoop) && f.Strength > maxLoop:
+		return fmt.Errorf("strength %d; at most %d is possible", f.Strength, maxLoop)
+	case slices.Contains(repeated, f.Kind) && f.Strength > maxCount:
+		return fmt.Errorf("strength %d; at most %d is possible", f.Strength, maxCount)
+	}
+	return errors.Join(f.Worse.Check(), f.checkMoment())
 }
 
 // actions are all actions of clients.
@@ -116,18 +136,29 @@ var actions = []workloads.Action{
 
 func (p *Plan) checkOperations() error {
 	for i := range p.Operations {
-		o := &p.Operations[i]
-		switch {
-		case !slices.Contains(actions, o.Action):
-			return fmt.Errorf("operation %d: there is no action %q; the actions are %v", i, o.Action, actions)
-		case o.Client < 0 || o.Client >= p.Workload.Clients || o.Number < 0 || o.At < 0:
-			return fmt.Errorf("operation %d: client %d of %d, number %d, at %d: out of range", i, o.Client, p.Workload.Clients, o.Number, o.At)
-		case o.Count < 0 || o.Count > maxCount || o.Size < 0 || o.Size > maxSize || o.Part < 0 || o.Wait < 0 || o.Partition < 0:
-			return fmt.Errorf("operation %d: count %d, size %d, part %d, wait %d, partition %d: out of range",
-				i, o.Count, o.Size, o.Part, o.Wait, o.Partition)
-		case isProduce(o.Action) && (o.Count < 1 || o.Count > workloads.MaxRecords):
-			return fmt.Errorf("operation %d: %d records; from 1 to %d are possible", i, o.Count, workloads.MaxRecords)
+		if err := p.CheckOperation(&p.Operations[i]); err != nil {
+			return fmt.Errorf("operation %d: %w", i, err)
 		}
+	}
+	return nil
+}
+
+// CheckOperation returns an error if the plan's clients cannot carry out an operation.
+func (p *Plan) CheckOperation(o *workloads.Op) error {
+	elsewhere := o.Action == workloads.Create || o.Action == workloads.Delete || o.Topic != "" && o.Topic != p.Workload.Topic
+	switch {
+	case !slices.Contains(actions, o.Action):
+		return fmt.Errorf("there is no action %q; the actions are %v", o.Action, actions)
+	case o.Client < 0 || o.Client >= p.Workload.Clients:
+		return fmt.Errorf("there is no client %d; there are 0 to %d", o.Client, p.Workload.Clients-1)
+	case o.Number < 0 || o.At < 0 || o.Part < 0 || o.Wait < 0 || o.Partition < 0:
+		return errors.New("number, at, part, wait and partition are not negative")
+	case o.Count < 0 || o.Count > maxCount || o.Size < 0 || o.Size > maxSize:
+		return fmt.Errorf("count %d, size %d; they are from 0 to %d and %d", o.Count, o.Size, maxCount, maxSize)
+	case isProduce(o.Action) && (o.Count < 1 || o.Count > workloads.MaxRecords):
+		return fmt.Errorf("%d records; from 1 to %d are possible", o.Count, workloads.MaxRecords)
+	case elsewhere && slices.Contains(p.Kafka.Clients, o.Client):
+		return fmt.Errorf("client %d speaks Kafka's protocol, so it only reads and writes the topic %q", o.Client, p.Workload.Topic)
 	}
 	return nil
 }

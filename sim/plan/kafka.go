@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // KafkaGroupName is the name of the consumer group whose members speak Kafka's protocol.
@@ -39,6 +38,9 @@ const (
 
 var protocols = []Protocol{Eager, Cooperative, Consumer}
 
+// KafkaCoordinator returns the partition of topic __groups that stores the Kafka group.
+func (p *Plan) KafkaCoordinator() Target { return p.shardOf(KafkaGroupName) }
+
 // maxKafkaMembers bounds Kafka.Members in a plan written by hand.
 const maxKafkaMembers = 32
 
@@ -51,13 +53,6 @@ func (p *Plan) checkKafka() error {
 		return fmt.Errorf("kafka: there is no protocol %q; the protocols are %v", k.Protocol, protocols)
 	case slices.ContainsFunc(k.Clients, func(c int) bool { return c < 0 || c >= p.Workload.Clients }):
 		return fmt.Errorf("kafka: clients %v; the workload has the clients 0 to %d", k.Clients, p.Workload.Clients-1)
-	}
-	for i := range p.Operations {
-		o := &p.Operations[i]
-		administers := o.Action == workloads.Create || o.Action == workloads.Delete
-		if slices.Contains(k.Clients, o.Client) && (administers || o.Topic != "" && o.Topic != p.Workload.Topic) {
-			return fmt.Errorf("operation %d: client %d speaks Kafka's protocol, so it only reads and writes the topic %q", i, o.Client, p.Workload.Topic)
-		}
 	}
 	return nil
 }
@@ -90,7 +85,7 @@ func (g *generator) drawKafka() {
 // are away for longer than their session.
 func (g *generator) addKafkaGroupFaults(s *prng.Stream) {
 	p := g.plan
-	coordinator := p.shardOf(KafkaGroupName)
+	coordinator := p.KafkaCoordinator()
 	coordinator.Role = Leader
 	add := func(kind Kind, longest int64) {
 		g.addFaults(s, kind, s.Below(3), func(s *prng.Stream, f *Fault) {

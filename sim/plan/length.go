@@ -15,8 +15,12 @@ var lengths = []Milliseconds{15_000, 15_000, 15_000, 20_000, 20_000, 30_000, Ful
 
 // drawLength draws the length of the fault phase. Clients work at the same rate in every plan.
 func (g *generator) drawLength() {
+	g.setLength(lengths[g.seed.Split("length").Below(int64(len(lengths)))])
+}
+
+func (g *generator) setLength(length Milliseconds) {
 	p := g.plan
-	p.Safety = lengths[g.seed.Split("length").Below(int64(len(lengths)))]
+	p.Safety = length
 	p.Short = p.Safety < FullLength
 	p.Workload.Ops = p.Scale(p.Workload.Ops)
 	p.Workload.Length = histories.Time(p.Safety) * histories.Time(millisecond)

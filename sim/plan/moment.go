@@ -18,7 +18,7 @@ type Moment string
 const AtOnce Moment = ""
 
 // Moments that name one step of the protocol. The fault waits for the first such step. If none comes
-// within two seconds, it strikes all the same.
+// within two seconds, it strikes all the same, unless the plan is Strict.
 const (
 	// Syncing: the target requests a sync.
 	Syncing Moment = "syncing"

@@ -40,6 +40,9 @@ type Plan struct {
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.
 	Unrestricted bool `json:"unrestricted,omitempty"`
+	// Strict: a fault fires only on its target and at its moment, and a run in which one does not fire
+	// is weak. Otherwise a fault whose target is down hits another node.
+	Strict bool `json:"strict,omitempty"`
 	// Small waives the minimum numbers of operations, faults and leader changes that a run
 	// otherwise needs to count as a pass.
 	Small bool `json:"small,omitempty"`

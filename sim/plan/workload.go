@@ -15,6 +15,17 @@ var shares = []string{
 	workloads.Membership, workloads.Membership, workloads.Mixed,
 }
 
+// New makes a plan to which a program adds its own faults: three nodes, and 15 s of the standard
+// workload. The seed draws the operations and the settings of the machines.
+func New(seed uint64) *Plan {
+	g := newGenerator(seed)
+	g.setLength(15_000)
+	g.drawConfig()
+	g.plan.Nodes, g.plan.Small = 3, true
+	g.finish(workloads.Generate(seed, g.plan.Workload))
+	return g.plan
+}
+
 // Workloads returns the names that GenerateWorkload takes.
 func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
 

@@ -117,6 +117,7 @@ var Inside = map[string]Meaning{
 	"unconfirmed-read":   {"a leader answered a read without asking whether it still leads", "which reads wait for a quorum, and any lease or shortcut that lets one pass"},
 	"stuck":              {"the cluster did not recover in time, or an operation had no answer", "the step that should follow the last one shown, and who has to take it"},
 	"panic":              {"a node or a client panicked", "the stack in the witness"},
+	"invalid-plan":       {"a program gave the simulator an invalid plan, so nothing ran", "the field that the witness names"},
 	"hang":               {"the simulation did not end", "a loop that does not end"},
 	"crash":              {"the simulator itself crashed", "the stack in the witness"},
 	"bad-input-taken":    {"a node accepted a request that it must refuse", "the check of that request"},

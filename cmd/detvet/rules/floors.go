@@ -71,6 +71,7 @@ var plan = map[string]int{
 	"broker/internal/kafka":       5,
 	"broker/fetch":                5,
 	"broker/notices":              5,
+	"sim/planfile":                5,
 	"workloads/runner":            5,
 
 	"broker":                  6,
@@ -151,7 +152,7 @@ var only = map[string][]string{
 	"github.com/klauspost/compress":       {"broker/batch", "histories/textfile"},
 	"github.com/pierrec/lz4/v4":           {"broker/batch"},
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
-	"go.yaml.in/yaml/v3":                  {"cmd/cli"},
+	"go.yaml.in/yaml/v3":                  {"cmd/cli", "sim/planfile"},
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},

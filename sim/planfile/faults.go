@@ -1,0 +1,114 @@
+package planfile
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// badWeather is the default of Fault.Worse: 20 ms of latency and of jitter, and 5 % loss.
+var badWeather = netsim.Profile{Latency: 20e6, Jitter: 20e6, Loss: 50_000}
+
+// completeFaults gives each fault its defaults, and checks it by itself.
+func (d *decoder) completeFaults() error {
+	p, added := d.plan, 0
+	if len(p.Faults) > maxFaults {
+		return d.errorf("faults", "%d faults; at most %d are possible", len(p.Faults), maxFaults)
+	}
+	for i := range p.Faults {
+		f, at := &p.Faults[i], path("faults").item(i)
+		f.Number = i
+		d.fillFault(f, at)
+		d.fillTarget(f, at.field("target"))
+		if err := d.checkFields(f, at); err != nil {
+			return err
+		}
+		switch f.Kind {
+		case plan.AddPartitions:
+			added += int(f.Strength)
+		case plan.Upgrade:
+			fill(d, "config.older", &p.Config.Older, true)
+		}
+	}
+	fill(d, "workload.added", &p.Workload.Added, added)
+	return nil
+}
+
+func (d *decoder) fillFault(f *plan.Fault, at path) {
+	u := usages[f.Kind]
+	fill(d, at.field("strength"), &f.Strength, u.strength.usual)
+	if f.Moment == plan.AtOnce {
+		fill(d, at.field("at"), &f.At, 5_000)
+	}
+	if u.takes("for") {
+		fill(d, at.field("for"), &f.Length, 5_000)
+	}
+	if u.takes("lose") {
+		fill(d, at.field("lose"), &f.Lose, max(0, 100-f.Mix))
+		fill(d, at.field("tear"), &f.Tear, 50)
+	}
+	if u.takes("worse") {
+		fill(d, at.field("worse"), &f.Worse, badWeather)
+	}
+}
+
+// fillTarget aims at the leader of the workload's first partition, unless the moment picks the node.
+func (d *decoder) fillTarget(f *plan.Fault, at path) {
+	t, hits := &f.Target, usages[f.Kind].hits
+	partition := d.given(at.field("partition")) || d.given(at.field("topic"))
+	switch {
+	case t.Node != 0 || t.Role != "" || d.given(at) && !partition:
+	case f.Kind == plan.BitFlip || f.Kind == plan.BadSector:
+		t.Node = 1
+	case hits == aNode && !f.Moment.Aimed() && f.Moment != plan.Voting && f.Moment != plan.Copying:
+		t.Role = plan.Leader
+	}
+	inPartition := t.Role == plan.Leader || t.Role == plan.Follower || t.Role == "" && slices.Contains(raftMoments, f.Moment)
+	if t.Topic == "" && (partition || inPartition || hits == aPartition || hits == aTopic) {
+		t.Topic = d.plan.Workload.Topic
+	}
+	if t.Topic == api.GroupsTopic {
+		shard := d.plan.KafkaCoordinator()
+		if d.plan.Workload.Grouped() {
+			shard = d.plan.Coordinator()
+		}
+		fill(d, at.field("partition"), &t.Partition, shard.Partition)
+	}
+}
+
+// raftMoments wait for a message of the target's raft group, and hit its sender.
+var raftMoments = []plan.Moment{plan.Proposing, plan.Asking, plan.Voting, plan.Elected}
+
+// checkFields refuses values that are out of range, and fields that the fault would ignore.
+func (d *decoder) checkFields(f *plan.Fault, at path) error {
+	u, known := usages[f.Kind]
+	if !known {
+		return d.blame(at.field("kind"), f.Check())
+	}
+	takes := u.fields(f.Moment)
+	for _, name := range namesOf(fieldsOf(reflect.TypeFor[plan.Fault]())) {
+		if d.given(at.field(name)) && !slices.Contains(takes, name) {
+			return d.errorf(at.field(name), "it has no effect here; this %s takes %s", f.Kind, strings.Join(takes, ", "))
+		}
+	}
+	moment, role := plan.Fault{Kind: plan.Kill, Moment: f.Moment, Event: f.Event}, plan.Fault{Kind: plan.Kill, Target: f.Target}
+	switch s := u.strength; {
+	case moment.Check() != nil:
+		return d.blame(at.field("moment"), moment.Check())
+	case role.Check() != nil:
+		return d.blame(at.field("target.role"), role.Check())
+	case f.Strength < s.low || f.Strength > s.high:
+		return d.errorf(at.field("strength"), "for %s it is from %s to %s", f.Kind, s.text(s.low), s.text(s.high))
+	case u.takes("for") && f.Length == 0:
+		return d.errorf(at.field("for"), "it must be above 0")
+	case u.takes("worse") && f.Worse == netsim.Profile{}:
+		return d.errorf(at.field("worse"), "nothing gets worse; try {loss: 5%%}")
+	case f.Lose > 100-f.Mix || f.Tear > 100:
+		return d.errorf(at, "lose and mix are at most 100 together, and so is tear")
+	}
+	return d.blame(at, f.Check())
+}

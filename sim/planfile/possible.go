@@ -1,0 +1,140 @@
+package planfile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// Kinds of faults on which others depend.
+var (
+	// losses destroy a node, which a new one replaces.
+	losses = []plan.Kind{plan.LostDisk, plan.SecondCluster, plan.JournalRot, plan.LostJournal}
+	// damages strike only while every raft group can afford to lose a disk.
+	damages = append([]plan.Kind{plan.BitFlip, plan.BadSector, plan.Misdirect, plan.LostSegment}, losses...)
+	// moves change the replicas of partitions.
+	moves = append([]plan.Kind{
+		plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.SetReplicas, plan.Reassign, plan.Join, plan.Leave,
+	}, losses...)
+)
+
+// fewestNodes has the cuts that leave a smaller cluster whole.
+var fewestNodes = map[plan.Kind]int{plan.Isolate: 2, plan.OneWay: 2, plan.CutPair: 2, plan.Flap: 2, plan.Bridge: 3, plan.Ring: 4}
+
+// checkFaults refuses the faults that cannot fire under any seed.
+func (d *decoder) checkFaults() error {
+	p := d.plan
+	clients := p.Workload.Clients + p.Workload.Members + p.Kafka.Members
+	for i := range p.Faults {
+		f, at := planned{&p.Faults[i], p}, path("faults").item(i)
+		if f.At+plan.Milliseconds(f.Delay/1000) >= p.Safety {
+			return d.errorf(at.field("at"), "%s can never fire, because the plan's length is only %s", f.Kind, duration(p.Safety))
+		}
+		if f.Client >= clients {
+			return d.errorf(at.field("client"), "there is no client %d; there are 0 to %d", f.Client, clients-1)
+		}
+		if need := f.lacks(); need != "" {
+			return d.errorf(at, "%s can never fire: it needs %s", f.Kind, need)
+		}
+		for _, err := range []error{f.checkTargetExists(), f.checkTargetFits()} {
+			if err != nil {
+				return d.blame(at.field("target"), err)
+			}
+		}
+	}
+	return nil
+}
+
+// planned is a fault together with its plan.
+type planned struct {
+	*plan.Fault
+	in *plan.Plan
+}
+
+// after counts the other faults of some kinds that may fire before this one.
+func (f planned) after(kinds ...plan.Kind) (n int) {
+	for i := range f.in.Faults {
+		if other := &f.in.Faults[i]; other != f.Fault && slices.Contains(kinds, other.Kind) && (other.At <= f.At || f.Moment != plan.AtOnce) {
+			n++
+		}
+	}
+	return n
+}
+
+// nodes is the highest number that a node may have when the fault fires.
+func (f planned) nodes() int { return f.in.Nodes + f.after(plan.Join) + f.after(losses...) }
+
+// lacks says what the plan would need for the fault to fire, or "".
+func (f planned) lacks() string {
+	p := f.in
+	switch {
+	case f.nodes() < fewestNodes[f.Kind]:
+		return fmt.Sprintf("at least %d nodes", fewestNodes[f.Kind])
+	case slices.Contains(damages, f.Kind) && p.Fragile() && !p.Unrestricted:
+		return `3 replicas throughout the run, or "unrestricted: true"`
+	case (f.Kind == plan.RogueMember || f.Moment == plan.Beginning) && !p.Workload.Grouped():
+		return `"workload: group" or mixed`
+	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains():
+		return `"workload: retention" or mixed`
+	case f.Kind == plan.Move && p.Nodes == p.ReplicationFactor() && f.after(plan.Join, plan.DropReplica, plan.SetReplicas)+f.after(losses...) == 0:
+		return "more nodes than replicas, or an earlier join"
+	case f.Kind == plan.Leave && f.after(plan.Join) == 0:
+		return "an earlier join, because the cluster keeps its size"
+	case f.Kind == plan.CancelMove && f.after(moves...) == 0:
+		return "an earlier move"
+	case f.Kind == plan.OldImage && f.after(losses...)+f.after(plan.Leave) == 0:
+		return "an earlier loss of a node, such as lost-disk"
+	case f.Kind == plan.Upgrade && !p.Config.Older:
+		return `"config: {older: true}"`
+	case f.Moment == plan.Starting && len(p.Faults) == 1:
+		return "another fault that starts a node"
+	}
+	return ""
+}
+
+func (f planned) checkTargetExists() error {
+	t, w := f.Target, &f.in.Workload
+	partitions := w.Partitions + w.Added
+	if t.Topic == api.GroupsTopic {
+		partitions = plan.GroupShards
+	}
+	followers := f.in.ReplicationFactor() - 1
+	if t.Topic != w.Topic || f.after(moves...) > 0 {
+		followers = f.nodes() - 1
+	}
+	switch {
+	case t.Node > f.nodes():
+		return fmt.Errorf("there is no node n%d at %s; the nodes are n1 to n%d", t.Node, duration(f.At), f.nodes())
+	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members == 0:
+		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
+	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic:
+		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, w.Topic, api.GroupsTopic)
+	case int(t.Partition) >= partitions:
+		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
+	case t.Role == plan.Follower && t.Nth >= followers:
+		return fmt.Errorf("there is no follower %d; the partition has %d, counted from 0", t.Nth, followers)
+	}
+	return nil
+}
+
+// checkTargetFits refuses a target of which the fault would ignore a part.
+func (f planned) checkTargetFits() error {
+	t, hits := f.Target, usages[f.Kind].hits
+	raft := slices.Contains(raftMoments, f.Moment)
+	switch {
+	case t.Nth > 0 && t.Role != plan.Follower:
+		return errors.New("nth is for the role follower")
+	case t.Role == plan.MetaLeader && t.Topic != "":
+		return errors.New("meta-leader has no topic or partition")
+	case hits != aNode && f.Moment == plan.AtOnce && (t.Node != 0 || t.Role != "") || hits == aTopic && t.Partition != 0:
+		return fmt.Errorf("%s acts on a whole %s; leave the target out, or give only its field %s", f.Kind, hits, hits)
+	case (raft || f.Moment == plan.Copying) && t.Node != 0, raft && t.Role == plan.Follower, f.Moment == plan.Voting && t.Role == plan.Leader:
+		return fmt.Errorf("the moment %s picks the node; leave the target out, or give only a partition", f.Moment)
+	case hits == aNode && t.Node != 0 && (t.Role != "" || t.Topic != "") && !f.Moment.Aimed():
+		return errors.New("give either a node, or a role and its partition")
+	}
+	return nil
+}

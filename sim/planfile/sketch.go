@@ -1,0 +1,86 @@
+package planfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// sketchFaults is the most faults in a sketch.
+const sketchFaults = 10
+
+// Sketch writes a short plan in YAML for a person to edit. It has the shape and the workload of p, and
+// up to ten of its faults, of different kinds. So it does not give the same run as p.
+func Sketch(p *plan.Plan) string {
+	w := &p.Workload
+	text := fmt.Sprintf("seed: %d\nnodes: %d\nreplicas: %d\n", p.Seed, p.Nodes, p.ReplicationFactor())
+	if p.Unrestricted {
+		text += "unrestricted: true\n"
+	}
+	text += fmt.Sprintf("workload: {kind: %s, clients: %d, partitions: %d}\nfaults:\n", cmp.Or(w.Kind, logWorkload), w.Clients, w.Partitions)
+	var kinds []plan.Kind
+	for _, f := range p.Faults {
+		if len(kinds) == sketchFaults || f.Moment.Aimed() || slices.Contains(kinds, f.Kind) {
+			continue
+		}
+		longer := text + "  - {" + sketchFault(&f) + "}\n"
+		if _, err := Read(strings.NewReader(longer)); err == nil { // a seed also draws faults that cannot fire
+			text, kinds = longer, append(kinds, f.Kind)
+		}
+	}
+	if len(kinds) == 0 {
+		text += "  # - {kind: crash, at: 5s, for: 10s, target: leader}\n"
+	}
+	return text
+}
+
+func sketchFault(f *plan.Fault) string {
+	u := usages[f.Kind]
+	text := fmt.Sprintf("kind: %s, at: %s", f.Kind, duration(f.At))
+	if u.takes("for") {
+		text += ", for: " + duration(f.Length)
+	}
+	switch u.hits {
+	case aNode:
+		text += ", target: " + sketchNode(f.Target)
+	case aPartition:
+		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
+	}
+	if u.takes("client") {
+		text += fmt.Sprintf(", client: %d", f.Client)
+	}
+	if u.takes("strength") {
+		text += ", strength: " + u.strength.text(f.Strength)
+	}
+	return text
+}
+
+func sketchNode(t plan.Target) string {
+	switch {
+	case t.Node != 0:
+		return fmt.Sprintf("n%d", t.Node)
+	case t.Role == "":
+		return "any"
+	case t.Topic == api.GroupsTopic:
+		return "coordinator"
+	case t.Partition == 0 || t.Role == plan.MetaLeader:
+		return string(t.Role)
+	}
+	return fmt.Sprintf("{role: %s, partition: %d}", t.Role, t.Partition)
+}
+
+func duration(t plan.Milliseconds) string { return (time.Duration(t) * time.Millisecond).String() }
+
+// text writes a strength as a plan has it.
+func (s span) text(strength int64) string {
+	if s.unit > 0 {
+		return (time.Duration(strength) * s.unit).String()
+	}
+	return strconv.FormatInt(strength, 10)
+}
