@@ -124,13 +124,17 @@ func (p finalCheck) listedEnds(f *finalRead) (latest *histories.Operation) {
 }
 
 // missedBy returns the operation of the final read that should have shown an offset: the fetch that
-// went past it, or else the operation that ended the read before it.
-func (f *finalRead) missedBy(offset api.Offset) *histories.Operation {
+// went past it, or else the operation that ended the read before it. If the offset lies between two
+// fetches, the second result is the earlier one.
+func (f *finalRead) missedBy(offset api.Offset) (read, before *histories.Operation) {
 	if offset >= f.next {
-		return f.end
+		return f.end, nil
 	}
 	i, _ := slices.BinarySearchFunc(f.steps, offset+1, func(m mark, o api.Offset) int { return cmp.Compare(m.offset, o) })
-	return f.steps[i].by
+	if read = f.steps[i].by; i > 0 && read.Call.Offset > offset {
+		before = f.steps[i-1].by
+	}
+	return read, before
 }
 
 // take marks the offsets that a fetch returned.
@@ -168,8 +172,8 @@ func (p finalCheck) finalReadIsEnough(f *finalRead) bool {
 
 // reportMissing reports a value that the final read should have returned.
 func (p finalCheck) reportMissing(offset api.Offset, slot *slot, f *finalRead) {
-	read := f.missedBy(offset)
-	a := Anomaly{Name: Unseen, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, read), Culprit: blame(read)}
+	read, before := f.missedBy(offset)
+	a := Anomaly{Name: Unseen, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, before, read), Culprit: blame(read)}
 	if !f.any[offset] && offset < f.highest {
 		a.Name = LostWrite
 	}

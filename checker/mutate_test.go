@@ -60,6 +60,7 @@ func mutateOnce(t *testing.T, m *mutation, seed uint64) bool {
 		unknown: int64(10 * (seed % 2)), deletes: int64(2 * (seed % 2)), most: 5, final: true,
 	})
 	rng := prng.New(seed).Split(m.name)
+	legal := encodeEvents(t, h)
 	if !m.apply(&mutator{rng, h, facts}) {
 		return false
 	}
@@ -88,6 +89,9 @@ func mutateOnce(t *testing.T, m *mutation, seed uint64) bool {
 	}
 	if report.Anomalies[0].Name != checker.MalformedHistory {
 		checkExplainable(t, h, &report)
+	}
+	if !m.facts {
+		checkCulprits(t, h, &report, legal)
 	}
 	return true
 }

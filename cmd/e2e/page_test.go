@@ -225,6 +225,34 @@ func TestPageOfRun(t *testing.T) {
 	b.checkSilent()
 }
 
+// The page of a run that passes opens on all of its faults and leaders. A click on a leader goes to
+// its election. The page of a failure about a replica opens on that replica instead.
+func TestPageOpens(t *testing.T) {
+	b := newBrowser(t)
+	p, _ := simulatePage(t)
+	failure := p.Story
+	p.Story = &story.Story{Verdict: checker.Pass}
+	b.open(p)
+	for _, shown := range []string{
+		"document.querySelectorAll('.fault').length", "document.querySelectorAll('.reign').length",
+		"+(page.view.from <= 0 && page.view.to >= page.run.end)",
+		"document.querySelector('.reign').dispatchEvent(new MouseEvent('click', {bubbles: true})), +(page.view.scope == 'partition')",
+	} {
+		if b.number(shown) == 0 {
+			t.Errorf("%s is 0", shown)
+		}
+	}
+	if got := b.text("event"); !strings.Contains(got, "leader in term") {
+		t.Errorf("a click on a leader shows %q", got)
+	}
+	p.Story, failure.Replicas = failure, []string{"n2"}
+	b.open(p)
+	if got := b.text("diagram .blamed"); got != "n2" {
+		t.Errorf("the page points at the replica on %q", got)
+	}
+	b.checkSilent()
+}
+
 // An empty report opens and handles keys without errors, and a search in it finds nothing.
 func TestPageOfNothing(t *testing.T) {
 	b := newBrowser(t)

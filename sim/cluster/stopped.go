@@ -3,8 +3,11 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"regexp"
+	"strconv"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
@@ -58,7 +61,7 @@ func (n *Node) handleStop(err error) {
 		n.Kill()
 		n.run.World.Agenda.After(restartPause, n.Boot)
 	default:
-		n.run.FailAbout(NodeFailed, oracle.About().On(n.Host.Name),
+		n.run.FailAbout(NodeFailed, aboutError(err).On(n.Host.Name),
 			"%s stops with an error that no fault justifies: %v", n.Host.Name, err)
 		n.Kill()
 		if n.run.BlackBox {
@@ -100,4 +103,17 @@ func (n *Node) bootWhenSpace() {
 			n.Boot()
 		}
 	})
+}
+
+// groupInError matches the raft group that a node's error names, or whose folder it names.
+var groupInError = regexp.MustCompile(`\bgroup(?: |s/)(\d+)`)
+
+// aboutError returns the subject of the error with which a node has stopped.
+func aboutError(err error) oracle.Subject {
+	if match := groupInError.FindStringSubmatch(err.Error()); match != nil {
+		if group, err := strconv.ParseUint(match[1], 10, 64); err == nil {
+			return oracle.About().In(api.GroupID(group))
+		}
+	}
+	return oracle.About()
 }

@@ -10,7 +10,7 @@ const mostPlaces = 30;
 function drawLogs(d) {
   if (!d.run.recorded) drawSeen(d);
   for (const nodes of [true, false]) {
-    const hosts = d.lanes.filter((host) => host.node === nodes && hasLog(d, host));
+    const hosts = d.lanes.filter((host) => host.node === nodes && (hasLog(d, host) || d.blamed(host)));
     if (!hosts.length) continue;
     const focus = nodes ? d.view.entry : d.view.offset;
     const range = logRange(d, hosts, focus);
@@ -68,7 +68,7 @@ function logRange(d, hosts, focus) {
   let low = Infinity;
   let high = 0;
   for (const host of hosts) {
-    const changes = host.replicas.get(view.partition);
+    const changes = host.replicas.get(view.partition) ?? [];
     for (
       let i = Math.max(run.before(changes, d.visible[0] ?? 0), 0);
       i < changes.length && run.at[changes[i]] <= view.to;
@@ -90,7 +90,8 @@ function drawLog(d, host, { low, high }, focus) {
   const y = (value) =>
     Math.round(bottom - ((Math.min(Math.max(value, low), high) - low) / (high - low)) * (bottom - top));
   const steps = logSteps(d, host, y, bottom);
-  if (!steps.written) return;
+  if (!steps.written && !d.blamed(host)) return;
+  if (!steps.written) d.root.append(svg("text", { x: left + 4, y: bottom - 8 }, "no log is open in this time"));
   d.root.append(rowName(host.name, bottom - 8, d.blamed(host) ? "blamed" : ""));
   for (const name of ["synced", "applied", "written", "committed"]) {
     if (host.node || name !== "synced") d.root.append(svg("path", { class: name, d: steps[name] }));
@@ -107,7 +108,7 @@ function drawLog(d, host, { low, high }, focus) {
 function logSteps(d, host, y, bottom) {
   const { run, view } = d;
   const steps = { written: "", synced: "", committed: "", applied: "" };
-  const changes = host.replicas.get(view.partition);
+  const changes = host.replicas.get(view.partition) ?? [];
   const areas = ["synced", "applied"];
   const close = () => {
     for (const end of areas) steps[end] += `V${bottom}z`;

@@ -5,16 +5,18 @@ const mostOthers = 12; // what a message says about other partitions
 function drawMoment({ run, view, drawing }) {
   const chosen = view.event >= 0;
   $("moment-time").textContent = chosen ? `${run.time(view.event)} ms` : "choose an event";
-  $("nodes").replaceChildren(chosen ? replicaTable(run, view, drawing.lanes) : "");
+  $("nodes").replaceChildren(chosen ? replicaTable(run, view, drawing) : "");
   $("event").replaceChildren(...(chosen ? explain(run, view) : ["Click on anything in the diagram, or use ← and →."]));
 }
 
 // replicaTable shows the partition's replicas, and its readers in a group, after the event.
-function replicaTable(run, view, lanes) {
+function replicaTable(run, view, drawing) {
   const table = make("table");
   const row = (tag, cells) => make("tr", {}, ...cells.map((cell) => make(tag, {}, String(cell))));
   for (const node of [true, false]) {
-    const rows = lanes.filter((host) => host.node === node).map((host) => replicaCells(run, view, host));
+    const rows = drawing.lanes
+      .filter((host) => host.node === node)
+      .map((host) => replicaCells(run, view, host) ?? (drawing.blamed(host) && [host.name, "no log is open"]));
     if (!rows.some((cells) => cells)) continue;
     table.append(
       row("th", [run.texts[view.partition], "", ...ends.map((end) => (node ? end : (memberWords[end] ?? "")))]),

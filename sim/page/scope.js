@@ -68,8 +68,11 @@ function recordTest(run, view) {
     const pair = `${run.host[source]} ${run.peer[source]} ${run.kind[event]}`;
     return !vouched.has(pair) && vouched.add(pair);
   };
+  // The wrong step of the failure's record may be a read that lacks it.
+  const wrong = run.records[record] === run.story.record && run.story.lines?.find((line) => line.wrong)?.event;
   let begun = false;
   return (event) => {
+    if (event === wrong) return true;
     switch (run.kind[event]) {
       case Kind.changed:
         return begun && changeMatters(run, event, partition, entry);

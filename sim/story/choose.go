@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // choose returns the events that say most about a failure, in the order in which they happened. It
@@ -14,7 +15,9 @@ import (
 func choose(f *facts, d *dispatcher) []Line {
 	r := f.recording
 	found := fold(f, candidates(f, d))
-	found = append(withLastChange(f, found), d.hindsight()...)
+	wrong := culprit(f)
+	found = append(found, d.hindsight()...)
+	found = pin(f, pin(f, found, lastChange(f)), wrong)
 	later := laterCommit(f)
 	found = best(found, MaxLines-len(later))
 	last := len(found) - 1
@@ -26,11 +29,12 @@ func choose(f *facts, d *dispatcher) []Line {
 	} else if n := len(found); n > 0 && !f.about.stuck() && r.Events[found[n-1].event].At == f.until && !bystander(f, &r.Events[found[n-1].event]) {
 		last = n - 1 // a check between two events found the failure
 	}
-	if wrong := culprit(f, found); wrong >= 0 {
-		last = wrong
+	found = append(found, later...)
+	if i := slices.IndexFunc(found, func(c candidate) bool { return c.event == wrong }); i >= 0 {
+		last = i
 	}
 	var lines []Line
-	for i, c := range append(found, later...) {
+	for i, c := range found {
 		text := c.text
 		if c.folded > 0 {
 			text += fmt.Sprintf(" (and %d more like it)", c.folded)
@@ -53,6 +57,9 @@ func candidates(f *facts, d *dispatcher) (found []candidate) {
 		text, worth := d.describe(i)
 		if f.showsViolation(e) {
 			text, worth = cmp.Or(text, Event(r, f.history, e)), max(worth, most)
+		}
+		if f.about.Path != "" && !f.about.names(e.Host) && e.Kind == recording.Noted && e.Name != testbed.BecameLeader && worth < most {
+			worth /= 2 // what happens to other nodes seldom explains the files of this one
 		}
 		if until-e.At > recent && worth >= least && worth < most {
 			worth = least + worth/least - 2 // demote old events; the lowest scores drop out

@@ -1,32 +1,42 @@
 package story
 
 import (
+	"cmp"
 	"slices"
 
-	"github.com/reprise-mq/reprise/checker"
-	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// culprit returns the position of the wrong step among the events of a story. It returns -1 if no
-// more is known than the event at which the failure showed.
-func culprit(f *facts, found []candidate) int {
-	a, events := f.about.anomaly, f.recording.Events
+// culprit returns the event that is the wrong step. It returns -1 if no more is known than the event
+// at which the failure showed.
+func culprit(f *facts) int {
 	switch {
 	case f.about.name == oracle.RecordsMissing:
-		last := lastChange(f)
-		return slices.IndexFunc(found, func(c candidate) bool { return c.event == last && events[last].File.Op == disk.Remove })
-	case a == nil:
+		return lastLoss(f)
+	case f.about.twiceInLog():
+		return firstApplied(f) // the answer to the produce is true
+	case f.about.anomaly == nil:
 		return -1
-	case a.Name == checker.Duplicate && a.Culprit == 0:
-		// The log itself has the record twice, so the answer to its produce is true.
-		second := firstApplied(f)
-		return slices.IndexFunc(found, func(c candidate) bool { return c.event == second })
 	}
-	return slices.IndexFunc(found, func(c candidate) bool {
-		return f.showsViolation(&events[c.event]) && events[c.event].Index == f.about.culprit
-	})
+	return slices.IndexFunc(f.events(), func(e recording.Event) bool { return f.showsViolation(&e) && e.Index == f.about.culprit })
+}
+
+// pin makes sure that the story has event i, if it is one of those that lead up to the failure.
+func pin(f *facts, found []candidate, i int) []candidate {
+	if i < 0 || i >= f.end {
+		return found
+	}
+	if known := slices.IndexFunc(found, func(c candidate) bool { return c.event == i }); known >= 0 {
+		found[known].worth = max(found[known].worth, most+1)
+		return found
+	}
+	e := &f.recording.Events[i]
+	text := cmp.Or(diskWords(f.recording, e), Event(f.recording, f.history, e))
+	if e.State != nil {
+		text = commitWords(f, e)
+	}
+	return append(found, candidate{event: i, text: shorten(text), worth: most + 1})
 }
 
 // bystander reports whether an event has nothing to do with the replica that the failure is about.

@@ -36,20 +36,25 @@ func fetchBehindRead(f *facts) []candidate {
 	return nil
 }
 
-// laterCommit returns the event in which a refused record is committed after all. It returns
-// nothing if the commit comes before the event at which the run failed.
+// laterCommit returns the event in which a refused record is committed after all, or a duplicate for
+// the second time. It returns nothing if the commit comes before the event at which the run failed.
 func laterCommit(f *facts) []candidate {
 	s := &f.about
-	if s.record < 0 || s.offset < 0 || !slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail }) {
+	refused := slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail })
+	if s.record < 0 || s.offset < 0 || !refused && !s.twiceInLog() {
 		return nil
 	}
 	i := firstApplied(f)
 	if i < f.end {
 		return nil
 	}
-	e := &f.recording.Events[i]
-	text := fmt.Sprintf("afterwards record %s is committed: %s, %s in term %d, applies it at offset %d", recording.RecordName(s.record), e.Host, e.State.Role, e.State.Term, s.offset)
-	return []candidate{{event: i, text: text}}
+	return []candidate{{event: i, text: "afterwards " + commitWords(f, &f.recording.Events[i])}}
+}
+
+// commitWords describes the event in which a replica applies the failure's record.
+func commitWords(f *facts, e *recording.Event) string {
+	s := &f.about
+	return fmt.Sprintf("record %s is committed: %s, %s in term %d, applies it at offset %d", recording.RecordName(s.record), e.Host, e.State.Role, e.State.Term, s.offset)
 }
 
 // firstApplied returns the first event in which a replica applies the failure's offset, or -1.

@@ -67,6 +67,8 @@ func (f *faults) worth(e *recording.Event) int {
 	kind, worth := e.Fault.Kind, 0
 	switch target := e.Host; {
 	case kind == plan.Malformed && !f.about.names(rogue):
+	case f.about.Path != "" && f.about.names(target):
+		worth = 2 * most // files keep the effect of a fault for long
 	case target == "":
 		worth = some
 	case f.about.names(target), target == f.about.partition, target == f.about.User, kind == plan.RogueMember && f.about.Has(oracle.Consumers):

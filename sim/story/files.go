@@ -1,14 +1,12 @@
 package story
 
 import (
-	"cmp"
 	"fmt"
 	"path"
-	"slices"
 
 	"github.com/reprise-mq/reprise/sim/disk"
-	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // fileWrite describes event i, a write or sync, and returns its relevance score. Only nodes that
@@ -61,33 +59,30 @@ func diskWords(r *recording.Recording, e *recording.Event) string {
 	return fmt.Sprintf("%s writes %d bytes to %s%s", e.Host, e.File.Bytes, file, parts(e))
 }
 
-// lastChange returns the last event that changed the file or folder that the failure is about, or
-// -1. If records are missing, it prefers the last removal.
+// lastChange returns the last event that changed the file or folder that the failure is about, or -1.
 func lastChange(f *facts) int {
-	last := -1
-	for i := f.end - 1; i >= 0; i-- {
-		e := &f.recording.Events[i]
-		if e.Kind != recording.Wrote || e.File == nil || !e.File.In(f.about.Path) || !f.about.names(e.Host) {
-			continue
-		}
-		if f.about.name != oracle.RecordsMissing || e.File.Op == disk.Remove {
-			return i
-		}
-		last = max(last, i)
-	}
-	return last
+	return lastOnHosts(f, func(e *recording.Event) bool { return changesPath(f, e) })
 }
 
-// withLastChange adds the last change of the files that the failure is about, however old it is.
-func withLastChange(f *facts, found []candidate) []candidate {
-	i := lastChange(f)
-	if i < 0 {
-		return found
+// lastLoss returns the last event in which the failure's replica removed a file, or replaced its files
+// by a snapshot. It returns -1 if there is none.
+func lastLoss(f *facts) int {
+	return lastOnHosts(f, func(e *recording.Event) bool {
+		installs := e.Name == testbed.Installed && len(e.Parts) > 0 && e.Parts[0].Partition == f.about.partition
+		return installs || changesPath(f, e) && e.File.Op == disk.Remove
+	})
+}
+
+func changesPath(f *facts, e *recording.Event) bool {
+	return e.Kind == recording.Wrote && e.File != nil && e.File.In(f.about.Path)
+}
+
+// lastOnHosts returns the last matching event on a host that the failure involves, or -1.
+func lastOnHosts(f *facts, matches func(*recording.Event) bool) int {
+	for i := f.end - 1; i >= 0; i-- {
+		if e := &f.recording.Events[i]; f.about.names(e.Host) && matches(e) {
+			return i
+		}
 	}
-	if known := slices.IndexFunc(found, func(c candidate) bool { return c.event == i }); known >= 0 {
-		found[known].worth = max(found[known].worth, most)
-		return found
-	}
-	e := &f.recording.Events[i]
-	return append(found, candidate{event: i, text: shorten(cmp.Or(diskWords(f.recording, e), Event(f.recording, f.history, e))), worth: most})
+	return -1
 }

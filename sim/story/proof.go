@@ -43,6 +43,9 @@ func readTestimony(c *histories.Call, e *histories.Event, a *checker.Anomaly, na
 		if there >= 0 {
 			return fmt.Sprintf("%s: offset %d has record %s", text, a.Offset, name(records[there].Value))
 		}
+		if e.Index != a.Culprit {
+			return text
+		}
 		return fmt.Sprintf("%s: record %s at offset %d is missing", text, name(a.Value), a.Offset)
 	}
 	return learned(c, e, a.Value, name)

@@ -98,3 +98,8 @@ func (s *subject) stuck() bool { return s.name == testbed.Stuck || s.Has(oracle.
 func (s *subject) ofReplica() bool {
 	return len(s.Groups) > 0 && len(s.Hosts) > 0 && recording.IsNode(s.hosts[0]) && s.record < 0
 }
+
+// twiceInLog reports whether the log itself has the failure's record twice, whatever clients saw.
+func (s *subject) twiceInLog() bool {
+	return s.anomaly != nil && s.anomaly.Name == checker.Duplicate && s.anomaly.Culprit == 0
+}
