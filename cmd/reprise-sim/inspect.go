@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/page"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/saved"
 	"github.com/reprise-mq/reprise/sim/story"
 )
@@ -193,6 +194,8 @@ func (a *account) write(w io.Writer) error {
 	text := b.String()
 	if a.result != nil && a.result.Recording != nil {
 		text = a.result.Recording.Renamer(a.history)(text)
+	} else if a.result != nil {
+		text = recording.RenameRecords(text)
 	}
 	_, err := io.WriteString(w, text)
 	return err
