@@ -247,7 +247,7 @@ func TestPageOpens(t *testing.T) {
 	}
 	p.Story, failure.Replicas = failure, []string{"n2"}
 	b.open(p)
-	if got := b.text("diagram .blamed"); got != "n2" {
+	if got := b.text("diagram .blamed:not([data-lane])"); got != "n2" {
 		t.Errorf("the page points at the replica on %q", got)
 	}
 	b.checkSilent()

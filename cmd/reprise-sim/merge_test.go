@@ -69,7 +69,7 @@ func TestMerge(t *testing.T) {
 		return &outcome{Seed: seed, Verdict: checker.Pass, Trace: trace, Anomalies: []string{}, WallMs: 2000, Faults: map[string]int{"crash": 1}}
 	}
 	a, b := jsonl(t, pass(2, "two"), pass(1, "one")), jsonl(t, pass(3, "three"), pass(1, "one"))
-	code, stdout, stderr := call("merge", a, b)
+	code, stdout, stderr := call("merge", "--fault-counts", a, b)
 	if code != 0 || !strings.Contains(stdout, "3 pass, 0 weak") || !strings.Contains(stdout, "6s") || !strings.Contains(stdout, "3  (3)") {
 		t.Errorf("exit %d: %s%s", code, stdout, stderr)
 	}
