@@ -267,15 +267,19 @@ func TestPagesHaveTheGuide(t *testing.T) {
 		}
 		return strings.Join(all, "\n")
 	}
+	simulated, err := filepath.Glob("../../sim/simtest/examples/*/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
 	code := ""
-	for _, name := range []string{"guide_test.go", "example_metrics_test.go"} {
+	for _, name := range append(simulated, "guide_test.go", "example_metrics_test.go") {
 		file, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		code += trimmed(string(file))
 	}
-	for _, name := range []string{"go-client.md", "consumer-groups.md"} {
+	for _, name := range []string{"go-client.md", "consumer-groups.md", "testing.md"} {
 		for _, block := range codeOf(t, name) {
 			if !isProgram(block) && !strings.Contains(code, trimmed(block)) {
 				t.Errorf("%s has code that is not tested:\n%s", name, block)

@@ -125,6 +125,10 @@ var plan = map[string]int{
 
 	"sim/simtest": 15,
 
+	"sim/simtest/examples/pageviews": 9,
+	"sim/simtest/examples/payments":  9,
+	"sim/simtest/examples/shipping":  9,
+
 	"sim/planted/internal/lab":    9,
 	"sim/planted/internal/source": 9,
 	"sim/planted/coverage":        15,
