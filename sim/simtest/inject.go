@@ -28,6 +28,17 @@ type injector struct {
 	targets []string
 	// scripted: the body has injected a fault.
 	scripted bool
+	tally    tally
+}
+
+// tally has the kinds of faults that were planned, and the kinds and number of those that struck.
+type tally struct {
+	planned, struck Kind
+	count           int
+}
+
+func (t *tally) add(other tally) {
+	*t = tally{t.planned | other.planned, t.struck | other.struck, t.count + other.count}
 }
 
 // aimTime is how long Settle waits for the moment of an aimed kill.
@@ -35,6 +46,7 @@ const aimTime = 10 * time.Second
 
 // schedule makes a fault begin when f.At has passed.
 func (j *injector) schedule(f Fault) {
+	j.tally.planned |= f.Kind
 	j.lastFor(f.At + f.For)
 	if f.Kind&aimedKills != 0 {
 		j.lastFor(f.At + aimTime)
@@ -77,6 +89,11 @@ func (j *injector) planned(f Fault) *plan.Fault {
 	return &p
 }
 
+func (j *injector) note(kind Kind, p *plan.Fault) {
+	j.struck = append(j.struck, *p)
+	j.tally.add(tally{struck: kind, count: 1})
+}
+
 func (j *injector) strikeNode(f Fault) {
 	r, p := j.run, j.planned(f)
 	p.Target = nodeTarget(f.Target)
@@ -84,7 +101,7 @@ func (j *injector) strikeNode(f Fault) {
 		p.Target = nodeTarget(r.leader(p.Target))
 	}
 	if f.Target == "" || p.Target.Node > 0 && r.Cluster.Nodes[p.Target.Node-1].Host.Up() {
-		j.struck = append(j.struck, *p)
+		j.note(f.Kind, p)
 		r.Inject(p)
 	}
 }
@@ -108,7 +125,7 @@ func (j *injector) strikeProcess(f Fault, in *instance) {
 		return
 	}
 	r, p, name := j.run, j.planned(f), in.process.name
-	j.struck = append(j.struck, *p)
+	j.note(f.Kind, p)
 	j.lastFor(f.For)
 	r.LogFault(p, name, histories.Begin)
 	var undo func()

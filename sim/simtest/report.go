@@ -127,7 +127,7 @@ func (s *search) command() string {
 	if _, ok := s.t.(*testing.B); ok {
 		selects = "-run '^$' -bench"
 	}
-	return fmt.Sprintf("go test %s %s '%s' -simtest.seed=%d", target, selects, strings.ReplaceAll(pattern, "'", `'\''`), s.seed)
+	return fmt.Sprintf("go test -v %s %s '%s' -simtest.seed=%d", target, selects, strings.ReplaceAll(pattern, "'", `'\''`), s.seed)
 }
 
 var (

@@ -62,6 +62,13 @@ type outcome struct {
 	final bool
 	// minimal: the failure needs each of the faults. scripted: the body has injected others.
 	minimal, scripted bool
+	tally             tally
+}
+
+// failsLike reports whether two runs have the same failure. Assertions must be on the same line.
+func (o *outcome) failsLike(other *outcome) bool {
+	site, _, _ := strings.Cut(other.message, ": ")
+	return o.name == other.name && (o.name != assertion || strings.HasPrefix(o.message, site+": "))
 }
 
 // bodyName is the name of the body's machine.
@@ -79,7 +86,7 @@ func (s *search) run(faults []Fault, record bool) *outcome {
 		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
 	}
 	s.passOnEnd(r.panicked)
-	o.plan.Faults, o.scripted = r.faults.struck, r.faults.scripted
+	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
 	switch findings := o.result.Findings(); {
 	case s.t.Failed() && !failedBefore:
 		o.name, o.message = outerFailure, "see the test's messages above"

@@ -43,6 +43,7 @@
 package simtest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -63,7 +64,8 @@ type T interface {
 type Failure struct {
 	Seed uint64
 	// Name is the kind of failure. The program's are "assertion", "process-error", "program-panic",
-	// "time-limit", "ignored-context", "goroutine-leak" and "frozen". Other names are failures of the broker.
+	// "time-limit", "ignored-context", "goroutine-leak", "frozen", and "test-failed" if t itself failed.
+	// Other names are failures of the broker.
 	Name    string
 	Message string
 	// Trace is a digest of all that happened in the seed's first run.
@@ -101,17 +103,20 @@ func Find(t T, config Config, body func(*Cluster)) *Failure {
 	if err := s.config.complete(s.underRapid); err != nil {
 		t.Fatalf("simtest: %v", err)
 	}
+	var passed tally
 	for i := range s.config.Seeds {
 		s.seed = s.config.Seed + uint64(i)
 		first := s.run(slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), false)
 		switch first.name {
 		case "":
+			passed.add(first.tally)
 			continue
 		case misuse:
 			t.Fatalf("simtest: seed %d: %s", s.seed, first.message)
 		}
 		return s.investigate(first)
 	}
+	s.conclude(passed)
 	return nil
 }
 
@@ -132,18 +137,35 @@ const (
 	maxShrinks = 100
 )
 
+// conclude reports what the seeds that passed have tested. If many seeds were to have faults and none had
+// any, the test proves nothing and fails.
+func (s *search) conclude(t tally) {
+	const manySeeds = 10
+	s.t.Helper()
+	if s.config.Faults != 0 && t.count == 0 && s.config.Seeds >= manySeeds {
+		s.t.Fatalf("simtest: no fault struck in %d seeds; call Settle, and keep the processes busy for Config.FaultTime (%v)", s.config.Seeds, s.config.FaultTime)
+	}
+	text := fmt.Sprintf("simtest: seeds that passed: %d; faults that struck: %d", s.config.Seeds, t.count)
+	if missed := t.planned &^ t.struck; missed != 0 {
+		text += fmt.Sprintf("; planned but never struck: %v", missed)
+	}
+	s.t.Logf("%s", text)
+}
+
 // investigate repeats a failure, shrinks it, and describes it.
 func (s *search) investigate(first *outcome) *Failure {
 	if first.final {
 		return s.report(first, nil, first)
 	}
-	again := s.record(first.faults, first.name)
+	again := s.record(first.faults, first)
 	if again == nil {
 		return s.report(first, nil, first)
 	}
 	if !s.config.NoShrink && !s.underRapid {
 		faults, minimal := s.shrink(first)
-		if shrunk := s.record(faults, first.name); shrunk != nil {
+		if len(faults) == len(first.faults) {
+			again.minimal = minimal
+		} else if shrunk := s.record(faults, first); shrunk != nil {
 			shrunk.minimal = minimal
 			return s.report(first, again, shrunk)
 		}
@@ -151,11 +173,13 @@ func (s *search) investigate(first *outcome) *Failure {
 	return s.report(first, again, again)
 }
 
-// record returns a recorded run that has the named failure, or nil if the failure does not show.
-func (s *search) record(faults []Fault, name string) *outcome {
+// record returns a recorded run that fails like an earlier one, or nil if the failure does not show.
+func (s *search) record(faults []Fault, earlier *outcome) *outcome {
 	for range maxRepeats {
-		if o := s.run(faults, true); o.name == name {
+		if o := s.run(faults, true); o.failsLike(earlier) {
 			return o
+		} else if o.final {
+			break
 		}
 	}
 	return nil
@@ -178,7 +202,7 @@ func (s *search) shrink(failed *outcome) (faults []Fault, minimal bool) {
 		Try: func(p *plan.Plan) shrink.Outcome {
 			o := s.run(faultsOf(p), false)
 			over = o.final
-			return shrink.Outcome{Fails: o.name == failed.name}
+			return shrink.Outcome{Fails: o.failsLike(failed)}
 		},
 		Tell: func(p shrink.Progress) { over = over || p.Tries >= maxShrinks },
 		Over: func() bool { return over },

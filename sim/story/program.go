@@ -53,7 +53,7 @@ func programNotes(r *recording.Recording, failure *oracle.Violation) (found []ca
 		case e.Name == recording.Warned:
 			warnings[e.Host]++ // the first warnings say most
 			found = append(found, candidate{event: i, text: noteWords(e), worth: most - warnings[e.Host]/2})
-		case e.Name == recording.Logged:
+		case e.Name == recording.Logged, e.Name == recording.Healed:
 			found = append(found, candidate{event: i, text: noteWords(e)})
 		}
 	}

@@ -1,6 +1,8 @@
 package wirehistory
 
 import (
+	"encoding/binary"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/checker"
@@ -18,14 +20,13 @@ type records struct {
 	bySum map[uint32][]histories.Value
 }
 
-// batchKey identifies an idempotent batch. Other batches may share a key. The checksum is no part of
-// it, because a node may decompress a batch for a reader.
+// batchKey identifies an idempotent batch. Other batches have the same key if their bytes are equal.
 type batchKey struct {
 	partition checker.Key
 	count     int32
 	producer  batch.Producer
-	// time is the greatest timestamp of a batch that is not idempotent.
-	time api.Milliseconds
+	// sum is 0 for an idempotent batch, because a retry may be encoded differently.
+	sum uint32
 }
 
 // location is a batch at an offset.
@@ -47,12 +48,18 @@ func newRecords() records {
 	return records{senders: map[batchKey][]*operation{}, placed: map[location]*operation{}, bySum: map[uint32][]histories.Value{}}
 }
 
-func keyOf(partition checker.Key, info batch.Info) batchKey {
+func keyOf(partition checker.Key, info batch.Info, data []byte) batchKey {
 	key := batchKey{partition: partition, count: info.Count, producer: batch.Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: info.Sequence}}
 	if key.producer == batch.NoProducer {
-		key.time = info.MaxTimestamp
+		key.sum = checksum(data)
 	}
 	return key
+}
+
+// checksum returns the CRC in a batch's header. It covers no field that a node sets.
+func checksum(data []byte) uint32 {
+	const position = 17
+	return binary.BigEndian.Uint32(data[position:])
 }
 
 // sent numbers the records of a produce, and returns it. For a retry it returns the first attempt
@@ -62,7 +69,7 @@ func (r *records) sent(o *operation, data []byte) *operation {
 	if err != nil || info.Count > batch.MaxUnpackedBytes {
 		return nil
 	}
-	o.batch = keyOf(o.partition(), info)
+	o.batch = keyOf(o.partition(), info, data)
 	if earlier := r.senders[o.batch]; len(earlier) > 0 && o.batch.producer != batch.NoProducer {
 		return earlier[0]
 	}
@@ -71,7 +78,7 @@ func (r *records) sent(o *operation, data []byte) *operation {
 		o.Values = append(o.Values, r.last)
 	}
 	r.senders[o.batch] = append(r.senders[o.batch], o)
-	r.bySum[batch.Sum(data)] = o.Values
+	r.bySum[checksum(data)] = o.Values
 	return o
 }
 
@@ -80,7 +87,7 @@ func (r *records) valuesOf(data []byte) []histories.Value {
 	if len(data) < batch.Overhead {
 		return nil
 	}
-	return r.bySum[batch.Sum(data)]
+	return r.bySum[checksum(data)]
 }
 
 // place notes the offset of a produce's batch.
@@ -97,7 +104,7 @@ func (r *records) fetched(o *operation, batches []byte) []histories.Record {
 		if err != nil {
 			return []histories.Record{{Offset: o.Offset, Value: histories.Unreadable, Corrupt: true}}
 		}
-		f.batches, batches = append(f.batches, location{keyOf(o.partition(), info), info.BaseOffset}), rest
+		f.batches, batches = append(f.batches, location{keyOf(o.partition(), info, data), info.BaseOffset}), rest
 		for offset := max(info.BaseOffset, f.from); offset < info.BaseOffset+api.Offset(info.Count); offset++ {
 			f.records = append(f.records, histories.Record{Offset: offset})
 		}

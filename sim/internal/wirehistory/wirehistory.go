@@ -102,7 +102,7 @@ func (r *Recorder) nameOf(ref *api.TopicRef, partition int32) string {
 }
 
 func (r *Recorder) invoke(o *operation) {
-	// A process may keep no order among batches, because they may be those of different producers.
+	// Each produce gets a new process, because the checker expects a process's batches to be in order.
 	if n := len(r.free); n > 0 && o.Op != histories.Produce {
 		o.process, r.free = r.free[n-1], r.free[:n-1]
 	} else {
@@ -176,7 +176,7 @@ func (r *Recorder) Logs() *checker.Facts {
 			log := checker.Log{Topic: r.run.RecordedTopic(t.Name, t.Nth), Partition: api.Partition(i)}
 			add := func(base api.Offset, data []byte) {
 				info, _ := batch.Parse(data) // the oracle has checked the batch
-				at := location{keyOf(checker.Key{Topic: log.Topic, Partition: log.Partition}, info), base}
+				at := location{keyOf(checker.Key{Topic: log.Topic, Partition: log.Partition}, info, data), base}
 				log.Records = r.records.appendBatch(log.Records, at, base)
 			}
 			r.run.Oracle.Batches(group, add)
