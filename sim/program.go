@@ -14,7 +14,7 @@ func init() { program.Run = runProgram }
 func runProgram(p *plan.Plan, o Options, user program.Program) *Result {
 	r := &run{asked: o, program: user}
 	r.setUp(p, world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r}), o)
-	r.Program = &testbed.Program{Codecs: user.Codecs}
+	r.Program = &testbed.Program{Configure: user.Configure}
 	for _, phase := range []func(){r.bootNodes, r.playProgram, r.heal, r.awaitAlarmsEnd, r.lastRestart} {
 		if phase(); r.Over() {
 			break

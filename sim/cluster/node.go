@@ -126,12 +126,12 @@ func (n *Node) Config() broker.Config {
 	}
 	config.ReserveBytes, config.ScrubBytes = plan.ReserveBytes, n.run.Plan.ScrubBytes()
 	config.Codecs = testbed.NewCodecs()
-	if n.run.Program != nil {
-		config.Codecs = n.run.Program.Codecs()
-	}
 	config.Version, config.Level = version, n.level
 	config.GroupShards, config.GroupSegmentBytes = plan.GroupShards, plan.GroupSegmentBytes
 	tune(n.run.Plan.Thresholds, &config)
+	if n.run.Program != nil {
+		n.run.Program.Configure(&config)
+	}
 	return config
 }
 

@@ -142,7 +142,7 @@ func (c *Config) plan(seed uint64) *plan.Plan {
 		Format: plan.Format, Seed: seed, Nodes: c.Nodes, Liveness: 60_000, Small: true,
 		Config: plan.Config{
 			SegmentBytes: 1 << 20, JournalFileBytes: 256 << 10, JournalFiles: 32, CheckpointBytes: 256 << 10, CopyBytes: 256 << 10,
-			TickMillis: 50, HoldCommits: true, DiskFactor: s.Between(1, 4),
+			TickMillis: 50, HoldCommits: true, Quiesce: true, DiskFactor: s.Between(1, 4),
 			Network: netsim.Profile{Latency: netsim.Time(s.Between(50, 500)) * microsecond, Jitter: netsim.Time(s.Between(20, 1000)) * microsecond},
 		},
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
@@ -112,9 +113,11 @@ func (s *search) passOnEnd(panicked any) {
 	}
 }
 
-// Codecs implements program.Program.
-func (r *run) Codecs() batch.Codecs {
-	return batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
+// Configure implements program.Program. It saves background work that a program cannot see: the
+// heartbeats of unused shards, and the search for damage that no fault here causes.
+func (r *run) Configure(c *broker.Config) {
+	c.GroupShards, c.GroupSegmentBytes, c.ScrubBytes = 1, c.SegmentBytes, 0
+	c.Codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 }
 
 // Play implements program.Program.

@@ -137,7 +137,6 @@ func TestFailureIsRepeatedShrunkAndTold(t *testing.T) {
 	if f == nil || !f.Repeated || len(f.Faults) != 1 || f.Faults[0].Kind != simtest.KillAfterCommit {
 		t.Fatalf("%+v", f)
 	}
-	t.Log(f.Report)
 	command := fmt.Sprintf("sim/simtest -run '^%s$' -simtest.seed=%d", t.Name(), f.Seed)
 	mustContain(t, f.Report, command, f.Page, "repeated exactly", "simtest_test.go:", "killed just after a commit", "logs: handled job=")
 	if _, err := os.Stat(f.Page); err != nil {

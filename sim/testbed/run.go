@@ -7,7 +7,7 @@
 package testbed
 
 import (
-	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -47,8 +47,8 @@ type Run struct {
 type Program struct {
 	// Hosts are the names of the program's machines.
 	Hosts []string
-	// Codecs returns the codecs for a node, because the program may use any compression.
-	Codecs func() batch.Codecs
+	// Configure changes the settings of a node.
+	Configure func(*broker.Config)
 }
 
 // New returns the shared state of a run. The clients' history also feeds the run's trace hash.

@@ -3,8 +3,8 @@
 package program
 
 import (
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -18,8 +18,8 @@ var Run any
 
 // Program is a user's program, as a run sees it.
 type Program interface {
-	// Codecs returns the codecs for a node.
-	Codecs() batch.Codecs
+	// Configure changes the settings of a node.
+	Configure(*broker.Config)
 	// Play runs the program to its end, on a cluster whose nodes have joined.
 	Play(Stage)
 	// Sent is called with each message.
