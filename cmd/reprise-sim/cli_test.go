@@ -45,6 +45,7 @@ func TestUsage(t *testing.T) {
 		{"run --seed 1 --seeds 1..2", cli.Usage, "[seed seeds]"},
 		{"run --seed 1 more", cli.Usage, "takes no argument"},
 		{"run --shout", cli.Usage, "--shout"},
+		{"demo --out page.pdf", cli.Usage, ".html"},
 		{"replay", cli.Usage, "FILE"},
 		{"replay " + missing, cli.Failed, "no such file"},
 		{"check", cli.Usage, "FILE"},

@@ -18,8 +18,8 @@ import (
 var demoRun []byte
 
 const demoIntroduction = `This failure was recorded from a broker with a planted bug, which this build does not have.
-The simulator found it among random faults, and shrank the run to what the failure needs.
-Names such as n1 are nodes, c1 is a client, and c1.5 is a record that it sent.
+The simulator found it by injecting faults, and shrank the run to what the failure needs.
+In its story, n1 is a node, c1 a client, c1.N a record of that client, and log/0 a partition.
 `
 
 // demoConclusion takes the name of the written file.
@@ -50,6 +50,9 @@ nothing about this build, and the exit code is 0.`,
 
 // showDemo prints the story of the recorded run, and writes the file of --out.
 func showDemo(w io.Writer, out string) error {
+	if err := checkOut(out, accountExtensions...); err != nil {
+		return err
+	}
 	p, r, err := saved.Read(bytes.NewReader(demoRun))
 	if err != nil {
 		return err

@@ -87,7 +87,7 @@ ends in .jsonl or .jsonl.gz, the history is written, also of a run that passes.`
   reprise-sim inspect --workload group --seed 7
   reprise-sim inspect failures/seed-7.plan.json --out report.html`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOut(out, ".html", ".htm", saved.Suffix, ".jsonl", ".jsonl.gz"); err != nil {
+			if err := checkOut(out, accountExtensions...); err != nil {
 				return err
 			}
 			a, err := runOrRead(args, &of, &how, cmd.ErrOrStderr())
@@ -130,6 +130,9 @@ type account struct {
 	// facts are added to those of the story.
 	facts []string
 }
+
+// accountExtensions are the kinds of files that account.page writes.
+var accountExtensions = []string{".html", ".htm", saved.Suffix, ".jsonl", ".jsonl.gz"}
 
 func newAccount(p *plan.Plan, r *sim.Result) *account {
 	return &account{plan: p, result: r, history: r.History, report: r.Report}

@@ -107,6 +107,8 @@ func (f *Fault) checkMoment() error {
 // is the moment's name unless the moment is Aimed.
 func (f *Fault) Trigger() string {
 	switch {
+	case f.Moment == Syncing:
+		return "a sync begins"
 	case f.Moment == Starting && f.Nth == 0:
 		return "its start"
 	case f.Moment == Starting:

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,18 +16,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/planted"
 	"github.com/reprise-mq/reprise/sim/planted/internal/lab"
 )
 
 const (
-	// defaultBug is one that most seeds find, so the demo does not depend on what one seed draws.
-	defaultBug = "retry-appended-again"
+	// Nearly every seed of defaultScenario finds defaultBug, and shrinks to one fault. So the demo does
+	// not depend on what one seed draws.
+	defaultBug, defaultScenario = "retry-appended-again", "double-failover"
 	// maxSeeds is how many seeds are tried.
 	maxSeeds = 300
 	// shrinkBudget is far more than the default bug needs on an idle machine.
 	shrinkBudget = 90 * time.Second
 )
+
+const answerLegend = "\n# The code between <<< and === was replaced by the code between === and >>>.\n"
 
 func main() { cli.Main(newCommand()) }
 
@@ -39,11 +44,8 @@ func newCommand() *cobra.Command {
 		Use: "demo", Args: cli.NoArguments,
 		Short: "Plants a bug in the broker, finds it, and shows the shrunk run",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if d.bug, err = choose(name); err != nil {
+			if d.bug, err = choose(name, scenario); err != nil {
 				return err
-			}
-			if scenario != "" {
-				d.bug.Plans = []string{"--scenario", scenario}
 			}
 			d.out, d.progress = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return d.run(cmd.Context())
@@ -57,18 +59,24 @@ func newCommand() *cobra.Command {
 	return cmd
 }
 
-// choose returns the bug of a name. The default is applied here, because --help would show it.
-func choose(name string) (*planted.Bug, error) {
+// choose returns the bug of the flags. Their defaults are applied here, because --help would show them.
+func choose(name, scenario string) (*planted.Bug, error) {
 	bugs, err := planted.Bugs()
 	if err != nil {
 		return nil, err
 	}
 	if name == "" {
-		name = defaultBug
+		name, scenario = defaultBug, cmp.Or(scenario, defaultScenario)
 	}
 	at := slices.IndexFunc(bugs, func(b planted.Bug) bool { return b.Name == name })
 	if at < 0 {
 		return nil, cli.Usagef("--bug %q: sim/planted/bugs has no bug of this name", name)
+	}
+	if scenario != "" {
+		if _, err := plan.GenerateScenario(scenario, 1); err != nil {
+			return nil, cli.Usagef("--scenario: %v", err)
+		}
+		bugs[at].Plans = []string{"--scenario", scenario}
 	}
 	return &bugs[at], nil
 }
@@ -110,7 +118,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 
 // hunt returns the first seed that finds the bug.
 func (d *demo) hunt(ctx context.Context, l *lab.Lab) (seed uint64, err error) {
-	fmt.Fprintln(d.out, "2. Running a cluster with random faults for each seed, until one fails.")
+	fmt.Fprintln(d.out, "2. Running a cluster with faults for each seed, until one fails.")
 	for i := range uint64(maxSeeds) {
 		seed = uint64(d.firstSeed) + i
 		h, err := l.Hunt(ctx, d.sim, d.bug, lab.Search{First: seed, Last: seed, BlackBox: d.bug.Loses})
@@ -137,7 +145,7 @@ func (d *demo) explain(ctx context.Context, seed uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(answer, []byte(d.bug.String()), 0o644); err != nil {
+	if err := os.WriteFile(answer, []byte(d.bug.String()+answerLegend), 0o644); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(d.out, `   %v

@@ -7,7 +7,7 @@ import (
 
 // The kill sheet shows that seeds find each bug that loses data by the clients' history alone.
 func TestDefaultBugIsOnTheKillSheetAndNotInTheHelp(t *testing.T) {
-	b, err := choose("")
+	b, err := choose("", "")
 	if err != nil || !b.Loses {
 		t.Fatalf("the default bug is %v: %v", b, err)
 	}
@@ -16,8 +16,10 @@ func TestDefaultBugIsOnTheKillSheetAndNotInTheHelp(t *testing.T) {
 	}
 }
 
-func TestUnknownBug(t *testing.T) {
-	if _, err := choose("nope"); err == nil || !strings.Contains(err.Error(), `"nope"`) {
-		t.Errorf("got %v, want an error that names the bug", err)
+func TestUnknownNames(t *testing.T) {
+	for _, c := range []struct{ bug, scenario string }{{bug: "nope"}, {scenario: "nope"}} {
+		if _, err := choose(c.bug, c.scenario); err == nil || !strings.Contains(err.Error(), "nope") {
+			t.Errorf("%+v: got %v, want an error with the name", c, err)
+		}
 	}
 }
