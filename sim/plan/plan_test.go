@@ -174,3 +174,11 @@ func TestLengths(t *testing.T) {
 		}
 	}
 }
+
+// This seed leaves its only node on the older release, so there is no upgrade to take back.
+func TestOnlyNodeIsNotUpgraded(t *testing.T) {
+	p := Generate(3112)
+	if upgraded := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Upgrade }); p.Nodes != 1 || !p.Config.Older || upgraded {
+		t.Errorf("%d nodes, older %t, upgraded %t", p.Nodes, p.Config.Older, upgraded)
+	}
+}

@@ -35,7 +35,7 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		upgrade(at, order(i), api.HighestLevel)
 		at += g.betweenScaled(s, 1_500, 7_000)
 	}
-	if s.Chance(1, 3) { // downgrade the first node early, and upgrade it again at the end
+	if s.Chance(1, 3) && last > 0 { // downgrade the first node early, and upgrade it again at the end
 		upgrade(g.plan.Faults[len(g.plan.Faults)-int(last)].At+1_000, order(0), api.Level(g.plan.Config.OlderLevel))
 		upgrade(at, order(0), api.HighestLevel)
 	}
