@@ -25,12 +25,15 @@ func (d DialFunc) Dial(network, address string) (net.Conn, error) {
 //
 //	kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(simtest.Dialer(ctx)))
 //
+// Run such a test with -tags synctests, or a wait for one of franz-go's mutexes may freeze virtual time.
+//
 // Dialer panics unless ctx derives from [Cluster.Context] or from the context of a process.
 func Dialer(ctx context.Context) DialFunc {
 	in := instanceOf(ctx)
 	if in == nil {
 		panic("simtest: Dialer needs the context that Cluster.Go passes to a process, or Cluster.Context")
 	}
+	in.dials.Store(true)
 	return in.dialer.DialContext
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 func franz(ctx context.Context, c *simtest.Cluster, options ...kgo.Opt) *kgo.Client {
-	k, err := kgo.NewClient(append(options, kgo.WithContext(ctx), kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(simtest.Dialer(ctx)))...)
+	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(simtest.Dialer(ctx)))...)
 	if err != nil {
 		c.Fatalf("%v", err)
 	}
@@ -54,7 +54,7 @@ func TestKillsAroundKafkaCommits(t *testing.T) {
 		simtest.Run(t, simtest.Config{Topics: jobs, Seed: 1}, func(c *simtest.Cluster) {
 			starts, handled := 0, 0
 			c.Go("worker", func(ctx context.Context, _ *client.Client) error {
-				k := franz(ctx, c, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("jobs"), kgo.DisableAutoCommit(), kgo.SessionTimeout(6*time.Second))
+				k := franz(ctx, c, kgo.WithContext(ctx), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("jobs"), kgo.DisableAutoCommit(), kgo.SessionTimeout(6*time.Second))
 				defer k.Close()
 				starts++
 				handled += k.PollFetches(ctx).NumRecords()
@@ -68,6 +68,19 @@ func TestKillsAroundKafkaCommits(t *testing.T) {
 			}
 		})
 	}
+}
+
+// franz-go never gives up an idempotent write that may have arrived, even after its context has ended.
+func TestKilledKafkaClientIsNoLeak(t *testing.T) {
+	t.Parallel()
+	kill := simtest.Fault{Kind: simtest.KillAfterProduce, For: time.Second}
+	simtest.Run(t, simtest.Config{Topics: jobs, Seed: 1, Schedule: []simtest.Fault{kill}}, func(c *simtest.Cluster) {
+		c.Go("writer", timedWriter(c, new(time.Duration)))
+		c.Wait()
+		if n := len(c.Records("jobs")); n != 2 {
+			c.Errorf("%d records, want one from each start", n)
+		}
+	})
 }
 
 func TestFrozenRunNamesTheGoroutine(t *testing.T) {
@@ -86,5 +99,4 @@ func TestFrozenRunNamesTheGoroutine(t *testing.T) {
 	if failure == nil || failure.Name != "frozen" || !strings.Contains(failure.Report, "waits for a mutex") || !strings.Contains(failure.Report, "dial_test.go") {
 		t.Fatalf("got %+v", failure)
 	}
-	t.Log(failure.Report)
 }

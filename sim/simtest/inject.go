@@ -137,6 +137,7 @@ func (j *injector) strikeProcess(f Fault, in *instance) {
 		r.World.StartFault(id, netsim.Fault{Sides: netsim.Isolate(name, r.Cluster.NamesExcept(nil)), Cut: f.Kind == CutOff, Worse: p.Worse})
 		undo = func() { r.World.HealFault(id) }
 	default:
+		r.mayLeak = r.mayLeak || in.dials.Load()
 		in.kill()
 		undo = in.process.restart
 	}

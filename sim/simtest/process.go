@@ -40,6 +40,8 @@ type instance struct {
 	// down is set before ctx ends by a kill, and dead is closed after that.
 	down atomic.Bool
 	dead chan struct{}
+	// dials: the program has asked for the dialer.
+	dials atomic.Bool
 	// calm: the instance began after the cluster had recovered from its last fault.
 	calm bool
 	// pauses counts the Pause faults that last.

@@ -43,6 +43,9 @@ type run struct {
 	committed map[groupPartition]int64
 	// panicked is the value with which the program has panicked.
 	panicked any
+	// mayLeak: a fault has killed a process with a Kafka client. Such a client may retry a write for ever,
+	// whatever its context, so goroutines that are left are no bug of the program.
+	mayLeak bool
 }
 
 type groupPartition struct {
@@ -93,7 +96,7 @@ func (s *search) run(faults []Fault, record bool) *outcome {
 		o.name, o.message = outerFailure, "see the test's messages above"
 	case len(findings) > 0:
 		o.name, o.message = findings[0].Name, findings[0].Message
-	case broken != nil:
+	case broken != nil && !r.mayLeak:
 		r.Fail(goroutineLeak, "%s", broken.message)
 		o.name, o.message = broken.name, broken.message
 		o.result.Verdict, o.result.Violation = checker.Fail, r.Violation()
