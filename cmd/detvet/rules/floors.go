@@ -125,6 +125,7 @@ var plan = map[string]int{
 
 	"sim/simtest": 15,
 
+	"sim/simtest/examples/invoices":  9,
 	"sim/simtest/examples/pageviews": 9,
 	"sim/simtest/examples/payments":  9,
 	"sim/simtest/examples/shipping":  9,
