@@ -100,7 +100,7 @@ func (d *driver) Called() {
 	spins := d.calls > maxCallsAtOnce
 	d.mu.Unlock()
 	if spins {
-		r, stack := d.in.run, debug.Stack()
+		r, stack := d.in.run, programFrames(string(debug.Stack()))
 		r.scheduler.post(func() {
 			r.Fail(ignoredContext, "%s keeps repeating a call that fails at once; it must return when its context has ended\n\n%s", d.in.process.name, stack)
 		})

@@ -47,7 +47,7 @@ func TestBadProgramsFailClearly(t *testing.T) {
 		{"program-panic", "failures_test.go", running(func(context.Context, *client.Client) error { panic("oh") })},
 		{"process-error", "app returned an error: oh", running(func(context.Context, *client.Client) error { return errors.New("oh") })},
 		{"time-limit", "failures_test.go", func(*simtest.Cluster) { select {} }},
-		{"ignored-context", "app has not returned", running(sleepForever)},
+		{"ignored-context", "sleepForever", running(sleepForever)},
 		{"ignored-context", "retryForever", running(retryForever)},
 		{"goroutine-leak", "sleepForever", func(c *simtest.Cluster) { go sleepForever(c.Context(), nil) }},
 	} {

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 )
 
 // injector carries out the faults of processes, and passes those of nodes to the nemesis. Only the
@@ -127,6 +129,9 @@ func (j *injector) strikeProcess(f Fault, in *instance) {
 	r, p, name := j.run, j.planned(f), in.process.name
 	j.note(f.Kind, p)
 	j.lastFor(f.For)
+	if f.Kind == KillAfterCommit {
+		in.logCommit()
+	}
 	r.LogFault(p, name, histories.Begin)
 	var undo func()
 	switch f.Kind {
@@ -151,6 +156,15 @@ func (j *injector) strikeProcess(f Fault, in *instance) {
 	}
 	j.ends = append(j.ends, end)
 	r.After(p, 1, 1, end)
+}
+
+// logCommit adds the instance's latest commit to the story.
+func (in *instance) logCommit() {
+	for _, o := range in.commit {
+		if t := in.run.Oracle.Meta().TopicByID(api.TopicID(o.Partition.GetTopicId())); t != nil {
+			in.run.LogEventAs(recording.Logged, in.process.name, "has committed offset %d of %s/%d", o.Offset, t.Name, o.Partition.GetPartition())
+		}
+	}
 }
 
 // heal ends all faults for good.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -46,6 +47,8 @@ type instance struct {
 	calm bool
 	// pauses counts the Pause faults that last.
 	pauses int
+	// commit has the offsets of the latest commit that the instance has sent.
+	commit []*api.GroupOffset
 }
 
 const (
@@ -110,7 +113,8 @@ func (p *process) awaitStop() {
 		case p.host.Paused():
 			p.current.kill()
 		default:
-			p.run.Fail(ignoredContext, "process %s has not returned %v after its context ended", p.name, stopTime)
+			stack := p.run.stacksOf(func(in *instance) bool { return in == p.current })
+			p.run.Fail(ignoredContext, "process %s has not returned %v after its context ended\n\n%s", p.name, stopTime, stack)
 		}
 	})
 }
@@ -125,7 +129,7 @@ func (in *instance) spawn(f func() error, ended func(error)) {
 		end := func() { r.Fail(outerFailure, "%s has ended its goroutine, as t.Fatal and t.Skip do", in.process.name) }
 		defer func() {
 			if what := recover(); what != nil {
-				message := fmt.Sprintf("%s panicked: %v\n\n%s", in.process.name, what, debug.Stack())
+				message := fmt.Sprintf("%s panicked: %v\n\n%s", in.process.name, what, programFrames(string(debug.Stack())))
 				end = func() {
 					r.panicked = what
 					r.Fail(programPanic, "%s", message)

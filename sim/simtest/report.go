@@ -109,6 +109,9 @@ func (s *search) tell(o *outcome) *story.Story {
 	if headline := headlines[o.name]; headline != "" || !o.isRecorded() {
 		told.Headline, told.Detail, told.Legend, told.Code = headline, printable(o.message, maxMessage), "", nil
 		told.Lines = story.OfProgram(o.result)
+		for i := range told.Lines {
+			told.Lines[i].Text = oneLine(told.Lines[i].Text)
+		}
 	}
 	told.Facts = []string{s.t.Name(), fmt.Sprint("seed ", s.seed)}
 	if !s.underRapid { // rapid prints its own command
@@ -117,17 +120,27 @@ func (s *search) tell(o *outcome) *story.Story {
 	return told
 }
 
+var ownFrame = regexp.MustCompile(`\n(runtime/debug\.Stack|panic\(|.*/sim/simtest\.).*\n\t.*`)
+
+// programFrames removes the frames of this package from a stack trace.
+func programFrames(stack string) string { return ownFrame.ReplaceAllString(stack, "") }
+
+// testedPackage returns the import path of the test's package, or "." if it is unknown.
+func testedPackage() string {
+	if info, ok := debug.ReadBuildInfo(); ok && strings.HasSuffix(info.Path, ".test") && !strings.HasPrefix(info.Path, "command-line-arguments") {
+		return strings.TrimSuffix(info.Path, ".test")
+	}
+	return "."
+}
+
 // command returns the shell command that runs the current seed.
 func (s *search) command() string {
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.t.Name()), "/", "$/^") + "$"
-	target, selects := ".", "-run"
-	if info, ok := debug.ReadBuildInfo(); ok && strings.HasSuffix(info.Path, ".test") && !strings.HasPrefix(info.Path, "command-line-arguments") {
-		target = strings.TrimSuffix(info.Path, ".test")
-	}
+	selects := "-run"
 	if _, ok := s.t.(*testing.B); ok {
 		selects = "-run '^$' -bench"
 	}
-	return fmt.Sprintf("go test -v %s %s '%s' -simtest.seed=%d", target, selects, strings.ReplaceAll(pattern, "'", `'\''`), s.seed)
+	return fmt.Sprintf("go test -v %s %s '%s' -simtest.seed=%d", testedPackage(), selects, strings.ReplaceAll(pattern, "'", `'\''`), s.seed)
 }
 
 var (
@@ -147,10 +160,8 @@ func (s *search) writePage(o *outcome, told *story.Story) (path string, err erro
 	if err != nil {
 		return "", err
 	}
-	name := fmt.Sprintf("%.100s", unsafeInPath.ReplaceAllString(s.t.Name(), "_"))
-	if name != s.t.Name() {
-		name += fmt.Sprintf("-%04x", uint16(prng.HashString(s.t.Name())))
-	}
+	// The hash tells apart the tests of different packages, and names that differ in unsafe characters.
+	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(s.t.Name(), "_"), uint16(prng.HashString(testedPackage()+s.t.Name())))
 	if !s.underRapid {
 		name += fmt.Sprint("-seed-", s.seed)
 	}
@@ -158,6 +169,6 @@ func (s *search) writePage(o *outcome, told *story.Story) (path string, err erro
 	if err != nil {
 		return "", err
 	}
-	err = page.Write(file, page.Page{Story: told, Plan: o.plan, Recording: o.result.Recording, History: o.result.History, Report: &o.result.Report})
+	err = page.Write(file, page.Page{Story: told, Recording: o.result.Recording, History: o.result.History, Report: &o.result.Report})
 	return file.Name(), errors.Join(err, file.Close())
 }

@@ -147,9 +147,19 @@ func (r *run) perform(c *Cluster, f func(*Cluster), limit time.Duration) {
 	returned := false
 	c.self.spawn(func() error { f(c); return nil }, func(error) { returned = true })
 	if !r.Until(env.Time(limit), func() bool { return returned }) && !r.Over() {
-		stacks := slices.DeleteFunc(r.scheduler.watchdog.Stacks(), func(stack string) bool { return !strings.Contains(stack, "(*instance).spawn") })
-		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, strings.Join(stacks, "\n\n"))
+		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, r.stacksOf(func(*instance) bool { return true }))
 	}
+}
+
+// stacksOf returns the stack traces of the main goroutines of the selected instances.
+func (r *run) stacksOf(selects func(*instance) bool) string {
+	var stacks []string
+	for _, stack := range r.scheduler.watchdog.Stacks() {
+		if in := r.owners[goroutineOf(stack)]; in != nil && selects(in) {
+			stacks = append(stacks, in.process.name+", "+programFrames(stack))
+		}
+	}
+	return strings.Join(stacks, "\n\n")
 }
 
 func (c *Cluster) createTopics() {
@@ -271,6 +281,9 @@ func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
 
 func (r *run) requested(p *process, q *api.Request) {
 	commit := q.GetCommitOffsets()
+	if commit != nil && p.current != nil {
+		p.current.commit = commit.Offsets
+	}
 	for _, o := range commit.GetOffsets() {
 		if key := (groupPartition{commit.Group, o.Partition.GetTopicId(), o.Partition.GetPartition()}); r.committed[key] != o.Offset {
 			r.committed[key], r.busyAt = o.Offset, r.World.Agenda.Now()

@@ -146,8 +146,10 @@ func stackHeader() string {
 	return line
 }
 
-func currentGoroutine() goroutineID {
-	number, _, _ := strings.Cut(strings.TrimPrefix(stackHeader(), "goroutine "), " ")
+func currentGoroutine() goroutineID { return goroutineOf(stackHeader()) }
+
+func goroutineOf(stack string) goroutineID {
+	number, _, _ := strings.Cut(strings.TrimPrefix(stack, "goroutine "), " ")
 	id, _ := strconv.ParseUint(number, 10, 64) // without ids, posts keep the order of their arrival
 	return goroutineID(id)
 }

@@ -20,7 +20,8 @@
 //
 // The body runs in a bubble of [testing/synctest]. Sleeps, timers and deadlines take no real time. The
 // clock moves only while every goroutine is blocked on a channel, timer, WaitGroup or Cond of the
-// bubble. So use no real sockets, and hold no contended mutex during a sleep or a call of the client.
+// bubble. So use no real sockets, take [Cluster.Context] instead of t.Context, and hold no contended
+// mutex during a sleep or a call of the client.
 //
 // # Repeating
 //
@@ -98,7 +99,12 @@ func Run(t T, config Config, body func(*Cluster)) {
 // test finds a known bug. A wrong use of this package still ends the test.
 func Find(t T, config Config, body func(*Cluster)) *Failure {
 	t.Helper()
-	_, standard := t.(testing.TB)
+	tb, standard := t.(testing.TB)
+	if standard {
+		// A body may use this context by mistake. If its channel were made in the bubble, the end of the
+		// test would crash the binary.
+		tb.Context().Done()
+	}
 	s := search{t: t, config: config, body: body, underRapid: !standard}
 	if err := s.config.complete(s.underRapid); err != nil {
 		t.Fatalf("simtest: %v", err)
@@ -133,8 +139,9 @@ type search struct {
 const (
 	// maxRepeats is how often a seed runs again to show its failure once more.
 	maxRepeats = 3
-	// maxShrinks bounds the runs that shrink a failure.
-	maxShrinks = 100
+	// maxShrinks bounds the runs that shrink a failure, and maxShrinkEvents the sum of their events.
+	maxShrinks      = 100
+	maxShrinkEvents = 2_000_000
 )
 
 // conclude reports what the seeds that passed have tested. If many seeds were to have faults and none had
@@ -197,14 +204,16 @@ func (s *search) shrink(failed *outcome) (faults []Fault, minimal bool) {
 		}
 		return list
 	}
-	over := false
+	over, events := false, uint64(0)
 	least := shrink.Faults(all, shrink.Options{
 		Try: func(p *plan.Plan) shrink.Outcome {
 			o := s.run(faultsOf(p), false)
-			over = o.final
+			if over = o.final; !over {
+				events += o.result.Counts.Events
+			}
 			return shrink.Outcome{Fails: o.failsLike(failed)}
 		},
-		Tell: func(p shrink.Progress) { over = over || p.Tries >= maxShrinks },
+		Tell: func(p shrink.Progress) { over = over || p.Tries >= maxShrinks || events >= maxShrinkEvents },
 		Over: func() bool { return over },
 	})
 	return faultsOf(least), !over

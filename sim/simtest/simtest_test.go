@@ -139,6 +139,7 @@ func TestFailureIsRepeatedShrunkAndTold(t *testing.T) {
 	}
 	command := fmt.Sprintf("sim/simtest -run '^%s$' -simtest.seed=%d", t.Name(), f.Seed)
 	mustContain(t, f.Report, command, f.Page, "repeated exactly", "simtest_test.go:", "killed just after a commit", "logs: handled job=")
+	mustContain(t, f.Report, "has committed offset", "the test fails: simtest_test.go")
 	if _, err := os.Stat(f.Page); err != nil {
 		t.Error(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim"
@@ -36,6 +38,11 @@ func OfProgram(result *sim.Result) (lines []Line) {
 			lines = append(lines, Line{Micros: r.Micros(&r.Events[first]), Text: found[next].text, Event: first})
 		}
 		lines, next = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event}), at+1
+	}
+	if v := result.Violation; v != nil && len(lines) > 0 {
+		text, _, _ := strings.Cut(v.Message, "\n")
+		last := sort.Search(len(r.Events), func(i int) bool { return r.Events[i].At > v.At }) - 1
+		lines = append(lines, Line{Micros: int64((v.At - r.Ready) / env.Microsecond), Text: shorten("the test fails: " + text), Event: last, Wrong: true})
 	}
 	return lines
 }

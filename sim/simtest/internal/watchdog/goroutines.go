@@ -59,7 +59,7 @@ var (
 	locking   = cause{"waits for a mutex", "The holder probably waits for the network or sleeps. Unlock first, or use a channel as the lock. " +
 		"For franz-go's own mutexes, run go test with -tags synctests."}
 	realIO  = cause{"waits for real I/O", "Give Kafka clients the simulated dialer, and replace other services with fakes in memory."}
-	outside = cause{"waits for a channel or WaitGroup from outside the run", "Create it inside the test's function."}
+	outside = cause{"waits for a channel or WaitGroup from outside the run", "Create it inside the test's function. Use c.Context, not t.Context."}
 )
 
 func (g goroutine) cause() cause {
