@@ -63,7 +63,8 @@ func TestBug(t *testing.T) {
 	if !strings.Contains(failure.Message, "has no invoice") {
 		t.Errorf("this is another failure: %s", failure.Message)
 	}
-	if n := len(failure.Faults); n < 1 || n > 3 {
+	// A run on franz-go may not repeat, and shrinking may then keep needless faults.
+	if n := len(failure.Faults); n < 1 || n > 3 && failure.Repeated {
 		t.Errorf("%d faults, want 1 to 3", n)
 	}
 }
