@@ -40,7 +40,7 @@ func OfProgram(result *sim.Result) (lines []Line) {
 		lines, next = append(lines, Line{Micros: r.Micros(&r.Events[c.event]), Text: c.text, Event: c.event}), at+1
 	}
 	if v := result.Violation; v != nil && len(lines) > 0 {
-		text, _, _ := strings.Cut(v.Message, "\n")
+		text := strings.Join(slices.Collect(strings.FieldsSeq(v.Message)), " ")
 		last := sort.Search(len(r.Events), func(i int) bool { return r.Events[i].At > v.At }) - 1
 		lines = append(lines, Line{Micros: int64((v.At - r.Ready) / env.Microsecond), Text: shorten("the test fails: " + text), Event: last, Wrong: true})
 	}
