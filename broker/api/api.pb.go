@@ -52,43 +52,50 @@ const (
 	Code_BATCH_TOO_LARGE             Code = 27
 	Code_UNSUPPORTED_COMPRESSION     Code = 28
 	// Only with ProduceRequest.kafka_rules.
-	Code_INVALID_RECORD               Code = 155
-	Code_INVALID_TIMESTAMP            Code = 156
-	Code_OFFSET_OUT_OF_RANGE          Code = 29
-	Code_OUT_OF_ORDER_SEQUENCE        Code = 30
-	Code_UNKNOWN_PRODUCER             Code = 31
-	Code_PRODUCER_FENCED              Code = 32
-	Code_DUPLICATE_SEQUENCE           Code = 33
-	Code_UNKNOWN_NODE                 Code = 34
-	Code_NODE_HAS_REPLICAS            Code = 35
-	Code_NODE_IS_REPLICA              Code = 36
-	Code_WRONG_CLUSTER                Code = 37
-	Code_SEGMENT_GONE                 Code = 38
-	Code_MOVE_IN_PROGRESS             Code = 39
-	Code_LAST_NODE                    Code = 40
-	Code_LOG_DAMAGED                  Code = 41
-	Code_UNKNOWN_MEMBER               Code = 42
-	Code_MEMBER_FENCED                Code = 43
-	Code_UNKNOWN_GROUP                Code = 44
-	Code_GROUP_NOT_EMPTY              Code = 45
-	Code_FENCED_INSTANCE              Code = 46
-	Code_STALE_COMMIT                 Code = 47
-	Code_GROUPS_FULL                  Code = 48
-	Code_ILLEGAL_GENERATION           Code = 110
-	Code_REBALANCE_IN_PROGRESS        Code = 111
-	Code_INCONSISTENT_PROTOCOL        Code = 112
-	Code_MEMBER_ID_REQUIRED           Code = 113
-	Code_INVALID_SESSION_TIMEOUT      Code = 114
-	Code_UNRELEASED_INSTANCE          Code = 115
-	Code_POLL_OVERDUE                 Code = 49
-	Code_NO_LIVE_MAJORITY             Code = 50
-	Code_INVALID_CONFIG               Code = 60
-	Code_SASL_AUTHENTICATION_FAILED   Code = 70
-	Code_TOPIC_AUTHORIZATION_FAILED   Code = 71
-	Code_GROUP_AUTHORIZATION_FAILED   Code = 72
-	Code_CLUSTER_AUTHORIZATION_FAILED Code = 73
-	Code_UNKNOWN_USER                 Code = 74
-	Code_USER_ALREADY_EXISTS          Code = 75
+	Code_INVALID_RECORD                        Code = 155
+	Code_INVALID_TIMESTAMP                     Code = 156
+	Code_OFFSET_OUT_OF_RANGE                   Code = 29
+	Code_OUT_OF_ORDER_SEQUENCE                 Code = 30
+	Code_UNKNOWN_PRODUCER                      Code = 31
+	Code_PRODUCER_FENCED                       Code = 32
+	Code_DUPLICATE_SEQUENCE                    Code = 33
+	Code_UNKNOWN_NODE                          Code = 34
+	Code_NODE_HAS_REPLICAS                     Code = 35
+	Code_NODE_IS_REPLICA                       Code = 36
+	Code_WRONG_CLUSTER                         Code = 37
+	Code_SEGMENT_GONE                          Code = 38
+	Code_MOVE_IN_PROGRESS                      Code = 39
+	Code_LAST_NODE                             Code = 40
+	Code_LOG_DAMAGED                           Code = 41
+	Code_UNKNOWN_MEMBER                        Code = 42
+	Code_MEMBER_FENCED                         Code = 43
+	Code_UNKNOWN_GROUP                         Code = 44
+	Code_GROUP_NOT_EMPTY                       Code = 45
+	Code_FENCED_INSTANCE                       Code = 46
+	Code_STALE_COMMIT                          Code = 47
+	Code_GROUPS_FULL                           Code = 48
+	Code_ILLEGAL_GENERATION                    Code = 110
+	Code_REBALANCE_IN_PROGRESS                 Code = 111
+	Code_INCONSISTENT_PROTOCOL                 Code = 112
+	Code_MEMBER_ID_REQUIRED                    Code = 113
+	Code_INVALID_SESSION_TIMEOUT               Code = 114
+	Code_UNRELEASED_INSTANCE                   Code = 115
+	Code_POLL_OVERDUE                          Code = 49
+	Code_NO_LIVE_MAJORITY                      Code = 50
+	Code_INVALID_CONFIG                        Code = 60
+	Code_SASL_AUTHENTICATION_FAILED            Code = 70
+	Code_TOPIC_AUTHORIZATION_FAILED            Code = 71
+	Code_GROUP_AUTHORIZATION_FAILED            Code = 72
+	Code_CLUSTER_AUTHORIZATION_FAILED          Code = 73
+	Code_UNKNOWN_USER                          Code = 74
+	Code_USER_ALREADY_EXISTS                   Code = 75
+	Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED Code = 170
+	Code_UNKNOWN_TRANSACTIONAL_ID              Code = 171
+	Code_INVALID_TRANSACTION_TIMEOUT           Code = 172
+	Code_INVALID_TRANSACTION_STATE             Code = 173
+	Code_TRANSACTION_ABORTED                   Code = 174
+	Code_COORDINATOR_UNAVAILABLE               Code = 175
+	Code_TRANSACTIONS_FULL                     Code = 176
 )
 
 // Enum value maps for Code.
@@ -152,66 +159,80 @@ var (
 		73:  "CLUSTER_AUTHORIZATION_FAILED",
 		74:  "UNKNOWN_USER",
 		75:  "USER_ALREADY_EXISTS",
+		170: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+		171: "UNKNOWN_TRANSACTIONAL_ID",
+		172: "INVALID_TRANSACTION_TIMEOUT",
+		173: "INVALID_TRANSACTION_STATE",
+		174: "TRANSACTION_ABORTED",
+		175: "COORDINATOR_UNAVAILABLE",
+		176: "TRANSACTIONS_FULL",
 	}
 	Code_value = map[string]int32{
-		"OK":                           0,
-		"NOT_LEADER":                   1,
-		"OVERLOADED":                   2,
-		"NOT_READY":                    3,
-		"SHUTTING_DOWN":                4,
-		"META_UNAVAILABLE":             5,
-		"STORAGE_FULL":                 6,
-		"LEADERSHIP_LOST":              7,
-		"TIMED_OUT":                    8,
-		"DISCONNECTED":                 9,
-		"UNKNOWN_TOPIC_OR_PARTITION":   20,
-		"TOPIC_ALREADY_EXISTS":         21,
-		"INVALID_TOPIC_NAME":           22,
-		"INVALID_PARTITIONS":           23,
-		"INVALID_REPLICATION_FACTOR":   24,
-		"INVALID_REPLICA_ASSIGNMENT":   130,
-		"NO_REASSIGNMENT_IN_PROGRESS":  131,
-		"INVALID_REQUEST":              25,
-		"CORRUPT_BATCH":                26,
-		"BATCH_TOO_LARGE":              27,
-		"UNSUPPORTED_COMPRESSION":      28,
-		"INVALID_RECORD":               155,
-		"INVALID_TIMESTAMP":            156,
-		"OFFSET_OUT_OF_RANGE":          29,
-		"OUT_OF_ORDER_SEQUENCE":        30,
-		"UNKNOWN_PRODUCER":             31,
-		"PRODUCER_FENCED":              32,
-		"DUPLICATE_SEQUENCE":           33,
-		"UNKNOWN_NODE":                 34,
-		"NODE_HAS_REPLICAS":            35,
-		"NODE_IS_REPLICA":              36,
-		"WRONG_CLUSTER":                37,
-		"SEGMENT_GONE":                 38,
-		"MOVE_IN_PROGRESS":             39,
-		"LAST_NODE":                    40,
-		"LOG_DAMAGED":                  41,
-		"UNKNOWN_MEMBER":               42,
-		"MEMBER_FENCED":                43,
-		"UNKNOWN_GROUP":                44,
-		"GROUP_NOT_EMPTY":              45,
-		"FENCED_INSTANCE":              46,
-		"STALE_COMMIT":                 47,
-		"GROUPS_FULL":                  48,
-		"ILLEGAL_GENERATION":           110,
-		"REBALANCE_IN_PROGRESS":        111,
-		"INCONSISTENT_PROTOCOL":        112,
-		"MEMBER_ID_REQUIRED":           113,
-		"INVALID_SESSION_TIMEOUT":      114,
-		"UNRELEASED_INSTANCE":          115,
-		"POLL_OVERDUE":                 49,
-		"NO_LIVE_MAJORITY":             50,
-		"INVALID_CONFIG":               60,
-		"SASL_AUTHENTICATION_FAILED":   70,
-		"TOPIC_AUTHORIZATION_FAILED":   71,
-		"GROUP_AUTHORIZATION_FAILED":   72,
-		"CLUSTER_AUTHORIZATION_FAILED": 73,
-		"UNKNOWN_USER":                 74,
-		"USER_ALREADY_EXISTS":          75,
+		"OK":                                    0,
+		"NOT_LEADER":                            1,
+		"OVERLOADED":                            2,
+		"NOT_READY":                             3,
+		"SHUTTING_DOWN":                         4,
+		"META_UNAVAILABLE":                      5,
+		"STORAGE_FULL":                          6,
+		"LEADERSHIP_LOST":                       7,
+		"TIMED_OUT":                             8,
+		"DISCONNECTED":                          9,
+		"UNKNOWN_TOPIC_OR_PARTITION":            20,
+		"TOPIC_ALREADY_EXISTS":                  21,
+		"INVALID_TOPIC_NAME":                    22,
+		"INVALID_PARTITIONS":                    23,
+		"INVALID_REPLICATION_FACTOR":            24,
+		"INVALID_REPLICA_ASSIGNMENT":            130,
+		"NO_REASSIGNMENT_IN_PROGRESS":           131,
+		"INVALID_REQUEST":                       25,
+		"CORRUPT_BATCH":                         26,
+		"BATCH_TOO_LARGE":                       27,
+		"UNSUPPORTED_COMPRESSION":               28,
+		"INVALID_RECORD":                        155,
+		"INVALID_TIMESTAMP":                     156,
+		"OFFSET_OUT_OF_RANGE":                   29,
+		"OUT_OF_ORDER_SEQUENCE":                 30,
+		"UNKNOWN_PRODUCER":                      31,
+		"PRODUCER_FENCED":                       32,
+		"DUPLICATE_SEQUENCE":                    33,
+		"UNKNOWN_NODE":                          34,
+		"NODE_HAS_REPLICAS":                     35,
+		"NODE_IS_REPLICA":                       36,
+		"WRONG_CLUSTER":                         37,
+		"SEGMENT_GONE":                          38,
+		"MOVE_IN_PROGRESS":                      39,
+		"LAST_NODE":                             40,
+		"LOG_DAMAGED":                           41,
+		"UNKNOWN_MEMBER":                        42,
+		"MEMBER_FENCED":                         43,
+		"UNKNOWN_GROUP":                         44,
+		"GROUP_NOT_EMPTY":                       45,
+		"FENCED_INSTANCE":                       46,
+		"STALE_COMMIT":                          47,
+		"GROUPS_FULL":                           48,
+		"ILLEGAL_GENERATION":                    110,
+		"REBALANCE_IN_PROGRESS":                 111,
+		"INCONSISTENT_PROTOCOL":                 112,
+		"MEMBER_ID_REQUIRED":                    113,
+		"INVALID_SESSION_TIMEOUT":               114,
+		"UNRELEASED_INSTANCE":                   115,
+		"POLL_OVERDUE":                          49,
+		"NO_LIVE_MAJORITY":                      50,
+		"INVALID_CONFIG":                        60,
+		"SASL_AUTHENTICATION_FAILED":            70,
+		"TOPIC_AUTHORIZATION_FAILED":            71,
+		"GROUP_AUTHORIZATION_FAILED":            72,
+		"CLUSTER_AUTHORIZATION_FAILED":          73,
+		"UNKNOWN_USER":                          74,
+		"USER_ALREADY_EXISTS":                   75,
+		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED": 170,
+		"UNKNOWN_TRANSACTIONAL_ID":              171,
+		"INVALID_TRANSACTION_TIMEOUT":           172,
+		"INVALID_TRANSACTION_STATE":             173,
+		"TRANSACTION_ABORTED":                   174,
+		"COORDINATOR_UNAVAILABLE":               175,
+		"TRANSACTIONS_FULL":                     176,
 	}
 )
 
@@ -290,6 +311,62 @@ func (Acks) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{1}
 }
 
+// Isolation says what a reader sees of transactions.
+type Isolation int32
+
+const (
+	// Committed records below the stable offset, in plain batches. The leader leaves out markers and
+	// aborted batches, so the reader need not know of transactions. The answer's high watermark is the
+	// stable offset, and LATEST is just after the last record that such a reader gets.
+	Isolation_COMMITTED_RECORDS Isolation = 0
+	// Batches below the stable offset as they are stored, with a list of the aborted transactions.
+	// LATEST is the stable offset.
+	Isolation_READ_COMMITTED Isolation = 1
+	// All batches as they are stored. LATEST is the end of the log.
+	Isolation_READ_UNCOMMITTED Isolation = 2
+)
+
+// Enum value maps for Isolation.
+var (
+	Isolation_name = map[int32]string{
+		0: "COMMITTED_RECORDS",
+		1: "READ_COMMITTED",
+		2: "READ_UNCOMMITTED",
+	}
+	Isolation_value = map[string]int32{
+		"COMMITTED_RECORDS": 0,
+		"READ_COMMITTED":    1,
+		"READ_UNCOMMITTED":  2,
+	}
+)
+
+func (x Isolation) Enum() *Isolation {
+	p := new(Isolation)
+	*p = x
+	return p
+}
+
+func (x Isolation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Isolation) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[2].Descriptor()
+}
+
+func (Isolation) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[2]
+}
+
+func (x Isolation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Isolation.Descriptor instead.
+func (Isolation) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{2}
+}
+
 type OffsetSpec int32
 
 const (
@@ -328,11 +405,11 @@ func (x OffsetSpec) String() string {
 }
 
 func (OffsetSpec) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[2].Descriptor()
+	return file_broker_api_api_proto_enumTypes[3].Descriptor()
 }
 
 func (OffsetSpec) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[2]
+	return &file_broker_api_api_proto_enumTypes[3]
 }
 
 func (x OffsetSpec) Number() protoreflect.EnumNumber {
@@ -341,7 +418,7 @@ func (x OffsetSpec) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OffsetSpec.Descriptor instead.
 func (OffsetSpec) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{3}
 }
 
 // Assignor is how partitions are spread over the members of a group.
@@ -378,11 +455,11 @@ func (x Assignor) String() string {
 }
 
 func (Assignor) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[3].Descriptor()
+	return file_broker_api_api_proto_enumTypes[4].Descriptor()
 }
 
 func (Assignor) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[3]
+	return &file_broker_api_api_proto_enumTypes[4]
 }
 
 func (x Assignor) Number() protoreflect.EnumNumber {
@@ -391,7 +468,7 @@ func (x Assignor) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Assignor.Descriptor instead.
 func (Assignor) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{4}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -430,11 +507,11 @@ func (x ClassicJoinRequest_Admission) String() string {
 }
 
 func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[4].Descriptor()
+	return file_broker_api_api_proto_enumTypes[5].Descriptor()
 }
 
 func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[4]
+	return &file_broker_api_api_proto_enumTypes[5]
 }
 
 func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
@@ -443,7 +520,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 0}
 }
 
 type Acl_Operation int32
@@ -509,11 +586,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[5].Descriptor()
+	return file_broker_api_api_proto_enumTypes[6].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[5]
+	return &file_broker_api_api_proto_enumTypes[6]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -522,7 +599,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 0}
 }
 
 type Acl_Resource int32
@@ -532,7 +609,7 @@ const (
 	Acl_TOPIC        Acl_Resource = 1
 	Acl_GROUP        Acl_Resource = 2
 	Acl_CLUSTER      Acl_Resource = 3
-	// From cluster level 4 on. No request needs a permission on one.
+	// From cluster level 4 on.
 	Acl_TRANSACTIONAL_ID Acl_Resource = 4
 )
 
@@ -565,11 +642,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+	return file_broker_api_api_proto_enumTypes[7].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[6]
+	return &file_broker_api_api_proto_enumTypes[7]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -578,7 +655,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 1}
 }
 
 type Acl_Pattern int32
@@ -620,11 +697,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[7].Descriptor()
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[7]
+	return &file_broker_api_api_proto_enumTypes[8]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -633,7 +710,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 2}
 }
 
 type Acl_Permission int32
@@ -669,11 +746,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+	return file_broker_api_api_proto_enumTypes[9].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[8]
+	return &file_broker_api_api_proto_enumTypes[9]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -682,7 +759,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -840,6 +917,14 @@ type Request struct {
 	//	*Request_Authorize
 	//	*Request_AlterCredential
 	//	*Request_DescribeProducers
+	//	*Request_InitTransactor
+	//	*Request_AddToTransaction
+	//	*Request_EndTransaction
+	//	*Request_Enlist
+	//	*Request_WriteMarker
+	//	*Request_ListTransactions
+	//	*Request_DescribeTransaction
+	//	*Request_AbortTransaction
 	Body isRequest_Body `protobuf_oneof:"body"`
 	// The cluster that the sender takes the node for; empty: any. A node of another one
 	// answers WRONG_CLUSTER, and carries nothing out.
@@ -1312,6 +1397,78 @@ func (x *Request) GetDescribeProducers() *DescribeProducersRequest {
 	return nil
 }
 
+func (x *Request) GetInitTransactor() *InitTransactorRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_InitTransactor); ok {
+			return x.InitTransactor
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAddToTransaction() *AddToTransactionRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AddToTransaction); ok {
+			return x.AddToTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetEndTransaction() *EndTransactionRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_EndTransaction); ok {
+			return x.EndTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetEnlist() *EnlistRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Enlist); ok {
+			return x.Enlist
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetWriteMarker() *WriteMarkerRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_WriteMarker); ok {
+			return x.WriteMarker
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListTransactions() *ListTransactionsRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_ListTransactions); ok {
+			return x.ListTransactions
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeTransaction() *DescribeTransactionRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_DescribeTransaction); ok {
+			return x.DescribeTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAbortTransaction() *AbortTransactionRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Request_AbortTransaction); ok {
+			return x.AbortTransaction
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
@@ -1517,6 +1674,38 @@ type Request_DescribeProducers struct {
 	DescribeProducers *DescribeProducersRequest `protobuf:"bytes,90,opt,name=describe_producers,json=describeProducers,proto3,oneof"`
 }
 
+type Request_InitTransactor struct {
+	InitTransactor *InitTransactorRequest `protobuf:"bytes,170,opt,name=init_transactor,json=initTransactor,proto3,oneof"`
+}
+
+type Request_AddToTransaction struct {
+	AddToTransaction *AddToTransactionRequest `protobuf:"bytes,171,opt,name=add_to_transaction,json=addToTransaction,proto3,oneof"`
+}
+
+type Request_EndTransaction struct {
+	EndTransaction *EndTransactionRequest `protobuf:"bytes,172,opt,name=end_transaction,json=endTransaction,proto3,oneof"`
+}
+
+type Request_Enlist struct {
+	Enlist *EnlistRequest `protobuf:"bytes,173,opt,name=enlist,proto3,oneof"`
+}
+
+type Request_WriteMarker struct {
+	WriteMarker *WriteMarkerRequest `protobuf:"bytes,174,opt,name=write_marker,json=writeMarker,proto3,oneof"`
+}
+
+type Request_ListTransactions struct {
+	ListTransactions *ListTransactionsRequest `protobuf:"bytes,175,opt,name=list_transactions,json=listTransactions,proto3,oneof"`
+}
+
+type Request_DescribeTransaction struct {
+	DescribeTransaction *DescribeTransactionRequest `protobuf:"bytes,176,opt,name=describe_transaction,json=describeTransaction,proto3,oneof"`
+}
+
+type Request_AbortTransaction struct {
+	AbortTransaction *AbortTransactionRequest `protobuf:"bytes,177,opt,name=abort_transaction,json=abortTransaction,proto3,oneof"`
+}
+
 func (*Request_Metadata) isRequest_Body() {}
 
 func (*Request_CreateTopic) isRequest_Body() {}
@@ -1607,6 +1796,22 @@ func (*Request_AlterCredential) isRequest_Body() {}
 
 func (*Request_DescribeProducers) isRequest_Body() {}
 
+func (*Request_InitTransactor) isRequest_Body() {}
+
+func (*Request_AddToTransaction) isRequest_Body() {}
+
+func (*Request_EndTransaction) isRequest_Body() {}
+
+func (*Request_Enlist) isRequest_Body() {}
+
+func (*Request_WriteMarker) isRequest_Body() {}
+
+func (*Request_ListTransactions) isRequest_Body() {}
+
+func (*Request_DescribeTransaction) isRequest_Body() {}
+
+func (*Request_AbortTransaction) isRequest_Body() {}
+
 // Response answers the request of the same id: an error, or the body that
 // belongs to the request.
 type Response struct {
@@ -1659,6 +1864,14 @@ type Response struct {
 	//	*Response_Authorize
 	//	*Response_AlterCredential
 	//	*Response_DescribeProducers
+	//	*Response_InitTransactor
+	//	*Response_AddToTransaction
+	//	*Response_EndTransaction
+	//	*Response_Enlist
+	//	*Response_WriteMarker
+	//	*Response_ListTransactions
+	//	*Response_DescribeTransaction
+	//	*Response_AbortTransaction
 	Body isResponse_Body `protobuf_oneof:"body"`
 	// The cluster that carried out the request, where the request named none: the client belongs
 	// to it from then on. An answer to a JoinRequest has it also with an error. Older nodes do not
@@ -2121,6 +2334,78 @@ func (x *Response) GetDescribeProducers() *DescribeProducersResponse {
 	return nil
 }
 
+func (x *Response) GetInitTransactor() *InitTransactorResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_InitTransactor); ok {
+			return x.InitTransactor
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAddToTransaction() *AddToTransactionResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AddToTransaction); ok {
+			return x.AddToTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetEndTransaction() *EndTransactionResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_EndTransaction); ok {
+			return x.EndTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetEnlist() *EnlistResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Enlist); ok {
+			return x.Enlist
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetWriteMarker() *WriteMarkerResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_WriteMarker); ok {
+			return x.WriteMarker
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetListTransactions() *ListTransactionsResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_ListTransactions); ok {
+			return x.ListTransactions
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeTransaction() *DescribeTransactionResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_DescribeTransaction); ok {
+			return x.DescribeTransaction
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAbortTransaction() *AbortTransactionResponse {
+	if x != nil {
+		if x, ok := x.Body.(*Response_AbortTransaction); ok {
+			return x.AbortTransaction
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
@@ -2322,6 +2607,38 @@ type Response_DescribeProducers struct {
 	DescribeProducers *DescribeProducersResponse `protobuf:"bytes,90,opt,name=describe_producers,json=describeProducers,proto3,oneof"`
 }
 
+type Response_InitTransactor struct {
+	InitTransactor *InitTransactorResponse `protobuf:"bytes,170,opt,name=init_transactor,json=initTransactor,proto3,oneof"`
+}
+
+type Response_AddToTransaction struct {
+	AddToTransaction *AddToTransactionResponse `protobuf:"bytes,171,opt,name=add_to_transaction,json=addToTransaction,proto3,oneof"`
+}
+
+type Response_EndTransaction struct {
+	EndTransaction *EndTransactionResponse `protobuf:"bytes,172,opt,name=end_transaction,json=endTransaction,proto3,oneof"`
+}
+
+type Response_Enlist struct {
+	Enlist *EnlistResponse `protobuf:"bytes,173,opt,name=enlist,proto3,oneof"`
+}
+
+type Response_WriteMarker struct {
+	WriteMarker *WriteMarkerResponse `protobuf:"bytes,174,opt,name=write_marker,json=writeMarker,proto3,oneof"`
+}
+
+type Response_ListTransactions struct {
+	ListTransactions *ListTransactionsResponse `protobuf:"bytes,175,opt,name=list_transactions,json=listTransactions,proto3,oneof"`
+}
+
+type Response_DescribeTransaction struct {
+	DescribeTransaction *DescribeTransactionResponse `protobuf:"bytes,176,opt,name=describe_transaction,json=describeTransaction,proto3,oneof"`
+}
+
+type Response_AbortTransaction struct {
+	AbortTransaction *AbortTransactionResponse `protobuf:"bytes,177,opt,name=abort_transaction,json=abortTransaction,proto3,oneof"`
+}
+
 func (*Response_Metadata) isResponse_Body() {}
 
 func (*Response_CreateTopic) isResponse_Body() {}
@@ -2409,6 +2726,22 @@ func (*Response_Authorize) isResponse_Body() {}
 func (*Response_AlterCredential) isResponse_Body() {}
 
 func (*Response_DescribeProducers) isResponse_Body() {}
+
+func (*Response_InitTransactor) isResponse_Body() {}
+
+func (*Response_AddToTransaction) isResponse_Body() {}
+
+func (*Response_EndTransaction) isResponse_Body() {}
+
+func (*Response_Enlist) isResponse_Body() {}
+
+func (*Response_WriteMarker) isResponse_Body() {}
+
+func (*Response_ListTransactions) isResponse_Body() {}
+
+func (*Response_DescribeTransaction) isResponse_Body() {}
+
+func (*Response_AbortTransaction) isResponse_Body() {}
 
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3578,7 +3911,9 @@ type ProduceRequest struct {
 	Batch []byte `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
 	// Judge the batch as Kafka does. Its base offset must be 0, and no timestamp may be more than an
 	// hour ahead. A batch that is intact but breaks a rule gets INVALID_RECORD, not CORRUPT_BATCH.
-	KafkaRules    bool `protobuf:"varint,155,opt,name=kafka_rules,json=kafkaRules,proto3" json:"kafka_rules,omitempty"`
+	KafkaRules bool `protobuf:"varint,155,opt,name=kafka_rules,json=kafkaRules,proto3" json:"kafka_rules,omitempty"`
+	// The sender of a transactional batch. Its producer id and epoch must be those of the batch.
+	Transactor    *Transactor `protobuf:"bytes,170,opt,name=transactor,proto3" json:"transactor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3646,6 +3981,13 @@ func (x *ProduceRequest) GetKafkaRules() bool {
 		return x.KafkaRules
 	}
 	return false
+}
+
+func (x *ProduceRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
 }
 
 type ProduceResponse struct {
@@ -3717,7 +4059,10 @@ type FetchRequest struct {
 	Codecs uint32 `protobuf:"varint,155,opt,name=codecs,proto3" json:"codecs,omitempty"`
 	// The answer has the leader's term, and each batch the term in which it was appended, as its
 	// partition leader epoch.
-	WithTerms     bool `protobuf:"varint,100,opt,name=with_terms,json=withTerms,proto3" json:"with_terms,omitempty"`
+	WithTerms bool      `protobuf:"varint,100,opt,name=with_terms,json=withTerms,proto3" json:"with_terms,omitempty"`
+	Isolation Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
+	// The reader goes on at the answer's next_offset, so an answer without records may move it.
+	FollowsNext   bool `protobuf:"varint,171,opt,name=follows_next,json=followsNext,proto3" json:"follows_next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3808,6 +4153,20 @@ func (x *FetchRequest) GetWithTerms() bool {
 	return false
 }
 
+func (x *FetchRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_COMMITTED_RECORDS
+}
+
+func (x *FetchRequest) GetFollowsNext() bool {
+	if x != nil {
+		return x.FollowsNext
+	}
+	return false
+}
+
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whole record batches, ascending; the first may begin below the offset
@@ -3817,7 +4176,14 @@ type FetchResponse struct {
 	HighWatermark int64 `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	LogStart      int64 `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
 	// If with_terms was asked for.
-	LeaderTerm    uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	LeaderTerm uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	// Where to fetch next, if that is beyond both the batches and the offset asked for; otherwise 0.
+	// The offsets in between have nothing for this reader.
+	NextOffset int64 `protobuf:"varint,170,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
+	// The first offset of the oldest open transaction, if it is below the high watermark.
+	StableOffset *int64 `protobuf:"varint,171,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
+	// With READ_COMMITTED: the aborted transactions that overlap the batches, by first offset.
+	Aborted       []*AbortedTransaction `protobuf:"bytes,172,rep,name=aborted,proto3" json:"aborted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3880,19 +4246,94 @@ func (x *FetchResponse) GetLeaderTerm() uint64 {
 	return 0
 }
 
+func (x *FetchResponse) GetNextOffset() int64 {
+	if x != nil {
+		return x.NextOffset
+	}
+	return 0
+}
+
+func (x *FetchResponse) GetStableOffset() int64 {
+	if x != nil && x.StableOffset != nil {
+		return *x.StableOffset
+	}
+	return 0
+}
+
+func (x *FetchResponse) GetAborted() []*AbortedTransaction {
+	if x != nil {
+		return x.Aborted
+	}
+	return nil
+}
+
+// AbortedTransaction says that a producer's batches do not count from an offset to its next marker.
+type AbortedTransaction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProducerId    int64                  `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	FirstOffset   int64                  `protobuf:"varint,2,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortedTransaction) Reset() {
+	*x = AbortedTransaction{}
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortedTransaction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortedTransaction) ProtoMessage() {}
+
+func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortedTransaction.ProtoReflect.Descriptor instead.
+func (*AbortedTransaction) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *AbortedTransaction) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *AbortedTransaction) GetFirstOffset() int64 {
+	if x != nil {
+		return x.FirstOffset
+	}
+	return 0
+}
+
 // AwaitRecordsRequest waits until a fetch at one of several positions has more to say than that
 // there are no records. No quorum confirms the answer, so idle partitions cost no messages.
 type AwaitRecordsRequest struct {
 	state         protoimpl.MessageState          `protogen:"open.v1"`
 	Positions     []*AwaitRecordsRequest_Position `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
 	MaxWaitMs     int32                           `protobuf:"varint,2,opt,name=max_wait_ms,json=maxWaitMs,proto3" json:"max_wait_ms,omitempty"`
+	Isolation     Isolation                       `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AwaitRecordsRequest) Reset() {
 	*x = AwaitRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4345,7 @@ func (x *AwaitRecordsRequest) String() string {
 func (*AwaitRecordsRequest) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4358,7 @@ func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
@@ -3934,6 +4375,13 @@ func (x *AwaitRecordsRequest) GetMaxWaitMs() int32 {
 	return 0
 }
 
+func (x *AwaitRecordsRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_COMMITTED_RECORDS
+}
+
 type AwaitRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each position.
@@ -3944,7 +4392,7 @@ type AwaitRecordsResponse struct {
 
 func (x *AwaitRecordsResponse) Reset() {
 	*x = AwaitRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4404,7 @@ func (x *AwaitRecordsResponse) String() string {
 func (*AwaitRecordsResponse) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4417,7 @@ func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
@@ -3987,14 +4435,15 @@ type ListOffsetsRequest struct {
 	// With AT_TIME: milliseconds since 1970.
 	Time int64 `protobuf:"varint,60,opt,name=time,proto3" json:"time,omitempty"`
 	// The answer has the leader's term.
-	WithTerm      bool `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
+	WithTerm      bool      `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
+	Isolation     Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4455,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4468,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -4057,6 +4506,13 @@ func (x *ListOffsetsRequest) GetWithTerm() bool {
 	return false
 }
 
+func (x *ListOffsetsRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_COMMITTED_RECORDS
+}
+
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With AT_TIME and no such record: the end of the log, before which there is none.
@@ -4074,7 +4530,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4542,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4555,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -4149,7 +4605,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4161,7 +4617,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4174,7 +4630,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -4207,7 +4663,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4675,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4688,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -4256,7 +4712,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4724,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4737,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -4317,7 +4773,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4785,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4798,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -4371,14 +4827,16 @@ type ProducerState struct {
 	// minute at most. After a day it is forgotten.
 	IdleMs int64 `protobuf:"varint,5,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`
 	// The leader's wall clock less idle_ms, in milliseconds since 1970.
-	LastUsed      int64 `protobuf:"varint,130,opt,name=last_used,json=lastUsed,proto3" json:"last_used,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastUsed int64 `protobuf:"varint,130,opt,name=last_used,json=lastUsed,proto3" json:"last_used,omitempty"`
+	// The first offset of its open transaction, if it has one. Such producers are listed first.
+	TransactionStart *int64 `protobuf:"varint,170,opt,name=transaction_start,json=transactionStart,proto3,oneof" json:"transaction_start,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4848,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4861,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -4448,6 +4906,13 @@ func (x *ProducerState) GetLastUsed() int64 {
 	return 0
 }
 
+func (x *ProducerState) GetTransactionStart() int64 {
+	if x != nil && x.TransactionStart != nil {
+		return *x.TransactionStart
+	}
+	return 0
+}
+
 type InitProducerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 asks for a new producer id; otherwise the id and epoch to be replaced
@@ -4460,7 +4925,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4472,7 +4937,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4485,7 +4950,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -4512,7 +4977,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4524,7 +4989,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4537,7 +5002,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -4568,7 +5033,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +5045,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +5058,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -4629,7 +5094,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +5106,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +5119,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -4692,7 +5157,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4704,7 +5169,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4717,7 +5182,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -4758,7 +5223,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4770,7 +5235,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4783,7 +5248,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -4805,7 +5270,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +5282,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +5295,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -4872,7 +5337,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4884,7 +5349,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +5362,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -4936,7 +5401,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5413,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5426,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
 }
 
 // ReassignRequest names all replicas that a partition should have. It replaces any change
@@ -4980,7 +5445,7 @@ type ReassignRequest struct {
 
 func (x *ReassignRequest) Reset() {
 	*x = ReassignRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5457,7 @@ func (x *ReassignRequest) String() string {
 func (*ReassignRequest) ProtoMessage() {}
 
 func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5470,7 @@ func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignRequest.ProtoReflect.Descriptor instead.
 func (*ReassignRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReassignRequest) GetTopic() *TopicRef {
@@ -5044,7 +5509,7 @@ type ReassignResponse struct {
 
 func (x *ReassignResponse) Reset() {
 	*x = ReassignResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5056,7 +5521,7 @@ func (x *ReassignResponse) String() string {
 func (*ReassignResponse) ProtoMessage() {}
 
 func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5069,7 +5534,7 @@ func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignResponse.ProtoReflect.Descriptor instead.
 func (*ReassignResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
 }
 
 type ElectLeaderRequest struct {
@@ -5087,7 +5552,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5099,7 +5564,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5112,7 +5577,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -5151,7 +5616,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5163,7 +5628,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5176,7 +5641,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
 }
 
 type RemoveNodeRequest struct {
@@ -5188,7 +5653,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5200,7 +5665,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5213,7 +5678,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -5231,7 +5696,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5708,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5721,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
 }
 
 type DescribeNodeRequest struct {
@@ -5269,7 +5734,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5746,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5759,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -5328,7 +5793,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5340,7 +5805,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5353,7 +5818,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -5456,7 +5921,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5933,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5946,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -5614,7 +6079,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +6091,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +6104,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -5681,7 +6146,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +6158,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +6171,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -5752,7 +6217,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +6229,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +6242,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -5796,7 +6261,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +6273,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6286,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -5880,7 +6345,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +6357,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +6370,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -5997,7 +6462,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6474,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6487,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -6083,7 +6548,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6095,7 +6560,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6108,7 +6573,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -6157,7 +6622,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6169,7 +6634,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6182,7 +6647,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -6214,7 +6679,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6226,7 +6691,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6239,7 +6704,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -6257,7 +6722,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6269,7 +6734,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6282,7 +6747,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -6332,14 +6797,17 @@ type CommitOffsetsRequest struct {
 	Instance string `protobuf:"bytes,31,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The sender, if it is a Kafka client. It replaces member, epoch, sequence and instance, and
 	// Kafka's rules decide. A negative generation is nobody. Needs cluster level 4.
-	Kafka         *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	Kafka *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	// If set, the offsets are staged, and count when the sender's transaction commits. Send it only to
+	// a cluster of level 5 or higher: older releases ignore it.
+	Transactor    *Transactor `protobuf:"bytes,170,opt,name=transactor,proto3" json:"transactor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6351,7 +6819,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6364,7 +6832,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -6423,6 +6891,13 @@ func (x *CommitOffsetsRequest) GetKafka() *KafkaMember {
 	return nil
 }
 
+func (x *CommitOffsetsRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
+}
+
 type CommitOffsetsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6431,7 +6906,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6443,7 +6918,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6456,7 +6931,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 type FetchOffsetsRequest struct {
@@ -6466,14 +6941,16 @@ type FetchOffsetsRequest struct {
 	// Empty: all that the group has committed. 100,000 at most.
 	Partitions []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The sender, if it is a member by KIP-848. A former member is refused.
-	Kafka         *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	Kafka *KafkaMember `protobuf:"bytes,110,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	// Do not wait for the transactions that have staged offsets, but list their partitions.
+	ListStaged    bool `protobuf:"varint,170,opt,name=list_staged,json=listStaged,proto3" json:"list_staged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6485,7 +6962,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6498,7 +6975,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -6529,16 +7006,25 @@ func (x *FetchOffsetsRequest) GetKafka() *KafkaMember {
 	return nil
 }
 
+func (x *FetchOffsetsRequest) GetListStaged() bool {
+	if x != nil {
+		return x.ListStaged
+	}
+	return false
+}
+
 type FetchOffsetsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Offsets       []*GroupOffset         `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Offsets []*GroupOffset         `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	// With list_staged: those of the partitions for which an open transaction has staged an offset.
+	Staged        []*GroupPartition `protobuf:"bytes,170,rep,name=staged,proto3" json:"staged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6550,7 +7036,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6563,12 +7049,19 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
 	if x != nil {
 		return x.Offsets
+	}
+	return nil
+}
+
+func (x *FetchOffsetsResponse) GetStaged() []*GroupPartition {
+	if x != nil {
+		return x.Staged
 	}
 	return nil
 }
@@ -6585,7 +7078,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6597,7 +7090,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6610,7 +7103,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -6642,7 +7135,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +7147,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +7160,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 type DeleteGroupRequest struct {
@@ -6680,7 +7173,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6692,7 +7185,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6705,7 +7198,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -6730,7 +7223,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6742,7 +7235,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6755,7 +7248,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 type DescribeGroupRequest struct {
@@ -6769,7 +7262,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +7274,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +7287,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -6831,7 +7324,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6843,7 +7336,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6856,7 +7349,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -6914,7 +7407,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6926,7 +7419,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6939,7 +7432,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -7016,7 +7509,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7028,7 +7521,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7041,7 +7534,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -7067,7 +7560,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7079,7 +7572,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7092,7 +7585,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -7114,7 +7607,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7126,7 +7619,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7139,7 +7632,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -7188,7 +7681,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7200,7 +7693,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7213,7 +7706,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -7258,7 +7751,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7270,7 +7763,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7283,7 +7776,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -7319,7 +7812,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7824,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7837,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -7384,7 +7877,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7396,7 +7889,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7409,7 +7902,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -7465,7 +7958,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7477,7 +7970,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7490,7 +7983,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -7526,7 +8019,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7538,7 +8031,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7551,7 +8044,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -7633,7 +8126,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7645,7 +8138,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7658,7 +8151,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -7712,7 +8205,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7724,7 +8217,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7737,7 +8230,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -7793,7 +8286,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7805,7 +8298,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7818,7 +8311,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -7854,7 +8347,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7866,7 +8359,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7879,7 +8372,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -7911,7 +8404,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7923,7 +8416,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7936,7 +8429,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -7959,7 +8452,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7971,7 +8464,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7984,7 +8477,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -8065,7 +8558,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8570,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8583,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -8133,7 +8626,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8145,7 +8638,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8158,7 +8651,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -8192,7 +8685,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8204,7 +8697,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8217,7 +8710,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -8240,7 +8733,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8252,7 +8745,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8265,7 +8758,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -8299,7 +8792,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8804,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8817,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -8332,6 +8825,1052 @@ func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
 		return x.Subscribed
 	}
 	return nil
+}
+
+// Transactor identifies the producer that holds a transactional id.
+type Transactor struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	ProducerId      int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	Epoch           int32                  `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The sender follows version 1 of Kafka's transaction protocol: it adds participants itself, and
+	// keeps its epoch from one transaction to the next. Otherwise a write adds its participant, and
+	// each end raises the epoch.
+	Version1      bool `protobuf:"varint,4,opt,name=version1,proto3" json:"version1,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Transactor) Reset() {
+	*x = Transactor{}
+	mi := &file_broker_api_api_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Transactor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Transactor) ProtoMessage() {}
+
+func (x *Transactor) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
+func (*Transactor) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *Transactor) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *Transactor) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *Transactor) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Transactor) GetVersion1() bool {
+	if x != nil {
+		return x.Version1
+	}
+	return false
+}
+
+// InitTransactorRequest takes a transactional id over. It fences earlier holders, and is answered when
+// their transaction has ended.
+type InitTransactorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	// With a producer id, the sender asks for its own next epoch, and fences no later holder.
+	Transactor *Transactor `protobuf:"bytes,2,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	// How long a transaction may stay open; 15 minutes at most.
+	TimeoutMs int32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Random, and the same in every attempt, so that a late attempt does not fence its own sender.
+	// 0: none.
+	Token         uint64 `protobuf:"fixed64,4,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitTransactorRequest) Reset() {
+	*x = InitTransactorRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitTransactorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitTransactorRequest) ProtoMessage() {}
+
+func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
+func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *InitTransactorRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *InitTransactorRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
+}
+
+func (x *InitTransactorRequest) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *InitTransactorRequest) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+type InitTransactorResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProducerId    int64                  `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	Epoch         int32                  `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitTransactorResponse) Reset() {
+	*x = InitTransactorResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitTransactorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitTransactorResponse) ProtoMessage() {}
+
+func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
+func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *InitTransactorResponse) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *InitTransactorResponse) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// AddToTransactionRequest adds participants, all or none. It opens a transaction if none is open.
+type AddToTransactionRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Shard      *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Transactor *Transactor            `protobuf:"bytes,2,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	// With the names of their topics.
+	Partitions []*GroupPartition `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// A consumer group whose offsets the transaction will commit; empty: none.
+	Group         string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddToTransactionRequest) Reset() {
+	*x = AddToTransactionRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddToTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddToTransactionRequest) ProtoMessage() {}
+
+func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
+func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *AddToTransactionRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *AddToTransactionRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
+}
+
+func (x *AddToTransactionRequest) GetPartitions() []*GroupPartition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *AddToTransactionRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type AddToTransactionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddToTransactionResponse) Reset() {
+	*x = AddToTransactionResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddToTransactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddToTransactionResponse) ProtoMessage() {}
+
+func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
+func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+}
+
+// EndTransactionRequest commits or aborts. It is answered when every participant has applied its
+// marker. A repeated request gets the same answer.
+type EndTransactionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Transactor    *Transactor            `protobuf:"bytes,2,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	Commit        bool                   `protobuf:"varint,3,opt,name=commit,proto3" json:"commit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndTransactionRequest) Reset() {
+	*x = EndTransactionRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndTransactionRequest) ProtoMessage() {}
+
+func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
+func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *EndTransactionRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *EndTransactionRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
+}
+
+func (x *EndTransactionRequest) GetCommit() bool {
+	if x != nil {
+		return x.Commit
+	}
+	return false
+}
+
+// EndTransactionResponse has the producer id and the epoch of the next transaction.
+type EndTransactionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProducerId    int64                  `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	Epoch         int32                  `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndTransactionResponse) Reset() {
+	*x = EndTransactionResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndTransactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndTransactionResponse) ProtoMessage() {}
+
+func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
+func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *EndTransactionResponse) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *EndTransactionResponse) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// EnlistRequest goes from a participant's leader to the coordinator, before a transaction's first
+// write there. It adds the participant, or in version 1 verifies that the client has added it.
+type EnlistRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Transactor *Transactor            `protobuf:"bytes,1,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	// The participant: the raft group of a partition or a shard.
+	Group         uint64 `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnlistRequest) Reset() {
+	*x = EnlistRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnlistRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnlistRequest) ProtoMessage() {}
+
+func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
+func (*EnlistRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *EnlistRequest) GetTransactor() *Transactor {
+	if x != nil {
+		return x.Transactor
+	}
+	return nil
+}
+
+func (x *EnlistRequest) GetGroup() uint64 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+type EnlistResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The transaction's number. Numbers begin at 1, and rise within a shard.
+	Number        uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnlistResponse) Reset() {
+	*x = EnlistResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnlistResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnlistResponse) ProtoMessage() {}
+
+func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
+func (*EnlistResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *EnlistResponse) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+// WriteMarkerRequest goes from the coordinator to a participant's leader, and ends one transaction
+// there. A repeated request succeeds.
+type WriteMarkerRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Group      uint64                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
+	ProducerId int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	// From now on the participant refuses the producer's lower epochs.
+	Epoch           int32  `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Number          uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	Commit          bool   `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"`
+	CoordinatorTerm uint64 `protobuf:"varint,6,opt,name=coordinator_term,json=coordinatorTerm,proto3" json:"coordinator_term,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *WriteMarkerRequest) Reset() {
+	*x = WriteMarkerRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteMarkerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteMarkerRequest) ProtoMessage() {}
+
+func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
+func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *WriteMarkerRequest) GetGroup() uint64 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+func (x *WriteMarkerRequest) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *WriteMarkerRequest) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *WriteMarkerRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *WriteMarkerRequest) GetCommit() bool {
+	if x != nil {
+		return x.Commit
+	}
+	return false
+}
+
+func (x *WriteMarkerRequest) GetCoordinatorTerm() uint64 {
+	if x != nil {
+		return x.CoordinatorTerm
+	}
+	return 0
+}
+
+type WriteMarkerResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteMarkerResponse) Reset() {
+	*x = WriteMarkerResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteMarkerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteMarkerResponse) ProtoMessage() {}
+
+func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
+func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+}
+
+// TransactionInfo describes a transactional id and its latest transaction.
+type TransactionInfo struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	ProducerId      int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	Epoch           int32                  `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// As Kafka names it: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort.
+	State     string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	TimeoutMs int32  `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	Number    uint64 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`
+	// Until the transaction is complete: when it began, in milliseconds since 1970, and its age.
+	Began int64 `protobuf:"varint,7,opt,name=began,proto3" json:"began,omitempty"`
+	AgeMs int64 `protobuf:"varint,8,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// Its participants; not in lists. A shard is a partition of __groups.
+	Partitions    []*GroupPartition `protobuf:"bytes,9,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TransactionInfo) Reset() {
+	*x = TransactionInfo{}
+	mi := &file_broker_api_api_proto_msgTypes[105]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TransactionInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TransactionInfo) ProtoMessage() {}
+
+func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[105]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
+func (*TransactionInfo) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+}
+
+func (x *TransactionInfo) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *TransactionInfo) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *TransactionInfo) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *TransactionInfo) GetPartitions() []*GroupPartition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+// ListTransactionsRequest lists the transactional ids of one shard.
+type ListTransactionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTransactionsRequest) Reset() {
+	*x = ListTransactionsRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTransactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTransactionsRequest) ProtoMessage() {}
+
+func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
+func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *ListTransactionsRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *ListTransactionsRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+type ListTransactionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Transactions  []*TransactionInfo     `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTransactionsResponse) Reset() {
+	*x = ListTransactionsResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[107]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTransactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTransactionsResponse) ProtoMessage() {}
+
+func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[107]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
+func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+}
+
+func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+type DescribeTransactionRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Shard           *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	TransactionalId string                 `protobuf:"bytes,2,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *DescribeTransactionRequest) Reset() {
+	*x = DescribeTransactionRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeTransactionRequest) ProtoMessage() {}
+
+func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
+func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+}
+
+func (x *DescribeTransactionRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *DescribeTransactionRequest) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+type DescribeTransactionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Transaction   *TransactionInfo       `protobuf:"bytes,1,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeTransactionResponse) Reset() {
+	*x = DescribeTransactionResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeTransactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeTransactionResponse) ProtoMessage() {}
+
+func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
+func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
+	if x != nil {
+		return x.Transaction
+	}
+	return nil
+}
+
+// AbortTransactionRequest is an operator's: it aborts an open transaction as its timeout would.
+type AbortTransactionRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Shard           *TopicRef              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	TransactionalId string                 `protobuf:"bytes,2,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	// From TransactionInfo, so that a late request aborts no later transaction.
+	Number        uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortTransactionRequest) Reset() {
+	*x = AbortTransactionRequest{}
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortTransactionRequest) ProtoMessage() {}
+
+func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
+func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *AbortTransactionRequest) GetShard() *TopicRef {
+	if x != nil {
+		return x.Shard
+	}
+	return nil
+}
+
+func (x *AbortTransactionRequest) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *AbortTransactionRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+type AbortTransactionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbortTransactionResponse) Reset() {
+	*x = AbortTransactionResponse{}
+	mi := &file_broker_api_api_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbortTransactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbortTransactionResponse) ProtoMessage() {}
+
+func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
+func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -8348,7 +9887,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8360,7 +9899,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8373,7 +9912,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -8413,7 +9952,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8425,7 +9964,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8438,7 +9977,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -8464,7 +10003,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8476,7 +10015,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8489,7 +10028,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -8540,7 +10079,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8552,7 +10091,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8565,7 +10104,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -8611,7 +10150,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8623,7 +10162,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8636,7 +10175,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -8656,7 +10195,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8668,7 +10207,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8681,7 +10220,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -8720,7 +10259,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8732,7 +10271,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8745,7 +10284,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -8760,7 +10299,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8772,7 +10311,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8785,7 +10324,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -8813,7 +10352,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8825,7 +10364,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8838,7 +10377,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -8869,7 +10408,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8881,7 +10420,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8894,7 +10433,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -8928,7 +10467,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8940,7 +10479,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8953,7 +10492,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -8975,7 +10514,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8987,7 +10526,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9000,7 +10539,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -9033,7 +10572,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9045,7 +10584,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9058,7 +10597,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -9076,7 +10615,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +10627,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +10640,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 type DescribeUsersRequest struct {
@@ -9112,7 +10651,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +10663,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +10676,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 type DescribeUsersResponse struct {
@@ -9150,7 +10689,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9162,7 +10701,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9175,7 +10714,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -9197,7 +10736,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9209,7 +10748,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9222,7 +10761,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *UserInfo) GetName() string {
@@ -9268,7 +10807,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9280,7 +10819,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9293,7 +10832,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -9357,7 +10896,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9369,7 +10908,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9382,7 +10921,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -9407,7 +10946,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9419,7 +10958,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9432,7 +10971,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -9445,7 +10984,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9457,7 +10996,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9470,7 +11009,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -9489,7 +11028,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9501,7 +11040,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9514,7 +11053,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -9533,7 +11072,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9545,7 +11084,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9558,7 +11097,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -9577,7 +11116,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9589,7 +11128,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9602,7 +11141,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -9654,7 +11193,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9666,7 +11205,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9679,7 +11218,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -9784,7 +11323,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9796,7 +11335,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9809,7 +11348,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -9838,7 +11377,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9850,7 +11389,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9863,7 +11402,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -9900,7 +11439,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9912,7 +11451,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9925,7 +11464,7 @@ func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{25, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
@@ -9962,15 +11501,16 @@ type AwaitRecordsResponse_Log struct {
 	AtEnd bool `protobuf:"varint,1,opt,name=at_end,json=atEnd,proto3" json:"at_end,omitempty"`
 	// As in FetchResponse; -1 if the node does not lead the partition, or has yet to reach the
 	// position.
-	HighWatermark int64 `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
-	LogStart      int64 `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	HighWatermark int64  `protobuf:"varint,2,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
+	LogStart      int64  `protobuf:"varint,3,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	StableOffset  *int64 `protobuf:"varint,170,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9982,7 +11522,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9995,7 +11535,7 @@ func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
@@ -10019,6 +11559,13 @@ func (x *AwaitRecordsResponse_Log) GetLogStart() int64 {
 	return 0
 }
 
+func (x *AwaitRecordsResponse_Log) GetStableOffset() int64 {
+	if x != nil && x.StableOffset != nil {
+		return *x.StableOffset
+	}
+	return 0
+}
+
 type ConsumerBeatRequest_Names struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
@@ -10028,7 +11575,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10040,7 +11587,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10053,7 +11600,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -10075,7 +11622,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10087,7 +11634,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10100,7 +11647,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -10126,7 +11673,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10138,7 +11685,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10151,7 +11698,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -10170,7 +11717,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x17.reprise.api.v1.RequestH\x00R\arequest\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.reprise.api.v1.ResponseH\x00R\bresponse\x12/\n" +
 	"\x04peer\x18\x03 \x01(\v2\x19.reprise.api.v1.PeerBatchH\x00R\x04peerB\x06\n" +
-	"\x04body\"\xb8\x1a\n" +
+	"\x04body\"\xd0\x1f\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\blistener\x18\x96\x01 \x01(\rR\blistener\x12=\n" +
@@ -10228,12 +11775,20 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04sasl\x18\x8c\x01 \x01(\v2\x1b.reprise.api.v1.SaslRequestH\x00R\x04sasl\x12A\n" +
 	"\tauthorize\x18\x8d\x01 \x01(\v2 .reprise.api.v1.AuthorizeRequestH\x00R\tauthorize\x12T\n" +
 	"\x10alter_credential\x18\x8e\x01 \x01(\v2&.reprise.api.v1.AlterCredentialRequestH\x00R\x0falterCredential\x12Y\n" +
-	"\x12describe_producers\x18Z \x01(\v2(.reprise.api.v1.DescribeProducersRequestH\x00R\x11describeProducers\x12\x1d\n" +
+	"\x12describe_producers\x18Z \x01(\v2(.reprise.api.v1.DescribeProducersRequestH\x00R\x11describeProducers\x12Q\n" +
+	"\x0finit_transactor\x18\xaa\x01 \x01(\v2%.reprise.api.v1.InitTransactorRequestH\x00R\x0einitTransactor\x12X\n" +
+	"\x12add_to_transaction\x18\xab\x01 \x01(\v2'.reprise.api.v1.AddToTransactionRequestH\x00R\x10addToTransaction\x12Q\n" +
+	"\x0fend_transaction\x18\xac\x01 \x01(\v2%.reprise.api.v1.EndTransactionRequestH\x00R\x0eendTransaction\x128\n" +
+	"\x06enlist\x18\xad\x01 \x01(\v2\x1d.reprise.api.v1.EnlistRequestH\x00R\x06enlist\x12H\n" +
+	"\fwrite_marker\x18\xae\x01 \x01(\v2\".reprise.api.v1.WriteMarkerRequestH\x00R\vwriteMarker\x12W\n" +
+	"\x11list_transactions\x18\xaf\x01 \x01(\v2'.reprise.api.v1.ListTransactionsRequestH\x00R\x10listTransactions\x12`\n" +
+	"\x14describe_transaction\x18\xb0\x01 \x01(\v2*.reprise.api.v1.DescribeTransactionRequestH\x00R\x13describeTransaction\x12W\n" +
+	"\x11abort_transaction\x18\xb1\x01 \x01(\v2'.reprise.api.v1.AbortTransactionRequestH\x00R\x10abortTransaction\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12+\n" +
 	"\x11idempotency_token\x18\\ \x01(\fR\x10idempotencyToken\x12\x14\n" +
 	"\x05relay\x18e \x01(\bR\x05relayB\x06\n" +
-	"\x04body\"\xb3\x1a\n" +
+	"\x04body\"\xd3\x1f\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x05error\x18\x02 \x01(\v2\x15.reprise.api.v1.ErrorR\x05error\x12>\n" +
@@ -10291,7 +11846,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04sasl\x18\x8c\x01 \x01(\v2\x1c.reprise.api.v1.SaslResponseH\x00R\x04sasl\x12B\n" +
 	"\tauthorize\x18\x8d\x01 \x01(\v2!.reprise.api.v1.AuthorizeResponseH\x00R\tauthorize\x12U\n" +
 	"\x10alter_credential\x18\x8e\x01 \x01(\v2'.reprise.api.v1.AlterCredentialResponseH\x00R\x0falterCredential\x12Z\n" +
-	"\x12describe_producers\x18Z \x01(\v2).reprise.api.v1.DescribeProducersResponseH\x00R\x11describeProducers\x12\x1d\n" +
+	"\x12describe_producers\x18Z \x01(\v2).reprise.api.v1.DescribeProducersResponseH\x00R\x11describeProducers\x12R\n" +
+	"\x0finit_transactor\x18\xaa\x01 \x01(\v2&.reprise.api.v1.InitTransactorResponseH\x00R\x0einitTransactor\x12Y\n" +
+	"\x12add_to_transaction\x18\xab\x01 \x01(\v2(.reprise.api.v1.AddToTransactionResponseH\x00R\x10addToTransaction\x12R\n" +
+	"\x0fend_transaction\x18\xac\x01 \x01(\v2&.reprise.api.v1.EndTransactionResponseH\x00R\x0eendTransaction\x129\n" +
+	"\x06enlist\x18\xad\x01 \x01(\v2\x1e.reprise.api.v1.EnlistResponseH\x00R\x06enlist\x12I\n" +
+	"\fwrite_marker\x18\xae\x01 \x01(\v2#.reprise.api.v1.WriteMarkerResponseH\x00R\vwriteMarker\x12X\n" +
+	"\x11list_transactions\x18\xaf\x01 \x01(\v2(.reprise.api.v1.ListTransactionsResponseH\x00R\x10listTransactions\x12a\n" +
+	"\x14describe_transaction\x18\xb0\x01 \x01(\v2+.reprise.api.v1.DescribeTransactionResponseH\x00R\x13describeTransaction\x12X\n" +
+	"\x11abort_transaction\x18\xb1\x01 \x01(\v2(.reprise.api.v1.AbortTransactionResponseH\x00R\x10abortTransaction\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18[ \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05level\x18\\ \x01(\x04R\x05level\x12\x1a\n" +
@@ -10386,18 +11949,21 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"partitions\x12=\n" +
 	"\vassignments\x18\x82\x01 \x03(\v2\x1a.reprise.api.v1.AssignmentR\vassignments\x12$\n" +
 	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\"\x17\n" +
-	"\x15AddPartitionsResponse\"\xc0\x01\n" +
+	"\x15AddPartitionsResponse\"\xfd\x01\n" +
 	"\x0eProduceRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
 	"\x04acks\x18\x03 \x01(\x0e2\x14.reprise.api.v1.AcksR\x04acks\x12\x14\n" +
 	"\x05batch\x18\x04 \x01(\fR\x05batch\x12 \n" +
 	"\vkafka_rules\x18\x9b\x01 \x01(\bR\n" +
-	"kafkaRules\"O\n" +
+	"kafkaRules\x12;\n" +
+	"\n" +
+	"transactor\x18\xaa\x01 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\"O\n" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\x86\x02\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xe4\x02\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -10407,35 +11973,50 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vmax_wait_ms\x18\x06 \x01(\x05R\tmaxWaitMs\x12\x17\n" +
 	"\x06codecs\x18\x9b\x01 \x01(\rR\x06codecs\x12\x1d\n" +
 	"\n" +
-	"with_terms\x18d \x01(\bR\twithTerms\"\x8e\x01\n" +
+	"with_terms\x18d \x01(\bR\twithTerms\x128\n" +
+	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12\"\n" +
+	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\"\xac\x02\n" +
 	"\rFetchResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
 	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12\x1f\n" +
 	"\vleader_term\x18d \x01(\x04R\n" +
-	"leaderTerm\"\xaa\x02\n" +
+	"leaderTerm\x12 \n" +
+	"\vnext_offset\x18\xaa\x01 \x01(\x03R\n" +
+	"nextOffset\x12)\n" +
+	"\rstable_offset\x18\xab\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01\x12=\n" +
+	"\aaborted\x18\xac\x01 \x03(\v2\".reprise.api.v1.AbortedTransactionR\aabortedB\x10\n" +
+	"\x0e_stable_offset\"X\n" +
+	"\x12AbortedTransaction\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12!\n" +
+	"\ffirst_offset\x18\x02 \x01(\x03R\vfirstOffset\"\xe4\x02\n" +
 	"\x13AwaitRecordsRequest\x12J\n" +
 	"\tpositions\x18\x01 \x03(\v2,.reprise.api.v1.AwaitRecordsRequest.PositionR\tpositions\x12\x1e\n" +
-	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x1a\xa6\x01\n" +
+	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x128\n" +
+	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x1a\xa6\x01\n" +
 	"\bPosition\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12$\n" +
 	"\vleader_term\x18\x04 \x01(\x04H\x00R\n" +
 	"leaderTerm\x88\x01\x01B\x0e\n" +
-	"\f_leader_term\"\xb6\x01\n" +
+	"\f_leader_term\"\xf4\x01\n" +
 	"\x14AwaitRecordsResponse\x12<\n" +
-	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a`\n" +
+	"\x04logs\x18\x01 \x03(\v2(.reprise.api.v1.AwaitRecordsResponse.LogR\x04logs\x1a\x9d\x01\n" +
 	"\x03Log\x12\x15\n" +
 	"\x06at_end\x18\x01 \x01(\bR\x05atEnd\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
-	"\tlog_start\x18\x03 \x01(\x03R\blogStart\"\xc3\x01\n" +
+	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12)\n" +
+	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01B\x10\n" +
+	"\x0e_stable_offset\"\xfd\x01\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12.\n" +
 	"\x04spec\x18\x03 \x01(\x0e2\x1a.reprise.api.v1.OffsetSpecR\x04spec\x12\x12\n" +
 	"\x04time\x18< \x01(\x03R\x04time\x12\x1b\n" +
-	"\twith_term\x18d \x01(\bR\bwithTerm\"\x95\x01\n" +
+	"\twith_term\x18d \x01(\bR\bwithTerm\x128\n" +
+	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\"\x95\x01\n" +
 	"\x13ListOffsetsResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05found\x18< \x01(\bR\x05found\x12\x12\n" +
@@ -10455,7 +12036,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x03max\x18\x03 \x01(\x05R\x03max\"n\n" +
 	"\x19DescribeProducersResponse\x12;\n" +
 	"\tproducers\x18\x01 \x03(\v2\x1d.reprise.api.v1.ProducerStateR\tproducers\x12\x14\n" +
-	"\x05known\x18\x02 \x01(\x05R\x05known\"\xc3\x01\n" +
+	"\x05known\x18\x02 \x01(\x05R\x05known\"\x8c\x02\n" +
 	"\rProducerState\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12\x14\n" +
@@ -10464,7 +12045,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vlast_offset\x18\x04 \x01(\x03R\n" +
 	"lastOffset\x12\x17\n" +
 	"\aidle_ms\x18\x05 \x01(\x03R\x06idleMs\x12\x1c\n" +
-	"\tlast_used\x18\x82\x01 \x01(\x03R\blastUsed\"L\n" +
+	"\tlast_used\x18\x82\x01 \x01(\x03R\blastUsed\x121\n" +
+	"\x11transaction_start\x18\xaa\x01 \x01(\x03H\x00R\x10transactionStart\x88\x01\x01B\x14\n" +
+	"\x12_transaction_start\"L\n" +
 	"\x13InitProducerRequest\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12\x14\n" +
@@ -10603,7 +12186,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1a\n" +
 	"\bmetadata\x18\x03 \x01(\tR\bmetadata\x12&\n" +
 	"\fleader_epoch\x18n \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01B\x0f\n" +
-	"\r_leader_epoch\"\xac\x02\n" +
+	"\r_leader_epoch\"\xe9\x02\n" +
 	"\x14CommitOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
@@ -10612,17 +12195,23 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\aoffsets\x18\x05 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x12\x1a\n" +
 	"\bsequence\x18\x1e \x01(\x04R\bsequence\x12\x1a\n" +
 	"\binstance\x18\x1f \x01(\tR\binstance\x121\n" +
-	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\"\x17\n" +
-	"\x15CommitOffsetsResponse\"\xce\x01\n" +
+	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\x12;\n" +
+	"\n" +
+	"transactor\x18\xaa\x01 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\"\x17\n" +
+	"\x15CommitOffsetsResponse\"\xf0\x01\n" +
 	"\x13FetchOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12>\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
 	"partitions\x121\n" +
-	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\"M\n" +
+	"\x05kafka\x18n \x01(\v2\x1b.reprise.api.v1.KafkaMemberR\x05kafka\x12 \n" +
+	"\vlist_staged\x18\xaa\x01 \x01(\bR\n" +
+	"listStaged\"\x86\x01\n" +
 	"\x14FetchOffsetsResponse\x125\n" +
-	"\aoffsets\x18\x01 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\"\x92\x01\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x1b.reprise.api.v1.GroupOffsetR\aoffsets\x127\n" +
+	"\x06staged\x18\xaa\x01 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\x06staged\"\x92\x01\n" +
 	"\x13ResetOffsetsRequest\x12.\n" +
 	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x125\n" +
@@ -10775,7 +12364,91 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x15DeleteOffsetsResponse\x12\x1e\n" +
 	"\n" +
 	"subscribed\x18\x01 \x03(\x04R\n" +
-	"subscribed\"x\n" +
+	"subscribed\"\x8a\x01\n" +
+	"\n" +
+	"Transactor\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
+	"\vproducer_id\x18\x02 \x01(\x03R\n" +
+	"producerId\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x1a\n" +
+	"\bversion1\x18\x04 \x01(\bR\bversion1\"\xb8\x01\n" +
+	"\x15InitTransactorRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12:\n" +
+	"\n" +
+	"transactor\x18\x02 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\x06R\x05token\"O\n" +
+	"\x16InitTransactorResponse\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\"\xdb\x01\n" +
+	"\x17AddToTransactionRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12:\n" +
+	"\n" +
+	"transactor\x18\x02 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\x12>\n" +
+	"\n" +
+	"partitions\x18\x03 \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
+	"partitions\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\tR\x05group\"\x1a\n" +
+	"\x18AddToTransactionResponse\"\x9b\x01\n" +
+	"\x15EndTransactionRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12:\n" +
+	"\n" +
+	"transactor\x18\x02 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\x12\x16\n" +
+	"\x06commit\x18\x03 \x01(\bR\x06commit\"O\n" +
+	"\x16EndTransactionResponse\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\"a\n" +
+	"\rEnlistRequest\x12:\n" +
+	"\n" +
+	"transactor\x18\x01 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
+	"transactor\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\x04R\x05group\"(\n" +
+	"\x0eEnlistResponse\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\"\xbc\x01\n" +
+	"\x12WriteMarkerRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x1f\n" +
+	"\vproducer_id\x18\x02 \x01(\x03R\n" +
+	"producerId\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x16\n" +
+	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06commit\x18\x05 \x01(\bR\x06commit\x12)\n" +
+	"\x10coordinator_term\x18\x06 \x01(\x04R\x0fcoordinatorTerm\"\x15\n" +
+	"\x13WriteMarkerResponse\"\xad\x02\n" +
+	"\x0fTransactionInfo\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
+	"\vproducer_id\x18\x02 \x01(\x03R\n" +
+	"producerId\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x05 \x01(\x05R\ttimeoutMs\x12\x16\n" +
+	"\x06number\x18\x06 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05began\x18\a \x01(\x03R\x05began\x12\x15\n" +
+	"\x06age_ms\x18\b \x01(\x03R\x05ageMs\x12>\n" +
+	"\n" +
+	"partitions\x18\t \x03(\v2\x1e.reprise.api.v1.GroupPartitionR\n" +
+	"partitions\"g\n" +
+	"\x17ListTransactionsRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\"_\n" +
+	"\x18ListTransactionsResponse\x12C\n" +
+	"\ftransactions\x18\x01 \x03(\v2\x1f.reprise.api.v1.TransactionInfoR\ftransactions\"w\n" +
+	"\x1aDescribeTransactionRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12)\n" +
+	"\x10transactional_id\x18\x02 \x01(\tR\x0ftransactionalId\"`\n" +
+	"\x1bDescribeTransactionResponse\x12A\n" +
+	"\vtransaction\x18\x01 \x01(\v2\x1f.reprise.api.v1.TransactionInfoR\vtransaction\"\x8c\x01\n" +
+	"\x17AbortTransactionRequest\x12.\n" +
+	"\x05shard\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05shard\x12)\n" +
+	"\x10transactional_id\x18\x02 \x01(\tR\x0ftransactionalId\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\x1a\n" +
+	"\x18AbortTransactionResponse\"x\n" +
 	"\x12CopySegmentRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x04R\asegment\x12\x1a\n" +
@@ -10919,8 +12592,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"LeaderHint\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\x04R\x04node*\x9e\n" +
-	"\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node*\xfb\v\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -10981,10 +12653,21 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x1aGROUP_AUTHORIZATION_FAILED\x10H\x12 \n" +
 	"\x1cCLUSTER_AUTHORIZATION_FAILED\x10I\x12\x10\n" +
 	"\fUNKNOWN_USER\x10J\x12\x17\n" +
-	"\x13USER_ALREADY_EXISTS\x10K*\x19\n" +
+	"\x13USER_ALREADY_EXISTS\x10K\x12*\n" +
+	"%TRANSACTIONAL_ID_AUTHORIZATION_FAILED\x10\xaa\x01\x12\x1d\n" +
+	"\x18UNKNOWN_TRANSACTIONAL_ID\x10\xab\x01\x12 \n" +
+	"\x1bINVALID_TRANSACTION_TIMEOUT\x10\xac\x01\x12\x1e\n" +
+	"\x19INVALID_TRANSACTION_STATE\x10\xad\x01\x12\x18\n" +
+	"\x13TRANSACTION_ABORTED\x10\xae\x01\x12\x1c\n" +
+	"\x17COORDINATOR_UNAVAILABLE\x10\xaf\x01\x12\x16\n" +
+	"\x11TRANSACTIONS_FULL\x10\xb0\x01*\x19\n" +
 	"\x04Acks\x12\a\n" +
 	"\x03ALL\x10\x00\x12\b\n" +
-	"\x04NONE\x10\x01*E\n" +
+	"\x04NONE\x10\x01*L\n" +
+	"\tIsolation\x12\x15\n" +
+	"\x11COMMITTED_RECORDS\x10\x00\x12\x12\n" +
+	"\x0eREAD_COMMITTED\x10\x01\x12\x14\n" +
+	"\x10READ_UNCOMMITTED\x10\x02*E\n" +
 	"\n" +
 	"OffsetSpec\x12\n" +
 	"\n" +
@@ -11010,354 +12693,411 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 144)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
-	(OffsetSpec)(0),                      // 2: reprise.api.v1.OffsetSpec
-	(Assignor)(0),                        // 3: reprise.api.v1.Assignor
-	(ClassicJoinRequest_Admission)(0),    // 4: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                   // 5: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                    // 6: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                     // 7: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                  // 8: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                      // 9: reprise.api.v1.Message
-	(*Request)(nil),                      // 10: reprise.api.v1.Request
-	(*Response)(nil),                     // 11: reprise.api.v1.Response
-	(*Error)(nil),                        // 12: reprise.api.v1.Error
-	(*TopicRef)(nil),                     // 13: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),              // 14: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),             // 15: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                     // 16: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                    // 17: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                  // 18: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),                // 19: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                  // 20: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),           // 21: reprise.api.v1.CreateTopicRequest
-	(*Assignment)(nil),                   // 22: reprise.api.v1.Assignment
-	(*CreateTopicResponse)(nil),          // 23: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),           // 24: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),          // 25: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),            // 26: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),           // 27: reprise.api.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),         // 28: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 29: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 30: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 31: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 32: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 33: reprise.api.v1.FetchResponse
-	(*AwaitRecordsRequest)(nil),          // 34: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 35: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 36: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 37: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 38: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 39: reprise.api.v1.DeleteRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 40: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 41: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 42: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 43: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 44: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 45: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 46: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 47: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 48: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 49: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 50: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 51: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 52: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 53: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 54: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 55: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 56: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 57: reprise.api.v1.RemoveNodeResponse
-	(*DescribeNodeRequest)(nil),          // 58: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 59: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 60: reprise.api.v1.GroupStatus
-	(*PeerProgress)(nil),                 // 61: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 62: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 63: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 64: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 65: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 66: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 67: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 68: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 69: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 70: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 71: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 72: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 73: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 74: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 75: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 76: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 77: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 78: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 79: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 80: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 81: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 82: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 83: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 84: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 85: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 86: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 87: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 88: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 89: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 90: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 91: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 92: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 93: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 94: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 95: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 96: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 97: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 98: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 99: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 100: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 101: reprise.api.v1.DeleteOffsetsResponse
-	(*CopySegmentRequest)(nil),           // 102: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 103: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 104: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 105: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 106: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 107: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 108: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 109: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 110: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 111: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 112: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 113: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 114: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 115: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 116: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 117: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 118: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 119: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 120: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 121: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 122: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 123: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 124: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 125: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 126: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 127: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 128: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 129: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 130: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 131: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 132: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 133: reprise.api.v1.ConsumerBeatRequest.Owned
+	(Isolation)(0),                       // 2: reprise.api.v1.Isolation
+	(OffsetSpec)(0),                      // 3: reprise.api.v1.OffsetSpec
+	(Assignor)(0),                        // 4: reprise.api.v1.Assignor
+	(ClassicJoinRequest_Admission)(0),    // 5: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 6: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 7: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 8: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 9: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 10: reprise.api.v1.Message
+	(*Request)(nil),                      // 11: reprise.api.v1.Request
+	(*Response)(nil),                     // 12: reprise.api.v1.Response
+	(*Error)(nil),                        // 13: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 14: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 15: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 16: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 17: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 18: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 19: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 20: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 21: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 22: reprise.api.v1.CreateTopicRequest
+	(*Assignment)(nil),                   // 23: reprise.api.v1.Assignment
+	(*CreateTopicResponse)(nil),          // 24: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 25: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 26: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 27: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 28: reprise.api.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),         // 29: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 30: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 31: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 32: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 33: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 34: reprise.api.v1.FetchResponse
+	(*AbortedTransaction)(nil),           // 35: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 36: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 37: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 38: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 39: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 40: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 41: reprise.api.v1.DeleteRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 42: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 43: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 44: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 45: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 46: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 47: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 48: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 49: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 50: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 51: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 52: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 53: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 54: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 55: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 56: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 57: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 58: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 59: reprise.api.v1.RemoveNodeResponse
+	(*DescribeNodeRequest)(nil),          // 60: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 61: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 62: reprise.api.v1.GroupStatus
+	(*PeerProgress)(nil),                 // 63: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 64: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 65: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 66: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 67: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 68: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 69: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 70: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 71: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 72: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 73: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 74: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 75: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 76: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 77: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 78: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 79: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 80: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 81: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 82: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 83: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 84: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 85: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 86: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 87: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 88: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 89: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 90: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 91: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 92: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 93: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 94: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 95: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 96: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 97: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 98: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 99: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 100: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 101: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 102: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 103: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 104: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 105: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 106: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 107: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 108: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 109: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 110: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 111: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 112: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 113: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 114: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 115: reprise.api.v1.TransactionInfo
+	(*ListTransactionsRequest)(nil),      // 116: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 117: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 118: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 119: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 120: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 121: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 122: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 123: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 124: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 125: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 126: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 127: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 128: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 129: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 130: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 131: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 132: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 133: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 134: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 135: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 136: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 137: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 138: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 139: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 140: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 141: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 142: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 143: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 144: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 145: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 146: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 147: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 148: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 149: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 150: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 151: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 152: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 153: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	10,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	11,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	126, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	14,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	21,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	24,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	30,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	32,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	34,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	36,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	38,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	43,  // 11: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	45,  // 12: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	50,  // 13: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	52,  // 14: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	54,  // 15: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	56,  // 16: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	58,  // 17: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	102, // 18: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	62,  // 19: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	47,  // 20: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	65,  // 21: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	66,  // 22: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	68,  // 23: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	71,  // 24: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	73,  // 25: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	75,  // 26: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	77,  // 27: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	90,  // 28: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	92,  // 29: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	94,  // 30: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	96,  // 31: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	98,  // 32: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	100, // 33: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	79,  // 34: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	82,  // 35: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	26,  // 36: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	28,  // 37: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	105, // 38: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	114, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	116, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	120, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	122, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	124, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	109, // 44: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	111, // 45: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	107, // 46: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	40,  // 47: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	12,  // 48: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	15,  // 49: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	23,  // 50: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	25,  // 51: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	31,  // 52: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	33,  // 53: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	35,  // 54: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	37,  // 55: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	39,  // 56: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	44,  // 57: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	46,  // 58: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	51,  // 59: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	53,  // 60: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	55,  // 61: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	57,  // 62: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	59,  // 63: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	103, // 64: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	63,  // 65: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	48,  // 66: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	67,  // 67: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	69,  // 68: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	72,  // 69: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	74,  // 70: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	76,  // 71: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	78,  // 72: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	91,  // 73: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	93,  // 74: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	95,  // 75: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	97,  // 76: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	99,  // 77: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	101, // 78: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	80,  // 79: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	83,  // 80: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	27,  // 81: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	29,  // 82: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	106, // 83: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	115, // 84: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	117, // 85: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	121, // 86: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	123, // 87: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	125, // 88: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	110, // 89: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	112, // 90: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	108, // 91: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	41,  // 92: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	0,   // 93: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	13,  // 94: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	16,  // 95: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	17,  // 96: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	19,  // 97: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	18,  // 98: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	20,  // 99: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	18,  // 100: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	22,  // 101: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	18,  // 102: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	13,  // 103: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 104: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	18,  // 105: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	13,  // 106: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	22,  // 107: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	13,  // 108: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
-	1,   // 109: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	13,  // 110: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	129, // 111: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	130, // 112: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	13,  // 113: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	2,   // 114: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	13,  // 115: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 116: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	42,  // 117: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	49,  // 118: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	13,  // 119: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	13,  // 120: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	22,  // 121: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	13,  // 122: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	60,  // 123: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	49,  // 124: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	61,  // 125: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	13,  // 126: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 127: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	13,  // 128: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 129: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	64,  // 130: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	64,  // 131: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	13,  // 132: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 133: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	13,  // 134: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	70,  // 135: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	86,  // 136: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	13,  // 137: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 138: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	86,  // 139: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	70,  // 140: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 141: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	70,  // 142: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	13,  // 143: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	13,  // 144: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	3,   // 145: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	81,  // 146: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	70,  // 147: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	85,  // 148: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	64,  // 149: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	64,  // 150: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	64,  // 151: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	88,  // 152: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 153: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	84,  // 154: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	85,  // 155: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	86,  // 156: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	87,  // 157: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	13,  // 158: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 159: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	4,   // 160: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	87,  // 161: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	89,  // 162: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	88,  // 163: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	13,  // 164: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 165: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	89,  // 166: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	13,  // 167: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 168: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	13,  // 169: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 170: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	87,  // 171: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	3,   // 172: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	131, // 173: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	132, // 174: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	133, // 175: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	64,  // 176: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	13,  // 177: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 178: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 179: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	13,  // 180: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	64,  // 181: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	104, // 182: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	104, // 183: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	104, // 184: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	6,   // 185: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	5,   // 186: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	113, // 187: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	6,   // 188: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	5,   // 189: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	118, // 190: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	5,   // 191: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	6,   // 192: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	7,   // 193: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	8,   // 194: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	119, // 195: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	119, // 196: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	119, // 197: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	119, // 198: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	119, // 199: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	127, // 200: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	128, // 201: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	13,  // 202: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	64,  // 203: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	204, // [204:204] is the sub-list for method output_type
-	204, // [204:204] is the sub-list for method input_type
-	204, // [204:204] is the sub-list for extension type_name
-	204, // [204:204] is the sub-list for extension extendee
-	0,   // [0:204] is the sub-list for field type_name
+	11,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	12,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	146, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	15,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	22,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	25,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	31,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	33,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	36,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	38,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	40,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	45,  // 11: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	47,  // 12: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	52,  // 13: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	54,  // 14: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	56,  // 15: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	58,  // 16: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	60,  // 17: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	122, // 18: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	64,  // 19: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	49,  // 20: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	67,  // 21: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	68,  // 22: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	70,  // 23: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	73,  // 24: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	75,  // 25: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	77,  // 26: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	79,  // 27: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	92,  // 28: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	94,  // 29: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	96,  // 30: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	98,  // 31: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	100, // 32: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	102, // 33: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	81,  // 34: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	84,  // 35: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	27,  // 36: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	29,  // 37: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	125, // 38: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	134, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	136, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	140, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	142, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	144, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	129, // 44: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	131, // 45: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	127, // 46: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	42,  // 47: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	105, // 48: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	107, // 49: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	109, // 50: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	111, // 51: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	113, // 52: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	116, // 53: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	118, // 54: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	120, // 55: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	13,  // 56: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	16,  // 57: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	24,  // 58: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	26,  // 59: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	32,  // 60: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	34,  // 61: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	37,  // 62: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	39,  // 63: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	41,  // 64: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	46,  // 65: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	48,  // 66: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	53,  // 67: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	55,  // 68: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	57,  // 69: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	59,  // 70: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	61,  // 71: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	123, // 72: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	65,  // 73: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	50,  // 74: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	69,  // 75: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	71,  // 76: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	74,  // 77: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	76,  // 78: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	78,  // 79: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	80,  // 80: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	93,  // 81: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	95,  // 82: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	97,  // 83: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	99,  // 84: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	101, // 85: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	103, // 86: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	82,  // 87: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	85,  // 88: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	28,  // 89: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	30,  // 90: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	126, // 91: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	135, // 92: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	137, // 93: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	141, // 94: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	143, // 95: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	145, // 96: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	130, // 97: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	132, // 98: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	128, // 99: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	43,  // 100: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	106, // 101: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	108, // 102: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	110, // 103: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	112, // 104: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	114, // 105: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	117, // 106: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	119, // 107: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	121, // 108: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	0,   // 109: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
+	14,  // 110: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	17,  // 111: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	18,  // 112: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	20,  // 113: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	19,  // 114: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	21,  // 115: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	19,  // 116: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	23,  // 117: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	19,  // 118: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	14,  // 119: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 120: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	19,  // 121: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	14,  // 122: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	23,  // 123: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	14,  // 124: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	1,   // 125: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
+	104, // 126: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 127: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	2,   // 128: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	35,  // 129: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	149, // 130: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	2,   // 131: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	150, // 132: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	14,  // 133: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 134: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	2,   // 135: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	14,  // 136: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 137: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	44,  // 138: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	51,  // 139: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	14,  // 140: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 141: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	23,  // 142: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	14,  // 143: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	62,  // 144: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	51,  // 145: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	63,  // 146: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	14,  // 147: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 148: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	14,  // 149: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	66,  // 150: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	66,  // 151: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	66,  // 152: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	14,  // 153: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	66,  // 154: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	14,  // 155: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	72,  // 156: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	88,  // 157: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	104, // 158: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 159: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	66,  // 160: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	88,  // 161: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	72,  // 162: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	66,  // 163: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	14,  // 164: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	72,  // 165: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	14,  // 166: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	14,  // 167: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 168: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	83,  // 169: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	72,  // 170: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	87,  // 171: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	66,  // 172: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	66,  // 173: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	66,  // 174: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	90,  // 175: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 176: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 177: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	87,  // 178: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	88,  // 179: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	89,  // 180: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	14,  // 181: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 182: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	5,   // 183: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	89,  // 184: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	91,  // 185: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	90,  // 186: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 187: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 188: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	91,  // 189: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	14,  // 190: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 191: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	14,  // 192: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 193: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	89,  // 194: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	4,   // 195: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	151, // 196: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	152, // 197: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	153, // 198: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	66,  // 199: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	14,  // 200: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	88,  // 201: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 202: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	14,  // 203: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	66,  // 204: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 205: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	104, // 206: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 207: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	104, // 208: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	66,  // 209: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 210: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	104, // 211: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	104, // 212: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	66,  // 213: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 214: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	115, // 215: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 216: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	115, // 217: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 218: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	124, // 219: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	124, // 220: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	124, // 221: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	7,   // 222: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 223: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	133, // 224: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	7,   // 225: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 226: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	138, // 227: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	6,   // 228: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	7,   // 229: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 230: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	9,   // 231: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	139, // 232: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	139, // 233: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	139, // 234: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	139, // 235: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	139, // 236: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	147, // 237: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	148, // 238: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	14,  // 239: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	66,  // 240: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	241, // [241:241] is the sub-list for method output_type
+	241, // [241:241] is the sub-list for method input_type
+	241, // [241:241] is the sub-list for extension type_name
+	241, // [241:241] is the sub-list for extension extendee
+	0,   // [0:241] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -11416,6 +13156,14 @@ func file_broker_api_api_proto_init() {
 		(*Request_Authorize)(nil),
 		(*Request_AlterCredential)(nil),
 		(*Request_DescribeProducers)(nil),
+		(*Request_InitTransactor)(nil),
+		(*Request_AddToTransaction)(nil),
+		(*Request_EndTransaction)(nil),
+		(*Request_Enlist)(nil),
+		(*Request_WriteMarker)(nil),
+		(*Request_ListTransactions)(nil),
+		(*Request_DescribeTransaction)(nil),
+		(*Request_AbortTransaction)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[2].OneofWrappers = []any{
 		(*Response_Metadata)(nil),
@@ -11462,17 +13210,28 @@ func file_broker_api_api_proto_init() {
 		(*Response_Authorize)(nil),
 		(*Response_AlterCredential)(nil),
 		(*Response_DescribeProducers)(nil),
+		(*Response_InitTransactor)(nil),
+		(*Response_AddToTransaction)(nil),
+		(*Response_EndTransaction)(nil),
+		(*Response_Enlist)(nil),
+		(*Response_WriteMarker)(nil),
+		(*Response_ListTransactions)(nil),
+		(*Response_DescribeTransaction)(nil),
+		(*Response_AbortTransaction)(nil),
 	}
-	file_broker_api_api_proto_msgTypes[61].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[87].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[120].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[24].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[34].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[62].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[88].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[139].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[140].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      9,
-			NumMessages:   125,
+			NumEnums:      10,
+			NumMessages:   144,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -104,3 +104,25 @@ func (x *DescribeAclsResponse) inResponse() isResponse_Body    { return &Respons
 func (x *DescribeProducersResponse) inResponse() isResponse_Body {
 	return &Response_DescribeProducers{x}
 }
+
+func (x *InitTransactorRequest) inRequest() isRequest_Body   { return &Request_InitTransactor{x} }
+func (x *AddToTransactionRequest) inRequest() isRequest_Body { return &Request_AddToTransaction{x} }
+func (x *EndTransactionRequest) inRequest() isRequest_Body   { return &Request_EndTransaction{x} }
+func (x *EnlistRequest) inRequest() isRequest_Body           { return &Request_Enlist{x} }
+func (x *WriteMarkerRequest) inRequest() isRequest_Body      { return &Request_WriteMarker{x} }
+func (x *ListTransactionsRequest) inRequest() isRequest_Body { return &Request_ListTransactions{x} }
+func (x *DescribeTransactionRequest) inRequest() isRequest_Body {
+	return &Request_DescribeTransaction{x}
+}
+func (x *AbortTransactionRequest) inRequest() isRequest_Body { return &Request_AbortTransaction{x} }
+
+func (x *InitTransactorResponse) inResponse() isResponse_Body   { return &Response_InitTransactor{x} }
+func (x *AddToTransactionResponse) inResponse() isResponse_Body { return &Response_AddToTransaction{x} }
+func (x *EndTransactionResponse) inResponse() isResponse_Body   { return &Response_EndTransaction{x} }
+func (x *EnlistResponse) inResponse() isResponse_Body           { return &Response_Enlist{x} }
+func (x *WriteMarkerResponse) inResponse() isResponse_Body      { return &Response_WriteMarker{x} }
+func (x *ListTransactionsResponse) inResponse() isResponse_Body { return &Response_ListTransactions{x} }
+func (x *DescribeTransactionResponse) inResponse() isResponse_Body {
+	return &Response_DescribeTransaction{x}
+}
+func (x *AbortTransactionResponse) inResponse() isResponse_Body { return &Response_AbortTransaction{x} }

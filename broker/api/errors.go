@@ -73,6 +73,14 @@ var Traits = map[Code]Trait{
 	Code_NO_LIVE_MAJORITY:             {false, true, "the change would leave a group whose voters have no live majority; start the nodes that the message names, or take those away first"},
 	Code_LAST_NODE:                    {false, true, "the node is the last one, or the last that has a vote"},
 
+	Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED: {false, true, "no ACL allows it on the transactional id, or one denies it; see acl list"},
+	Code_UNKNOWN_TRANSACTIONAL_ID:              {false, true, "the coordinator does not know the transactional id, or not with this producer id; take the id again"},
+	Code_INVALID_TRANSACTION_TIMEOUT:           {false, true, "the timeout of a transaction is from 1 millisecond to 15 minutes"},
+	Code_INVALID_TRANSACTION_STATE:             {false, true, "the request does not fit the transaction: none is open, it has ended, or it lacks this partition; abort, and begin another"},
+	Code_TRANSACTION_ABORTED:                   {false, true, "its timeout or an operator has aborted the transaction, and nobody else has taken the id; get the next epoch, and begin another"},
+	Code_COORDINATOR_UNAVAILABLE:               {true, true, "the transaction's coordinator cannot be reached, or cannot decide yet; retry after a pause"},
+	Code_TRANSACTIONS_FULL:                     {false, true, "a limit of transactions is reached; the message says which"},
+
 	Code_STALE_COMMIT:       {false, false, "the member has made a later commit; this one was taken before that, or never will be"},
 	Code_DUPLICATE_SEQUENCE: {false, false, "the batch is older than the last five; it was appended before, at an offset no longer known"},
 }

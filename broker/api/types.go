@@ -43,7 +43,8 @@ type TopicID uint64
 // Partition is the number of a partition in its topic, from 0.
 type Partition int32
 
-// Offset is the number of a record in its partition. Offsets begin at 0 and have no gaps.
+// Offset is the number of a record in its partition. Offsets begin at 0. Readers see gaps where
+// transactions have left markers or aborted records.
 type Offset int64
 
 // Index is the number of an entry in a raft log. The first entry has index 2, because index 1
@@ -62,6 +63,10 @@ type Epoch int16
 // Sequence numbers the records that one producer sends to a partition. It begins at 0, and after
 // 2^31-1 comes 0 again.
 type Sequence int32
+
+// TransactionNumber identifies a transaction among those of its coordinator's shard. Numbers rise
+// from 1, and 0 means no transaction.
+type TransactionNumber uint64
 
 // Level is the format version of the commands and saved states in a cluster's logs. A cluster takes
 // the highest level that all of its nodes know. So nodes of two releases can read the same logs
@@ -83,6 +88,8 @@ const (
 	// KafkaLevel is the cluster level from which nodes serve Kafka's protocol, and logs may hold what
 	// it brings.
 	KafkaLevel Level = 4
+	// TransactionLevel is the cluster level from which logs may hold transactions.
+	TransactionLevel Level = 5
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
