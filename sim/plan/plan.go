@@ -62,6 +62,8 @@ type Plan struct {
 	Workload workloads.Config `json:"workload" needed:"true"`
 	// Kafka says which clients speak Kafka's protocol.
 	Kafka Kafka `json:"kafka,omitzero"`
+	// Pipeline has the clients that work in transactions.
+	Pipeline Pipeline `json:"pipeline,omitzero"`
 	// Operations of the clients, as generated from the seed and Workload.
 	Operations []workloads.Op `json:"operations"`
 }
