@@ -124,6 +124,27 @@
 //	{"index":28,"time":9980,"process":5,"kind":"ok","op":"fetch_offset","offset":35}
 //	{"index":29,"time":9990,"process":-1,"kind":"note","op":"lost","group":"g","member":8,"topic":"t0","partition":3}
 //
+// Transactions: a produce, fetch or commit names its transaction in "txn". An ok then says that the
+// batch is in the log, or that the offsets are staged. They count only if an end_txn commits. An
+// end_txn that is ok has all its markers applied. "from" has the input of each value: the value of
+// the record from which it was made. Each input must then have exactly one committed output.
+//
+//	{"index":30,"time":10000,"process":3,"kind":"invoke","op":"produce","topic":"t2","partition":0,"values":[21],"acks":"all","txn":1,"from":[18]}
+//	{"index":31,"time":10100,"process":3,"kind":"ok","op":"produce","offset":0,"log_start":0}
+//	{"index":32,"time":10200,"process":3,"kind":"invoke","op":"commit","group":"g","offsets":[["t0",2,36]],"txn":1}
+//	{"index":33,"time":10300,"process":3,"kind":"ok","op":"commit"}
+//	{"index":34,"time":10400,"process":3,"kind":"invoke","op":"end_txn","txn":1,"commit":true}
+//	{"index":35,"time":10500,"process":3,"kind":"ok","op":"end_txn"}
+//
+// A fetch or list_offsets may have Kafka's "isolation": read_committed or read_uncommitted. Without
+// one it sees what gRPC shows: committed records, a high watermark that is the stable offset, and a
+// "latest" just after the last committed record. "records" never has markers. "stable" is the last
+// stable offset. "next" is where the reader goes on, if the answer ended with markers or aborted
+// records.
+//
+//	{"index":36,"time":10600,"process":4,"kind":"invoke","op":"fetch","topic":"t2","partition":0,"offset":0,"isolation":"read_committed"}
+//	{"index":37,"time":10700,"process":4,"kind":"ok","op":"fetch","records":[[0,21]],"high_watermark":2,"log_start":0,"stable":2,"next":2}
+//
 // # Jepsen
 //
 // The function Read also accepts histories in EDN, from WriteEDN or from Jepsen's kafka workload.

@@ -27,6 +27,10 @@ const Nemesis Process = -1
 // number.
 type Value int64
 
+// Txn is the number of a transaction, from 1 on. It is unique in the history: a client that tries
+// again after an abort uses a new one.
+type Txn int64
+
 // Unreadable is the value of a record that is shorter than MinPayload, and so cannot carry one.
 const Unreadable Value = -1
 
@@ -60,7 +64,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Client operations come first; those from Fault on are for standalone events (Note).
+// Values of Op. Those from Fault to Retention are for standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -86,14 +90,18 @@ const (
 	Lost
 	// Retention: the broker may delete old records of a topic by itself, at any time of the run.
 	Retention
+	// EndTxn commits or aborts a transaction.
+	EndTxn
 )
+
+func (o Op) isNote() bool { return Fault <= o && o <= Retention }
 
 var opNames = [...]string{
 	Produce: "produce", Fetch: "fetch", ListOffsets: "list_offsets", DeleteRecords: "delete_records",
 	CreateTopic: "create_topic", DeleteTopic: "delete_topic", InitProducer: "init_producer",
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
-	Retention: "retention",
+	Retention: "retention", EndTxn: "end_txn",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -135,7 +143,7 @@ type Event struct {
 // Call is the request of an operation. Fields that the operation does not use are zero.
 type Call struct {
 	Op Op
-	// Topic is the topic's name; every operation but InitProducer and Commit has one.
+	// Topic is the topic's name; every operation but InitProducer, Commit and EndTxn has one.
 	Topic     string
 	Partition api.Partition
 	// Values are the values that a Produce sends, in one record batch.
@@ -168,6 +176,14 @@ type Call struct {
 	Member uint64
 	// Offsets are the offsets that a Commit sets. All are committed, or none.
 	Offsets []GroupOffset
+	// Txn is the transaction of a Produce, Fetch, Commit or EndTxn, or 0.
+	Txn Txn
+	// Commit says whether an EndTxn commits or aborts.
+	Commit bool
+	// From[i] is the input from which a Produce made Values[i]. From is nil if there are no inputs.
+	From []Value
+	// Isolation says what a Fetch or ListOffsets sees of transactions.
+	Isolation api.Isolation
 }
 
 // GroupOffset is a group's committed offset in a partition: the next record to read.
@@ -195,6 +211,11 @@ type Answer struct {
 	// Producer and Epoch are the result of an InitProducer.
 	Producer api.ProducerID
 	Epoch    api.Epoch
+	// Stable is the last stable offset, if a Fetch was told one beside the high watermark.
+	Stable *api.Offset
+	// Next is where the reader goes on, if a Fetch ended with offsets that have no record for it.
+	// Otherwise it is 0.
+	Next api.Offset
 }
 
 // Record is one record as a client read it.

@@ -51,24 +51,33 @@ var (
 	continued  = flag("continue", func(e *Event) *bool { return &e.Call.Continue })
 	final      = flag("final", func(e *Event) *bool { return &e.Call.Final })
 	values     = field{name: "values", put: putValues, get: getValues}
-	times      = optional(field{name: "times", put: putTimes, get: getTimes, zero: func(e *Event) bool { return e.Call.Times == nil }})
+	times      = perValue("times", func(e *Event) *[]int64 { return &e.Call.Times })
+	inputs     = perValue("from", func(e *Event) *[]Value { return &e.Call.From })
+	txn        = number("txn", 1, math.MaxInt64, func(e *Event) *Txn { return &e.Call.Txn })
+	decision   = field{name: "commit", put: putDecision, get: getDecision}
+	isolation  = optional(enum("isolation", isolationNames, func(e *Event) *api.Isolation { return &e.Call.Isolation }))
 	group      = text("group", func(e *Event) *string { return &e.Call.Group })
 	member     = optional(number("member", 1, math.MaxUint64, func(e *Event) *uint64 { return &e.Call.Member }))
 	reached    = field{name: "offsets", put: putOffsets, get: getOffsets}
 	sought     = optional(number("at", math.MinInt64, math.MaxInt64, func(e *Event) *int64 { return &e.Call.Time }))
 )
 
+var isolationNames = []string{
+	api.Isolation_COMMITTED_RECORDS: "committed_records", api.Isolation_READ_COMMITTED: "read_committed", api.Isolation_READ_UNCOMMITTED: "read_uncommitted",
+}
+
 // calls[op] lists the fields that follow the header when op is invoked.
 var calls = [...][]field{
-	Produce:       {topic, partition, values, times, acks, producer, ofProducer(epoch), ofProducer(sequence)},
-	Fetch:         {topic, partition, asked, continued, final, optional(group), member},
-	ListOffsets:   {topic, partition, spec, sought, final},
+	Produce:       {topic, partition, values, times, acks, producer, ofProducer(epoch), ofProducer(sequence), optional(txn), inputs},
+	Fetch:         {topic, partition, asked, continued, final, optional(group), member, optional(txn), isolation},
+	ListOffsets:   {topic, partition, spec, sought, final, isolation},
 	DeleteRecords: {topic, partition, before},
 	CreateTopic:   {topic, partitions},
 	DeleteTopic:   {topic},
 	InitProducer:  {producer, ofProducer(epoch)},
-	Commit:        {group, member, reached},
+	Commit:        {group, member, reached, optional(txn)},
 	FetchOffset:   {group, topic, partition},
+	EndTxn:        {txn, decision},
 }
 
 // Fields of an answer.
@@ -83,12 +92,13 @@ var (
 	soughtFrom    = optional(number("log_start", 0, math.MaxInt64, func(e *Event) *api.Offset { return &e.Answer.LogStart }))
 	committed     = number("offset", int64(NoOffset), math.MaxInt64, func(e *Event) *api.Offset { return &e.Answer.Offset })
 	records       = field{name: "records", put: putRecords, get: getRecords}
+	nextOffset    = optional(number("next", 1, math.MaxInt64, func(e *Event) *api.Offset { return &e.Answer.Next }))
 )
 
 // answers[op] lists the JSON fields that follow the common ones when operation op has succeeded.
 var answers = [...][]field{
 	Produce:       {found, logStart},
-	Fetch:         {records, highWatermark, logStart},
+	Fetch:         {records, highWatermark, logStart, stableField(), nextOffset},
 	ListOffsets:   {found, foundTime, timeFound, soughtFrom},
 	DeleteRecords: {logStart},
 	CreateTopic:   {},
@@ -96,6 +106,7 @@ var answers = [...][]field{
 	InitProducer:  {given, givenEpoch},
 	Commit:        {},
 	FetchOffset:   {committed},
+	EndTxn:        {},
 }
 
 // code is the JSON field with the error code of an operation that failed (Fail) or whose outcome is
@@ -253,9 +264,11 @@ func ofTopic(f field) field {
 	return f
 }
 
-func putValues(b []byte, e *Event) []byte {
+func putValues(b []byte, e *Event) []byte { return putIntegers(b, e.Call.Values) }
+
+func putIntegers[T ~int64](b []byte, list []T) []byte {
 	b = append(b, '[')
-	for i, v := range e.Call.Values {
+	for i, v := range list {
 		if i > 0 {
 			b = append(b, ',')
 		}
@@ -271,24 +284,41 @@ func getValues(raw []byte, e *Event) error {
 	return nil
 }
 
-func putTimes(b []byte, e *Event) []byte {
-	b = append(b, '[')
-	for i, t := range e.Call.Times {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = strconv.AppendInt(b, t, 10)
-	}
-	return append(b, ']')
+// perValue makes an optional field of a produce that has one integer for each value. It must follow
+// the values in the table of fields.
+func perValue[T ~int64](name string, at func(*Event) *[]T) field {
+	return optional(field{
+		name: name,
+		zero: func(e *Event) bool { return *at(e) == nil },
+		put:  func(b []byte, e *Event) []byte { return putIntegers(b, *at(e)) },
+		get: func(raw []byte, e *Event) error {
+			if !integers(raw, at(e)) || len(*at(e)) != len(e.Call.Values) {
+				return fmt.Errorf("is %s and should be a list of as many integers as there are values", shortText(raw))
+			}
+			return nil
+		},
+	})
 }
 
-// getTimes reads the time stamps of a produce, one for each record value. The values have been read
-// already, because they come first in the table of fields.
-func getTimes(raw []byte, e *Event) error {
-	if !integers(raw, &e.Call.Times) || len(e.Call.Times) != len(e.Call.Values) {
-		return fmt.Errorf("is %s and should be a list of as many integers as there are values", shortText(raw))
+func putDecision(b []byte, e *Event) []byte { return strconv.AppendBool(b, e.Call.Commit) }
+
+func getDecision(raw []byte, e *Event) error {
+	if e.Call.Commit = string(raw) == "true"; !e.Call.Commit && string(raw) != "false" {
+		return fmt.Errorf("is %s and should be true or false", shortText(raw))
 	}
 	return nil
+}
+
+// stableField makes the field of the stable offset, where 0 differs from none.
+func stableField() field {
+	f := optional(number("stable", 0, math.MaxInt64, func(e *Event) *api.Offset {
+		if e.Answer.Stable == nil {
+			e.Answer.Stable = new(api.Offset)
+		}
+		return e.Answer.Stable
+	}))
+	f.zero = func(e *Event) bool { return e.Answer.Stable == nil }
+	return f
 }
 
 // integers parses a JSON list of integers, and stores them in list. It returns false for anything

@@ -48,15 +48,15 @@ func bodyFields(e *Event) ([]field, error) {
 			return notes[e.Op], nil
 		}
 	case Invoke:
-		if e.Call != nil && e.Call.Op == e.Op && e.Note == nil && e.Answer == nil && e.Process >= 0 && e.Op < Fault {
+		if e.Call != nil && e.Call.Op == e.Op && e.Note == nil && e.Answer == nil && e.Process >= 0 && !e.Op.isNote() {
 			return calls[e.Op], nil
 		}
 	case Ok:
-		if e.Answer != nil && e.Note == nil && e.Call == nil && e.Process >= 0 && e.Op < Fault {
+		if e.Answer != nil && e.Note == nil && e.Call == nil && e.Process >= 0 && !e.Op.isNote() {
 			return answers[e.Op], nil
 		}
 	default:
-		if e.Note == nil && e.Call == nil && e.Process >= 0 && e.Op < Fault {
+		if e.Note == nil && e.Call == nil && e.Process >= 0 && !e.Op.isNote() {
 			if partial {
 				return failedFetch, nil
 			}

@@ -16,6 +16,7 @@ type Recorder struct {
 	keep func(Event)
 	next Index
 	now  Time
+	txns Txn
 	// processes[p] is the state of process p, which decides what the process may do next.
 	processes []processState
 }
@@ -27,6 +28,12 @@ func NewRecorder(keep func(Event)) *Recorder { return &Recorder{keep: keep} }
 func (r *Recorder) NewProcess() Process {
 	r.processes = append(r.processes, processState{})
 	return Process(len(r.processes) - 1)
+}
+
+// NewTxn returns the number of a new transaction.
+func (r *Recorder) NewTxn() Txn {
+	r.txns++
+	return r.txns
 }
 
 // Invoke adds an event: a process begins an operation. The recorder keeps the call's slices, so the
