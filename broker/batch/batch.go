@@ -10,7 +10,7 @@
 //	12  partition leader epoch  4   written as -1; a fetch may ask for raft's term here
 //	16  magic                   1   2
 //	17  crc                     4   CRC-32C of all that follows this field
-//	21  attributes              2   bits 0-2 compression; no other bit may be set
+//	21  attributes              2   bits 0-2 compression, 4 transactional, 5 control; no others
 //	23  last offset delta       4   count - 1
 //	27  base timestamp          8   milliseconds; record timestamps are deltas to it
 //	35  max timestamp           8
@@ -25,6 +25,11 @@
 //	length | attributes (1 byte, 0) | timestamp delta | offset delta |
 //	key length, key | value length, value |
 //	number of headers, then each: key length, key | value length, value
+//
+// A control batch is the marker that ends a transaction. Its base sequence is -1. It has one record:
+//
+//	key    version (2 bytes, 0) | 0 abort, 1 commit (2 bytes)
+//	value  version (2 bytes, 0) | coordinator epoch (4 bytes)
 package batch
 
 import (
@@ -65,6 +70,8 @@ type Producer struct {
 	// Sequence is the sequence number of the batch's first record. Each further record has the next
 	// number.
 	Sequence api.Sequence
+	// Transactional: the batch belongs to the producer's open transaction.
+	Transactional bool
 }
 
 // NoProducer marks a batch that is not idempotent. Its ID is 0 in memory, but is encoded as -1, as
@@ -85,6 +92,8 @@ type Info struct {
 	Producer api.ProducerID
 	Epoch    api.Epoch
 	Sequence api.Sequence
+	// Transactional: the batch belongs to a transaction. Control: it is that transaction's marker.
+	Transactional, Control bool
 }
 
 // Positions of the header's fields.
@@ -108,8 +117,10 @@ const (
 const Overhead = headerSize
 
 const (
-	magic           = 2
-	compressionBits = 7
+	magic            = 2
+	compressionBits  = 7
+	transactionalBit = 1 << 4
+	controlBit       = 1 << 5
 )
 
 var (
@@ -149,8 +160,8 @@ func parse(data []byte, checksum func([]byte) uint32) (Info, error) {
 		return Info{}, corruptError("magic is not 2")
 	case order.Uint32(data[atCRC:]) != checksum(data):
 		return Info{}, corruptError("CRC does not match")
-	case order.Uint16(data[atAttributes:])&^compressionBits != 0:
-		return Info{}, invalidError("attributes of transactions, control records or append times")
+	case order.Uint16(data[atAttributes:])&^(compressionBits|transactionalBit|controlBit) != 0:
+		return Info{}, invalidError("unknown attributes, or that of append times")
 	}
 	info := Info{
 		BaseOffset:    api.Offset(order.Uint64(data)),
@@ -197,13 +208,17 @@ func (info *Info) checkCount(lastDelta int32) error {
 
 func (info *Info) readProducer(data []byte) error {
 	id := int64(order.Uint64(data[atProducerID:]))
-	if id == -1 {
+	info.Transactional, info.Control = data[atAttributes+1]&transactionalBit != 0, IsControl(data)
+	if info.Control && !info.Transactional {
+		return invalidError("a control batch outside a transaction")
+	}
+	if id == -1 && !info.Transactional {
 		return nil
 	}
 	info.Producer = api.ProducerID(id)
 	info.Epoch = api.Epoch(order.Uint16(data[atProducerEpoch:]))
 	info.Sequence = api.Sequence(order.Uint32(data[atSequence:]))
-	if info.Producer < 1 || info.Epoch < 0 || info.Sequence < 0 {
+	if info.Producer < 1 || info.Epoch < 0 || info.Sequence < 0 && !info.Control {
 		return invalidError("producer id, epoch or sequence out of range")
 	}
 	return nil

@@ -44,6 +44,9 @@ func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
+	if info.Control {
+		return Info{}, invalidError("a control batch, which only a broker may write")
+	}
 	plain, err := c.unpack(data, maxBytes)
 	if err != nil {
 		return Info{}, err

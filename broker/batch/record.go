@@ -72,12 +72,15 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 	}
 	order.PutUint64(data[atBaseTimestamp:], uint64(base))
 	order.PutUint64(data[atMaxTimestamp:], uint64(most))
-	writeHeader(data, len(records), producer, codec.ID())
+	writeHeader(data, len(records), producer, uint16(codec.ID()))
 	return data, nil
 }
 
 // writeHeader fills in the rest of the header, when the timestamps and records are in place.
-func writeHeader(data []byte, count int, producer Producer, compression Compression) {
+func writeHeader(data []byte, count int, producer Producer, attributes uint16) {
+	if producer.Transactional {
+		attributes |= transactionalBit
+	}
 	id, epoch, sequence := int64(producer.ID), producer.Epoch, producer.Sequence
 	if producer == NoProducer {
 		id, epoch, sequence = -1, -1, -1
@@ -85,7 +88,7 @@ func writeHeader(data []byte, count int, producer Producer, compression Compress
 	order.PutUint32(data[atLength:], uint32(len(data)-atLeaderEpoch))
 	order.PutUint32(data[atLeaderEpoch:], math.MaxUint32)
 	data[atMagic] = magic
-	order.PutUint16(data[atAttributes:], uint16(compression))
+	order.PutUint16(data[atAttributes:], attributes)
 	order.PutUint32(data[atLastDelta:], uint32(count-1))
 	order.PutUint64(data[atProducerID:], uint64(id))
 	order.PutUint16(data[atProducerEpoch:], uint16(epoch))
