@@ -115,6 +115,23 @@ func (a *assignment) setEpochs(answer *api.MembershipResponse) {
 	}
 }
 
+// rewind makes a partition start again at the group's committed offset. The partition gets a new
+// ownedPartition, so that the answers to its earlier requests are ignored.
+func (a *assignment) rewind(p *ownedPartition) {
+	if p.releasing {
+		p.delivered = p.processed // the consumer closes, and hands out nothing more
+		return
+	}
+	a.client.config.traceMark("consumer rewinds after a transaction")
+	at, _ := a.find(p.key)
+	a.partitions[at] = &ownedPartition{
+		consumerBase: a.consumerBase, key: p.key, epoch: p.epoch, addedLater: p.addedLater,
+		revoked: p.revoked, releaseBy: p.releaseBy, announced: true, committed: p.committed,
+	}
+	p.removed = true
+	p.dropRecords()
+}
+
 // revokeAll makes the consumer release all partitions before a given time.
 func (a *assignment) revokeAll(by env.Time) {
 	for _, o := range a.partitions {
@@ -135,10 +152,13 @@ func (a *assignment) releaseBy() env.Time {
 	return by
 }
 
-// markProcessed marks all records that the application received as processed.
+// markProcessed marks all records that the application received as processed, except those of an open
+// transaction.
 func (a *assignment) markProcessed() {
 	for _, o := range a.partitions {
-		o.processed = o.delivered
+		if !o.held {
+			o.processed = o.delivered
+		}
 	}
 }
 

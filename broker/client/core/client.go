@@ -29,7 +29,7 @@
 // In Kafka a producer has one id for all partitions. Here it has one id for each partition. The
 // reason: after a batch of unknown outcome, the id needs a new epoch. With one id for all
 // partitions, the producer would first have to stop writing everywhere, until all its batches in
-// flight were answered.
+// flight were answered. Only the partitions of a Transaction share an id: such a batch aborts it.
 //
 // # Consumer groups
 //

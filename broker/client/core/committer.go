@@ -14,7 +14,7 @@ type CommitPosition struct {
 }
 
 // committer commits three kinds of offsets:
-//   - offsets that the application asks to commit,
+//   - offsets that the application asks to commit, or that a transaction stages,
 //   - start offsets, chosen by ConsumerOptions.Reset, for partitions without a committed offset,
 //   - with AutoCommit, the positions up to which records are processed.
 //
@@ -39,6 +39,10 @@ type committer struct {
 type queuedCommit struct {
 	positions func() []position
 	done      func(*api.Error)
+	// transactor is set if the offsets count only when its transaction commits.
+	transactor *api.Transactor
+	// observe is like ConsumerEvents.Committing, and may be nil.
+	observe func([]CommitPosition) func(Result)
 }
 
 // maxCommits bounds the waiting commits.
@@ -66,7 +70,7 @@ func (c *committer) pump(now env.Time) {
 	if len(c.queue) > 0 {
 		next := c.queue[0]
 		c.queue = c.queue[1:]
-		c.commit(next.positions(), c.options.Session, next.done)
+		c.send(next.positions(), c.options.Session, next)
 		return
 	}
 	if list := c.starts.chosenOffsets(now); len(list) > 0 {
@@ -101,13 +105,18 @@ func (c *committer) autoCommitted(err *api.Error) {
 // commit sends a commit, and passes its result to done. A commit without positions succeeds without
 // a request.
 func (c *committer) commit(list []position, timeout env.Time, done func(*api.Error)) {
+	c.send(list, timeout, queuedCommit{done: done, observe: c.events.Committing})
+}
+
+func (c *committer) send(list []position, timeout env.Time, q queuedCommit) {
 	request := &api.CommitOffsetsRequest{
 		Group: c.options.Group, Instance: c.options.Instance, Member: c.member.id, Epoch: c.member.epoch, Sequence: c.sequence + 1,
+		Transactor: q.transactor,
 	}
 	for _, p := range list {
 		if p.partition.removed {
 			err := notOwned(c.options.Group, p.partition.key)
-			c.endUnsent(func() { done(err) })
+			c.endUnsent(func() { q.done(err) })
 			return
 		}
 		request.Offsets = append(request.Offsets, &api.GroupOffset{
@@ -115,17 +124,20 @@ func (c *committer) commit(list []position, timeout env.Time, done func(*api.Err
 		})
 	}
 	if len(list) == 0 {
-		c.endUnsent(func() { done(nil) })
+		c.endUnsent(func() { q.done(nil) })
 		return
 	}
-	membership, observe := c.member.ended, c.notifyCommitting(list)
+	membership, observe := c.member.ended, q.notify(list)
+	if q.transactor != nil {
+		list = nil // the answer commits nothing
+	}
 	c.inFlight = true
 	c.sequence++
 	c.client.CommitOffsets(request, timeout, func(r Result) {
 		observe(r)
 		c.inFlight = false
 		c.handleResult(list, membership == c.member.ended, r.Err)
-		done(r.Err)
+		q.done(r.Err)
 		c.resume()
 	})
 }
@@ -145,17 +157,17 @@ func (c *committer) endUnsent(then func()) {
 	})
 }
 
-// notifyCommitting calls the Committing hook, if set, with the offsets about to be committed. It
+// notify calls the observer, if set, with the offsets about to be committed. It
 // returns a callback to call with the result of the commit.
-func (c *committer) notifyCommitting(list []position) func(Result) {
-	if c.events.Committing == nil {
+func (q queuedCommit) notify(list []position) func(Result) {
+	if q.observe == nil {
 		return func(Result) {}
 	}
 	var offsets []CommitPosition
 	for _, p := range list {
 		offsets = append(offsets, CommitPosition{p.partition.key, p.offset, p.metadata})
 	}
-	return c.events.Committing(offsets)
+	return q.observe(offsets)
 }
 
 // handleResult applies the result of a commit. It ignores an error if the membership has ended

@@ -27,7 +27,7 @@ import (
 //
 // A poll marks the records of earlier polls as processed, and so does Done. Only processed records
 // are committed. A partition is released only while none of its records is being processed: when a
-// poll begins, or while it waits.
+// poll begins, or while it waits. Records that a transaction has polled are processed when it commits.
 //
 // # Parts
 //
@@ -50,6 +50,8 @@ type Consumer struct {
 	member       membership
 	subscription subscription
 	assignment   assignment
+	// reads is set while the consumer takes part in a transaction.
+	reads *transactionReads
 
 	// ownsUntil is the time that was last passed to the Owns callback.
 	ownsUntil env.Time
@@ -101,6 +103,14 @@ func (k *Consumer) membershipLost() {
 // processed. Only one poll may be in progress. After an error, the consumer goes on and retries
 // what can be retried.
 func (k *Consumer) Poll(max int, wait env.Time, done func([]ConsumedRecord, *api.Error)) {
+	if k.reads != nil {
+		k.client.callInNextFlush(func() { done(nil, inTransaction(k.options.Group)) })
+		return
+	}
+	k.poll(max, wait, done)
+}
+
+func (k *Consumer) poll(max int, wait env.Time, done func([]ConsumedRecord, *api.Error)) {
 	var err *api.Error
 	switch {
 	case k.isStopped || k.closing:
@@ -108,7 +118,7 @@ func (k *Consumer) Poll(max int, wait env.Time, done func([]ConsumedRecord, *api
 	case k.fatalError != nil:
 		err = k.fatalError
 	case k.polls.current != nil:
-		err = api.Errorf(api.Code_INVALID_REQUEST, "group %q is polled while a poll is under way; poll again when it has ended", k.options.Group)
+		err = polledTwice(k.options.Group)
 	}
 	if err != nil {
 		k.client.callInNextFlush(func() { done(nil, err) })
@@ -120,6 +130,10 @@ func (k *Consumer) Poll(max int, wait env.Time, done func([]ConsumedRecord, *api
 	k.assignment.markProcessed()
 	k.polls.current = &pollCall{max: max, deadline: k.now() + maxTime(wait), done: done}
 	k.pump()
+}
+
+func polledTwice(group string) *api.Error {
+	return api.Errorf(api.Code_INVALID_REQUEST, "group %q is polled while a poll is under way; poll again when it has ended", group)
 }
 
 // StopPoll ends the poll in progress without records. If the poll already has its records, they are
@@ -139,7 +153,7 @@ func (k *Consumer) Member() uint64 { return k.member.id }
 func (k *Consumer) Positions() []AssignedPartition {
 	var list []AssignedPartition
 	for _, p := range k.assignment.partitions {
-		if p.announced {
+		if p.announced && p.start != startUnknown {
 			list = append(list, AssignedPartition{p.key, p.delivered, p.delivered == p.committed, p.epoch})
 		}
 	}
@@ -194,7 +208,11 @@ func (k *Consumer) commitLater(positions func() []position, done func(*api.Error
 		k.client.callInNextFlush(func() { done(closedConsumer(k.options.Group)) })
 		return
 	}
-	k.commits.enqueue(queuedCommit{positions, done})
+	if k.reads != nil {
+		k.client.callInNextFlush(func() { done(inTransaction(k.options.Group)) })
+		return
+	}
+	k.commits.enqueue(queuedCommit{positions: positions, done: done, observe: k.events.Committing})
 }
 
 // Close gives up all partitions as after a revocation, and stops the consumer. The member leaves
@@ -235,7 +253,12 @@ func (k *Consumer) pump() {
 	k.starts.fetchCommitted(now)
 	k.assignment.pump(now)
 	k.commits.pump(now)
-	if k.polls.answer(now, k.assignment.take) {
+	take := k.assignment.take
+	if k.reads != nil {
+		k.reads.checkOwned()
+		take = k.reads.take
+	}
+	if k.polls.answer(now, take) {
 		k.assignment.pump(now) // the buffer has room again
 	}
 	k.finishClose()

@@ -44,6 +44,9 @@ type ConsumerEvents struct {
 	Owns func(until env.Time)
 	// Displaced: the group continues at another offset, because there is no record at its position.
 	Displaced func(DisplacedPartition)
+	// Rewound: a transaction that has read the partitions is not known to have committed, so the member
+	// continues at these offsets.
+	Rewound func([]AssignedPartition)
 	// Committing is for observers. It is called just before each commit is sent, automatic ones
 	// included. It returns the function that receives the commit's result.
 	Committing func([]CommitPosition) (ended func(Result))

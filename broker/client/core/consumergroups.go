@@ -102,38 +102,54 @@ func (c *Client) DescribeGroup(group string, timeout env.Time, done func(Result)
 // ListGroups asks one coordinator after the other for its groups. So the list does not show all
 // groups at the same moment. Response has the list, sorted by name.
 func (c *Client) ListGroups(timeout env.Time, done func(Result)) {
+	c.askShards(func(shard *api.TopicRef, number int32) *api.Request {
+		return api.NewRequest(&api.ListGroupsRequest{Shard: shard, Partition: number})
+	}, func(answers []*api.Response) *api.Response {
+		var all []*api.GroupSummary
+		for _, a := range answers {
+			all = append(all, a.GetListGroups().Groups...)
+		}
+		slices.SortStableFunc(all, func(a, b *api.GroupSummary) int { return cmp.Compare(a.GetGroup(), b.GetGroup()) })
+		return api.NewResponse(&api.ListGroupsResponse{Groups: all})
+	}, timeout, done)
+}
+
+// askShards sends a request to each shard of api.GroupsTopic in turn, and merges the answers.
+func (c *Client) askShards(request func(*api.TopicRef, int32) *api.Request, merge func([]*api.Response) *api.Response, timeout env.Time, done func(Result)) {
 	if timeout <= 0 {
 		timeout = c.config.OperationTimeout
 	}
-	l := &groupListing{client: c, deadline: c.clock.Now() + maxTime(timeout), all: &api.ListGroupsResponse{}, done: done}
+	l := &shardListing{client: c, deadline: c.clock.Now() + maxTime(timeout), request: request, merge: merge, done: done}
 	l.listShard(0)
 	c.latest = l
 }
 
-// groupListing is a ListGroups in progress.
-type groupListing struct {
+// shardListing is a call of askShards in progress.
+type shardListing struct {
 	client   *Client
 	deadline env.Time
 	attempts int
 	// shards is the number of partitions (shards) of api.GroupsTopic, 0 until it is known.
-	shards int
-	all    *api.ListGroupsResponse
+	shards  int
+	request func(shard *api.TopicRef, number int32) *api.Request
+	merge   func([]*api.Response) *api.Response
+	answers []*api.Response
 	// current is the request to the shard whose turn it is.
 	current *operation
 	done    func(Result)
 }
 
-func (l *groupListing) listShard(shard api.Partition) {
-	request := &api.ListGroupsRequest{Shard: &api.TopicRef{Name: api.GroupsTopic}, Partition: int32(shard)}
+func (l *shardListing) listShard(shard api.Partition) {
+	ref := &api.TopicRef{Name: api.GroupsTopic}
 	l.current = &operation{
-		request: api.NewRequest(request),
-		effect:  readOnly, target: targetPartition, topicRef: request.Shard, partition: shard,
+		request: l.request(ref, int32(shard)),
+		effect:  readOnly, target: targetPartition, topicRef: ref, partition: shard,
 		done: func(r Result) { l.addShard(shard, r) },
 	}
 	l.client.start(l.current, max(1, l.deadline-l.client.clock.Now()))
 }
 
-func (l *groupListing) addShard(shard api.Partition, r Result) {
+func (l *shardListing) addShard(shard api.Partition, r Result) {
 	l.attempts += r.Attempts
 	r.Attempts = l.attempts
 	if r.Err != nil {
@@ -149,13 +165,12 @@ func (l *groupListing) addShard(shard api.Partition, r Result) {
 		l.listShard(shard)
 		return
 	}
-	l.all.Groups = append(l.all.Groups, r.Response.GetListGroups().Groups...)
+	l.answers = append(l.answers, r.Response)
 	if int(shard)+1 < l.shards {
 		l.listShard(shard + 1)
 		return
 	}
-	slices.SortStableFunc(l.all.Groups, func(a, b *api.GroupSummary) int { return cmp.Compare(a.GetGroup(), b.GetGroup()) })
-	r.Response = api.NewResponse(l.all)
+	r.Response = l.merge(l.answers)
 	l.done(r)
 }
 

@@ -30,6 +30,8 @@ type FetchOptions struct {
 	MaxWait  env.Time
 	// Timeout bounds the whole operation; 0 means the client's default.
 	Timeout env.Time
+	// FollowsNext: the caller goes on at Result.Next, so the node does not wait after a gap.
+	FollowsNext bool
 }
 
 const (
@@ -57,8 +59,21 @@ func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options F
 		if known := c.cluster.topics[topic].partition(p); known != nil && len(records) > 0 {
 			known.expansion = expansion
 		}
+		r.Next = nextOffset(from, r)
 		done(r)
 	})
+}
+
+// nextOffset returns where to go on after the records that were unpacked from a fetch.
+func nextOffset(from api.Offset, r Result) api.Offset {
+	if n := len(r.Records); n > 0 {
+		from = r.Records[n-1].Offset + 1
+	}
+	answer := r.Response.GetFetch()
+	if end, _ := endOf(answer.GetBatches()); end > from && len(r.Records) > 0 {
+		return from // the limit may have left records out
+	}
+	return max(from, api.Offset(answer.GetNextOffset()))
 }
 
 // fetchBatches is Fetch without Result.Records: the batches stay in the response.
@@ -66,6 +81,7 @@ func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, op
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
 		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(),
+		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel,
 	}
 	c.start(&operation{
 		request: api.NewRequest(request),

@@ -46,4 +46,4 @@ func (p *produceCall) GiveUp() {
 }
 
 // GiveUp implements Operation.
-func (l *groupListing) GiveUp() { l.current.GiveUp() }
+func (l *shardListing) GiveUp() { l.current.GiveUp() }

@@ -126,9 +126,10 @@ func (w *partitionWriter) nextBatch() *inflightBatch {
 	data, count := w.client.producer.encode(calls, bytes, w.producer)
 	w.batches++
 	b := &inflightBatch{calls: calls, bytes: bytes, number: w.batches, sequence: w.producer.Sequence, request: &api.ProduceRequest{
-		Topic:     &api.TopicRef{Name: w.key.topic, Id: uint64(w.topic)},
-		Partition: int32(w.key.partition),
-		Batch:     data,
+		Topic:      &api.TopicRef{Name: w.key.topic, Id: uint64(w.topic)},
+		Partition:  int32(w.key.partition),
+		Batch:      data,
+		Transactor: w.transactor,
 	}}
 	if w.key.mode == Idempotent {
 		w.producer.Sequence = sequenceAfter(w.producer.Sequence, count)

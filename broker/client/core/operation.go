@@ -36,6 +36,8 @@ type Result struct {
 	Offset    api.Offset
 	// After Fetch, Records holds the records from the requested offset on.
 	Records []Record
+	// After Fetch, Next is the offset to fetch next. It may lie beyond a gap after Records.
+	Next api.Offset
 }
 
 // target says which node an operation is for.
@@ -78,8 +80,8 @@ type operation struct {
 	// incarnation is the id that the topic must have, 0 for any. It keeps the operation from acting
 	// on a re-created topic of the same name.
 	incarnation api.TopicID
-	// consumerGroup is set for requests to a group's coordinator. The field partition is then
-	// computed from it, once the client knows how many partitions api.GroupsTopic has.
+	// consumerGroup is set for requests to a coordinator; it may be a transactional id. The field
+	// partition is then computed from it, once the client knows how many partitions api.GroupsTopic has.
 	consumerGroup string
 	deadline      env.Time
 	// maxWait is how long the request lets a node wait before it answers.

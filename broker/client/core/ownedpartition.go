@@ -24,6 +24,8 @@ type ownedPartition struct {
 	releaseBy env.Time
 	// releasing: the revoker has begun to release the partition.
 	releasing bool
+	// held: an open transaction has read the partition, so it is not released yet.
+	held bool
 
 	start startState
 	// announced is set once the Assigned callback has been called for the partition.
@@ -131,6 +133,18 @@ func (p *ownedPartition) give(to *pollResult, n int) {
 			p.delayAfterError(unreadableBatch(p.delivered))
 		}
 	}
+	p.passGap()
+}
+
+// passGap moves the position over the offsets without records that follow the delivered ones.
+func (p *ownedPartition) passGap() {
+	if !p.fetched.isEmpty() || p.fetchFrom <= p.delivered {
+		return
+	}
+	if p.processed == p.delivered {
+		p.processed = p.fetchFrom
+	}
+	p.delivered = p.fetchFrom
 }
 
 // giveNext gives the next record of the buffer to a poll, unless the record is not wanted.
@@ -272,12 +286,13 @@ func (p *ownedPartition) displace(to api.Offset) {
 // fetch requests the next records.
 func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	from := p.fetchFrom
-	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait}
+	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait, FollowsNext: true}
 	p.request(func(done func(Result)) {
 		p.fetchBatches(p.key, from, options, done)
 	}, func(r Result) {
 		batches := r.Response.GetFetch().GetBatches()
 		end, err := endOf(batches)
+		next := max(end, api.Offset(r.Response.GetFetch().GetNextOffset()))
 		switch {
 		case p.revoked || from != p.fetchFrom:
 			// The fetched records are no longer needed.
@@ -290,8 +305,11 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 		case err != nil:
 			p.delayAfterError(unreadableBatch(from))
 		case end > from:
-			p.failures, p.fetchFrom = 0, end
+			p.failures, p.fetchFrom = 0, next
 			p.fetched.add(batches)
+		case next > from:
+			p.failures, p.fetchFrom = 0, next
+			p.passGap()
 		case p.now() < now+p.options.FetchWait/2:
 			p.backOff() // avoid a busy loop if the leader returns empty answers early
 		default:

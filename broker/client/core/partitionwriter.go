@@ -27,6 +27,8 @@ import (
 //  3. Once no batch is in flight, the writer gets the next epoch and starts at sequence 0. The new
 //     epoch also fences requests that are still on their way.
 //
+// A broken writer of a transaction fails its records instead, because it shares its epoch.
+//
 // In the other modes one batch is in flight at a time, which keeps the order of the calls.
 type partitionWriter struct {
 	client *Client
@@ -66,8 +68,11 @@ type partitionWriter struct {
 	// sequence numbers. The restart method puts them back at the head of the queue.
 	requeue []*produceCall
 
-	idState  idState
-	producer batch.Producer
+	// transactor is set if the writer belongs to a transaction, which gives it its producer id and
+	// removes it.
+	transactor *api.Transactor
+	idState    idState
+	producer   batch.Producer
 	// broken: the sequence numbers have a gap, so the broker would refuse further batches.
 	// needsNewID: the writer needs a new producer id, not just a new epoch.
 	// topicGone: the topic was deleted, so a retry cannot reveal whether a batch was appended.
@@ -132,6 +137,10 @@ func (w *partitionWriter) isIdle() bool {
 
 // removeIfIdle removes the writer after a long idle time.
 func (w *partitionWriter) removeIfIdle(now env.Time) {
+	if w.transactor != nil {
+		w.client.timers.Stop(&w.timer)
+		return
+	}
 	idleTime := w.client.config.Limits.WriterIdleTime
 	if now >= w.usedAt+idleTime && w.idState != idRequested && !w.lookingUp {
 		w.client.timers.Stop(&w.timer) // otherwise the timer could later remove a new writer for the same partition

@@ -40,25 +40,30 @@ const maxProduceBytes = batch.MaxBytes / 2
 // it has the result. Timestamps of 0 become the current time. Batches with the same partition and
 // options.Mode are sent in the order of the calls.
 func (c *Client) Produce(topic string, number api.Partition, records []batch.Record, options ProduceOptions, done func(Result)) {
-	bytes := encodedSize(records)
+	c.produce(writerKey{topic: topic, partition: number, mode: options.Mode}, records, options, done)
+}
+
+// produce queues records, and returns their writer. It returns nil if it has refused them before they had one.
+func (c *Client) produce(key writerKey, records []batch.Record, options ProduceOptions, done func(Result)) *partitionWriter {
+	topic, number, bytes := key.topic, key.partition, encodedSize(records)
 	switch {
 	case !utf8.ValidString(topic):
 		c.refuse(done, notUTF8(topic))
-		return
+		return nil
 	case len(records) == 0:
 		c.refuse(done, api.Errorf(api.Code_INVALID_REQUEST, "produce to %q partition %d without a record; give at least one", topic, number))
-		return
+		return nil
 	case bytes > maxProduceBytes:
 		c.refuse(done, api.Errorf(api.Code_BATCH_TOO_LARGE, "produce of %d bytes to %q partition %d; at most %d go together", bytes, topic, number, maxProduceBytes))
-		return
+		return nil
 	}
-	w := c.producer.writer(writerKey{topic, number, options.Mode})
+	w := c.producer.writer(key)
 	if w == nil {
 		c.refuse(done, api.Errorf(api.Code_OVERLOADED, "the client writes to %d partitions at once, its bound", maxWriters))
-		return
+		return nil
 	}
 	if !c.admit(bytes, done) {
-		return
+		return w
 	}
 	wall := api.Milliseconds(c.clock.Wall())
 	for i := range records {
@@ -72,4 +77,5 @@ func (c *Client) Produce(topic string, number api.Partition, records []batch.Rec
 	p := &produceCall{records: records, bytes: bytes, queuedAt: now, deadline: now + maxTime(timeout), anywhere: options.Anywhere, done: done}
 	w.enqueue(p)
 	c.latest = p
+	return w
 }

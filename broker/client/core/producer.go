@@ -21,12 +21,16 @@ type producer struct {
 	// records is a scratch buffer in which encode collects the records of a batch.
 	records []batch.Record
 	buffers batchBuffers
+	// transactions counts the transactions that the client has begun.
+	transactions uint64
 }
 
 type writerKey struct {
 	topic     string
 	partition api.Partition
 	mode      Mode
+	// transaction is Transaction.serial, or 0 outside transactions.
+	transaction uint64
 }
 
 // writer returns the writer for a key, and makes it if there is none. If there are too many writers
@@ -44,7 +48,9 @@ func (p *producer) newWriter(key writerKey) *partitionWriter {
 	w := &partitionWriter{client: p.client, key: key, expireAt: never, limit: p.client.config.BatchBytes}
 	w.schedule = func() { p.schedule(w) }
 	w.remove = func() { delete(p.writers, key) }
-	w.writerTo = func(other api.Partition) *partitionWriter { return p.writer(writerKey{key.topic, other, key.mode}) }
+	w.writerTo = func(other api.Partition) *partitionWriter {
+		return p.writer(writerKey{key.topic, other, key.mode, key.transaction})
+	}
 	w.timer.Do = w.schedule
 	return w
 }
@@ -104,5 +110,5 @@ func (p *producer) topics() map[string]bool {
 }
 
 func compareWriterKeys(a, b writerKey) int {
-	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition), cmp.Compare(a.mode, b.mode))
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition), cmp.Compare(a.mode, b.mode), cmp.Compare(a.transaction, b.transaction))
 }

@@ -22,6 +22,11 @@ func (w *partitionWriter) ensureProducerID() bool {
 	if w.key.mode != Idempotent || w.idState == idReady {
 		return true
 	}
+	if w.transactor != nil {
+		w.failQueued(w.lastCall, api.Errorf(api.Code_OUT_OF_ORDER_SEQUENCE,
+			"%q partition %d did not take a batch of the transaction, or the topic was deleted", w.key.topic, w.key.partition))
+		return false
+	}
 	if w.idState == idNone {
 		w.idState = idRequested
 		if w.producer != batch.NoProducer {

@@ -72,7 +72,7 @@ const (
 	StartOffset
 	// StartTime begins with the first record whose timestamp is Value or later.
 	StartTime
-	// StartLast begins with the last n records, where n is Start.Value.
+	// StartLast begins with the last n offsets, where n is Start.Value. Gaps count as well.
 	StartLast
 )
 

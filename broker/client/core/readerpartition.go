@@ -62,6 +62,7 @@ func (c *Client) observeFetch(fetching func(api.Offset) func(Result), from api.O
 		if r.Records, _, err = unpack(r.Response.GetFetch().GetBatches(), c.config.Codecs, from, math.MaxInt64); err != nil {
 			r.Err, r.Response = unreadableBatch(from), nil
 		}
+		r.Next = nextOffset(from, r)
 		ended(r)
 	}
 }

@@ -45,7 +45,27 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 	case *api.Request_DescribeNode:
 		return response.GetDescribeNode() != nil
 	}
-	return answersGroupRequest(request, response) || answersAccessRequest(request, response)
+	return answersGroupRequest(request, response) || answersAccessRequest(request, response) || answersTransactionRequest(request, response)
+}
+
+// answersTransactionRequest does the same as hasExpectedBody, but only for requests about
+// transactions.
+func answersTransactionRequest(request *api.Request, response *api.Response) bool {
+	id, epoch := nextProducer(response)
+	hasProducer := id > 0 && epoch >= 0 && epoch <= math.MaxInt16
+	switch request.Body.(type) {
+	case *api.Request_InitTransactor:
+		return response.GetInitTransactor() != nil && hasProducer
+	case *api.Request_EndTransaction:
+		return response.GetEndTransaction() != nil && hasProducer
+	case *api.Request_ListTransactions:
+		return response.GetListTransactions() != nil
+	case *api.Request_DescribeTransaction:
+		return response.GetDescribeTransaction().GetTransaction() != nil
+	case *api.Request_AbortTransaction:
+		return response.GetAbortTransaction() != nil
+	}
+	return false
 }
 
 // answersGroupRequest does the same as hasExpectedBody, but only for requests about consumer

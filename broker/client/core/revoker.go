@@ -52,7 +52,7 @@ func (v *revoker) pump(now env.Time, idle bool) {
 func (v *revoker) begin() {
 	var list []*ownedPartition
 	for _, p := range v.member.assignment.partitions {
-		if p.revoked {
+		if p.revoked && (!p.held || v.closing) {
 			list = append(list, p)
 		}
 	}

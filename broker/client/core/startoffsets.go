@@ -65,16 +65,30 @@ func (s *startOffsets) applyCommitted(list []*ownedPartition, r Result) {
 		p.start = startReset
 		if at, known := committed[TopicPartition{ID: p.key.ID, Partition: p.key.Partition}]; known && at >= 0 {
 			p.seek(at)
-			p.committed, p.announced = p.fetchFrom, true
+			p.committed = p.fetchFrom
 			started = append(started, AssignedPartition{p.key, p.fetchFrom, true, p.epoch})
 		}
 	}
-	s.notifyAssigned(started)
+	s.announce(started)
 }
 
-func (s *startOffsets) notifyAssigned(list []AssignedPartition) {
-	if len(list) > 0 && s.events.Assigned != nil {
-		s.client.callInNextFlush(func() { s.events.Assigned(list) })
+// announce calls Assigned for new partitions, and Rewound for those that start again.
+func (s *startOffsets) announce(list []AssignedPartition) {
+	var assigned, rewound []AssignedPartition
+	for _, start := range list {
+		if p := s.assignment.get(start.TopicPartition); p.announced {
+			rewound = append(rewound, start)
+		} else {
+			p.announced, assigned = true, append(assigned, start)
+		}
+	}
+	s.notify(s.events.Assigned, assigned)
+	s.notify(s.events.Rewound, rewound)
+}
+
+func (s *startOffsets) notify(event func([]AssignedPartition), list []AssignedPartition) {
+	if len(list) > 0 && event != nil {
+		s.client.callInNextFlush(func() { event(list) })
 	}
 }
 
@@ -104,12 +118,11 @@ func (s *startOffsets) chosenCommitted(list []position, err *api.Error) {
 		default:
 			p.failures = 0
 			p.seek(c.offset)
-			p.announced = true
 			started = append(started, AssignedPartition{TopicPartition: p.key, Offset: p.fetchFrom, Epoch: p.epoch})
 		}
 	}
 	if err != nil {
 		s.reportError(err)
 	}
-	s.notifyAssigned(started)
+	s.announce(started)
 }
