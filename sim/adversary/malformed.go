@@ -59,11 +59,11 @@ func pick[T any](draw func(uint64, int64) int64, purpose uint64, from ...T) T {
 
 func badProduce(draw func(uint64, int64) int64, topic *api.TopicRef, partition int32) (*api.Request, string) {
 	value := histories.Payload(histories.Value(draw(drawValue, math.MaxInt32)), histories.MinPayload)
-	good, err := batch.Encode([]batch.Record{{Value: value}, {Value: value}}, batch.NoProducer, batch.Plain{})
-	if err != nil {
-		panic("adversary: a small batch cannot be encoded: " + err.Error())
-	}
+	good := smallBatch(value, batch.NoProducer)
 	q := &api.ProduceRequest{Topic: topic, Partition: partition, Batch: good}
+	if draw(drawDetail, 3) == 0 {
+		return api.NewRequest(q), forgeTransaction(draw, q, value)
+	}
 	what := pick(draw, drawVariant, "half a batch", "two batches", "no batch", "a changed batch", "a batch with a wrong count",
 		"a batch over the limit", "a batch with unknown acks", "a batch for an absurd partition", "a batch for an unknown topic")
 	switch what {
@@ -90,6 +90,39 @@ func badProduce(draw func(uint64, int64) int64, topic *api.TopicRef, partition i
 		q.Topic = &api.TopicRef{Name: pick(draw, drawValue, "", "nowhere", "../../x", topic.GetName()+"/")}
 	}
 	return api.NewRequest(q), what
+}
+
+// forgeTransaction makes q a write into a transaction that is not the sender's, and describes it.
+// Producer ids are low numbers, so it often names a real producer.
+func forgeTransaction(draw func(uint64, int64) int64, q *api.ProduceRequest, value []byte) string {
+	victim := batch.Producer{ID: api.ProducerID(1 + draw(drawValue, 20)), Epoch: math.MaxInt16 - 1, Transactional: true}
+	q.Batch = smallBatch(value, victim)
+	q.Transactor = &api.Transactor{TransactionalId: plan.TransactionalID(0, 0), ProducerId: int64(victim.ID), Epoch: int32(victim.Epoch)}
+	marker := batch.EncodeMarker(batch.Marker{Producer: victim.ID, Epoch: victim.Epoch, Commit: true}, 0)
+	what := pick(draw, drawVariant, "a marker", "a marker with a transactional id", "a transactional batch without an id",
+		"a transactional batch with an unknown id", "a transactional batch of another epoch than its sender's", "a transactional batch of a future epoch")
+	switch what {
+	case "a marker":
+		q.Batch, q.Transactor = marker, nil
+	case "a marker with a transactional id":
+		q.Batch = marker
+	case "a transactional batch without an id":
+		q.Transactor = nil
+	case "a transactional batch with an unknown id":
+		q.Transactor.TransactionalId = "nobody"
+	case "a transactional batch of another epoch than its sender's":
+		q.Transactor.Epoch = 0
+	}
+	return what
+}
+
+// smallBatch returns a batch that has a value twice.
+func smallBatch(value []byte, p batch.Producer) []byte {
+	data, err := batch.Encode([]batch.Record{{Value: value}, {Value: value}}, p, batch.Plain{})
+	if err != nil {
+		panic("adversary: a small batch cannot be encoded: " + err.Error())
+	}
+	return data
 }
 
 // setRecordCount changes the number of records in a batch's header, and corrects the checksum.

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// makeBad draws all 49 kinds of malformed requests, and describes what is wrong with each.
+// makeBad draws all 55 kinds of malformed requests, and describes what is wrong with each.
 func TestMalformedRequests(t *testing.T) {
 	seen := make(map[string]bool)
 	for i := range uint64(2000) {
@@ -19,7 +19,7 @@ func TestMalformedRequests(t *testing.T) {
 		}
 		seen[what] = true
 	}
-	if len(seen) != 49 {
+	if len(seen) != 55 {
 		t.Errorf("%d kinds of requests: %v", len(seen), seen)
 	}
 	if n := setRecordCount([]byte{60: 1, 61: 1}, math.MaxInt32); len(n) != 62 {
