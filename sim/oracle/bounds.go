@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
@@ -19,9 +20,9 @@ func (l *logs) checkBound(leader *host, g *group, index api.Index, data []byte) 
 	if g.id == api.MetaGroup {
 		return
 	}
-	data, batch := partition.Batch(data)
+	data, ok := partition.Batch(data)
 	t, _ := l.topicOf(g.id)
-	if !batch || t == nil {
+	if !ok || t == nil || batch.IsControl(data) {
 		return
 	}
 	heard := leader.seen[api.MetaGroup].applied

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -398,18 +399,21 @@ func (l *logs) LogStart(id api.GroupID) api.Offset {
 	return 0
 }
 
-// Batches calls a function with every committed batch of records of a group.
+// Batches calls a function with every committed batch of records of a group, whatever became of its
+// transaction. It leaves out markers.
 func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
 	g := l.groups[id]
 	if g == nil || g.machine.partition() == nil {
 		return
 	}
 	for _, l := range g.records {
-		batch, ok := partition.Batch(g.at(l.index).frame.Data)
+		data, ok := partition.Batch(g.at(l.index).frame.Data)
 		if !ok {
 			panic(fmt.Sprintf("oracle: entry %d of group %d took offsets and is no batch", l.index, id))
 		}
-		f(l.base, batch)
+		if !batch.IsControl(data) {
+			f(l.base, data)
+		}
 	}
 }
 
