@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // assigned is the protocol of KIP-848, in which the coordinator assigns the partitions. The member's
@@ -16,7 +15,7 @@ import (
 // A client keeps its member id across crashes, because the session of an abandoned id would outlast
 // the run.
 type assigned struct {
-	*member
+	*membership
 	// target is the last assignment. It is nil while the client has to send all fields.
 	target []int32
 	// reported are the partitions of the last heartbeat that was answered.
@@ -29,7 +28,7 @@ const leaveEpoch = -1
 func (m *assigned) beat(done func()) {
 	m.identify(string(m.Host.Name))
 	m.coordinator.insist(kmsg.ConsumerGroupHeartbeat, func(c *conn, settle func(code) bool) {
-		owned, renew := m.partitions(), m.renewal()
+		owned, renew := m.owner.partitions(), m.renewal()
 		ask(c, m.request(owned), func(a *kmsg.ConsumerGroupHeartbeatResponse) {
 			a = cmp.Or(a, &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: int16(networkException)})
 			if a.ErrorCode == 0 {
@@ -46,7 +45,7 @@ func (m *assigned) beat(done func()) {
 // request returns a heartbeat with the fields that the coordinator may not know yet.
 func (m *assigned) request(owned []int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	q := &kmsg.ConsumerGroupHeartbeatRequest{
-		Group: plan.KafkaGroupName, MemberID: m.id, MemberEpoch: m.generation, InstanceID: m.instance, RebalanceTimeoutMillis: -1,
+		Group: m.coordinator.name, MemberID: m.id, MemberEpoch: m.generation, InstanceID: m.instance, RebalanceTimeoutMillis: -1,
 	}
 	if m.target == nil {
 		q.RebalanceTimeoutMillis, q.SubscribedTopicNames = int32(m.rebalanceTimeout/env.Millisecond), []string{m.topic}
@@ -70,19 +69,17 @@ func (m *assigned) answered(a *kmsg.ConsumerGroupHeartbeatResponse, renew, done 
 		m.note("is assigned the partitions %v in epoch %d", m.target, m.generation)
 	}
 	renew()
-	m.adopt(m.target, done)
+	m.owner.adopt(m.target, done)
 }
 
 // fences: an older epoch may still commit a partition that the member has owned ever since (KIP-1251).
-func (m *assigned) fences(old *kmsg.OffsetCommitRequest) bool {
-	return old.Generation < m.generation && slices.ContainsFunc(old.Topics[0].Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
-		return m.group.owners[p.Partition].member != m.member
-	})
+func (m *assigned) fences(old *kmsg.OffsetCommitRequest, passedOn bool) bool {
+	return old.Generation < m.generation && passedOn
 }
 
 func (m *assigned) leave(done func()) {
 	m.target = nil
-	q := &kmsg.ConsumerGroupHeartbeatRequest{Group: plan.KafkaGroupName, MemberID: m.id, MemberEpoch: leaveEpoch, RebalanceTimeoutMillis: -1}
+	q := &kmsg.ConsumerGroupHeartbeatRequest{Group: m.coordinator.name, MemberID: m.id, MemberEpoch: leaveEpoch, RebalanceTimeoutMillis: -1}
 	codeOf := func(a *kmsg.ConsumerGroupHeartbeatResponse) int16 { return a.ErrorCode }
 	askCoordinator(&m.coordinator, q, codeOf, func(_ *kmsg.ConsumerGroupHeartbeatResponse, e code) {
 		if e != none {

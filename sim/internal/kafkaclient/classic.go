@@ -9,13 +9,12 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
-	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // classic is the protocol of JoinGroup, SyncGroup and Heartbeat, in which a member assigns the
 // partitions.
 type classic struct {
-	*member
+	*membership
 	cooperative bool
 	// joins counts the joins. It is part of the subscription, so that each of them starts a rebalance.
 	joins uint64
@@ -27,11 +26,11 @@ type classic struct {
 const consumerProtocol = "consumer"
 
 func (m *classic) beat(done func()) {
-	if m.generation == 0 || m.covered != partitionCount(m.Run) {
+	if m.generation == 0 || m.covered != partitionCount(m.Run, m.topic) {
 		m.rejoin(done)
 		return
 	}
-	q, renew := &kmsg.HeartbeatRequest{Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance}, m.renewal()
+	q, renew := &kmsg.HeartbeatRequest{Group: m.coordinator.name, Generation: m.generation, MemberID: m.id, InstanceID: m.instance}, m.renewal()
 	askCoordinator(&m.coordinator, q, func(a *kmsg.HeartbeatResponse) int16 { return a.ErrorCode }, func(_ *kmsg.HeartbeatResponse, e code) {
 		if m.succeeded(kmsg.Heartbeat, e, done) {
 			renew()
@@ -58,16 +57,16 @@ func (m *classic) rejoin(done func()) {
 		m.join(done)
 		return
 	}
-	m.revoke(nil, func() { m.join(done) })
+	m.owner.revoke(nil, func() { m.join(done) })
 }
 
 func (m *classic) join(done func()) {
 	subscription := kmsg.ConsumerMemberMetadata{
 		Version: 1, Topics: []string{m.topic}, UserData: binary.AppendUvarint(nil, m.joins),
-		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: m.topic, Partitions: m.partitions()}},
+		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: m.topic, Partitions: m.owner.partitions()}},
 	}
 	q := &kmsg.JoinGroupRequest{
-		Group: plan.KafkaGroupName, MemberID: m.id, InstanceID: m.instance, ProtocolType: consumerProtocol,
+		Group: m.coordinator.name, MemberID: m.id, InstanceID: m.instance, ProtocolType: consumerProtocol,
 		SessionTimeoutMillis: int32(session / env.Millisecond), RebalanceTimeoutMillis: int32(m.rebalanceTimeout / env.Millisecond),
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "simulated", Metadata: subscription.AppendTo(nil)}},
 	}
@@ -83,13 +82,13 @@ func (m *classic) join(done func()) {
 
 func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 	if joined.Generation > m.generation+1 {
-		m.lose() // in the generations that the member has missed, others may have had its partitions
+		m.owner.lose() // in the generations that the member has missed, others may have had its partitions
 	}
 	m.identify(joined.MemberID)
 	m.generation = joined.Generation
 	m.note("joins generation %d as %s, and its leader is %s", m.generation, m.id, joined.LeaderID)
 	q := &kmsg.SyncGroupRequest{
-		Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,
+		Group: m.coordinator.name, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,
 		ProtocolType: kmsg.StringPtr(consumerProtocol), Protocol: joined.Protocol,
 	}
 	if joined.LeaderID == m.id && !joined.SkipAssignment {
@@ -107,7 +106,7 @@ func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 		}
 		renew()
 		m.covered = int32(binary.BigEndian.Uint32(own.UserData))
-		m.adopt(own.Topics[0].Partitions, done)
+		m.owner.adopt(own.Topics[0].Partitions, done)
 	})
 }
 
@@ -120,7 +119,7 @@ func (m *classic) assign(members []kmsg.JoinGroupResponseMember) (all []kmsg.Syn
 		shift = 0
 	}
 	shares, covered := make([][]int32, len(members)), uint32(0)
-	for p := range partitionCount(m.Run) {
+	for p := range partitionCount(m.Run, m.topic) {
 		if to := (int(p) + shift) % len(members); !slices.ContainsFunc(claims[p], func(by int) bool { return by != to }) {
 			shares[to] = append(shares[to], p)
 			covered++
@@ -151,12 +150,12 @@ func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[int32][]int
 	return claims
 }
 
-func (m *classic) fences(old *kmsg.OffsetCommitRequest) bool {
+func (m *classic) fences(old *kmsg.OffsetCommitRequest, _ bool) bool {
 	return old.MemberID != m.id || old.Generation < m.generation
 }
 
 func (m *classic) leave(done func()) {
-	q := &kmsg.LeaveGroupRequest{Group: plan.KafkaGroupName, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
+	q := &kmsg.LeaveGroupRequest{Group: m.coordinator.name, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
 	askCoordinator(&m.coordinator, q, func(a *kmsg.LeaveGroupResponse) int16 { return a.ErrorCode }, func(_ *kmsg.LeaveGroupResponse, e code) {
 		if e != none {
 			m.expelled(kmsg.LeaveGroup, e)

@@ -48,7 +48,7 @@ type Config struct {
 	Done func()
 }
 
-// Client is a Kafka client of the workload's main topic. It outlives the crashes of its process.
+// Client is a Kafka client. It outlives the crashes of its process.
 type Client struct {
 	config  Config
 	launch  func(*process) application
@@ -56,7 +56,7 @@ type Client struct {
 	app     application
 }
 
-// application is what runs in a client's process: a worker or a member.
+// application is what runs in a client's process: a worker, a member or a library.
 type application interface {
 	step()
 	// check reads once more, at the end of the run, what the cluster has to remember for the client.
@@ -102,9 +102,9 @@ func (c *Client) Missing() testbed.Unmet {
 // isServed reports whether the cluster's level allows Kafka's protocol.
 func isServed(run *testbed.Run) bool { return run.Oracle.Level(api.MetaGroup) >= api.KafkaLevel }
 
-// partitionCount returns how many partitions the workload's main topic has now.
-func partitionCount(run *testbed.Run) int32 {
-	return int32(len(run.Oracle.Meta().TopicByName(run.Plan.Workload.Topic).Partitions))
+// partitionCount returns how many partitions a topic has now.
+func partitionCount(run *testbed.Run, topic string) int32 {
+	return int32(len(run.Oracle.Meta().TopicByName(topic).Partitions))
 }
 
 // countdown returns a function whose nth call calls done.

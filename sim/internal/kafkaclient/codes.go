@@ -34,6 +34,10 @@ const (
 	invalidTimestamp          code = 32
 	policyViolation           code = 44
 	outOfOrderSequence        code = 45
+	invalidProducerEpoch      code = 47
+	invalidTxnState           code = 48
+	invalidProducerIDMapping  code = 49
+	concurrentTransactions    code = 51
 	kafkaStorageError         code = 56
 	unknownProducerID         code = 59
 	fencedLeaderEpoch         code = 74
@@ -41,8 +45,11 @@ const (
 	offsetNotAvailable        code = 78
 	memberIDRequired          code = 79
 	fencedInstanceID          code = 82
+	unstableOffsetCommit      code = 88
+	producerFenced            code = 90
 	fencedMemberEpoch         code = 110
 	staleMemberEpoch          code = 113
+	transactionAbortable      code = 120
 )
 
 // The errors after which real clients try a request again. Any other error reaches the application,
@@ -61,6 +68,12 @@ var (
 	commitErrors = slices.Concat(coordinatorErrors, memberErrors, []code{rebalanceInProgress, staleMemberEpoch, requestTimedOut, unknownTopicOrPartition})
 )
 
+// transactionErrors say that a transaction is over, or that it can only be aborted.
+var transactionErrors = []code{invalidProducerEpoch, invalidTxnState, invalidProducerIDMapping, producerFenced, transactionAbortable}
+
+// furtherErrors are those that a request of a transaction may get besides.
+var furtherErrors = map[kmsg.Key][]code{kmsg.AddPartitionsToTxn: {unknownTopicOrPartition}, kmsg.TxnOffsetCommit: commitErrors}
+
 // recorded returns the code that the history has for an error. NOT_LEADER_OR_FOLLOWER and its like need
 // not mean that nothing was written.
 func (c code) recorded() api.Code {
@@ -77,6 +90,12 @@ func (c code) recorded() api.Code {
 		return api.Code_UNKNOWN_MEMBER
 	case fencedInstanceID:
 		return api.Code_FENCED_INSTANCE
+	case invalidProducerEpoch, producerFenced:
+		return api.Code_PRODUCER_FENCED
+	case invalidTxnState, transactionAbortable:
+		return api.Code_INVALID_TRANSACTION_STATE
+	case invalidProducerIDMapping:
+		return api.Code_UNKNOWN_TRANSACTIONAL_ID
 	case networkException:
 		return api.Code_DISCONNECTED
 	case notLeaderOrFollower, notCoordinator:

@@ -1,6 +1,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -25,6 +26,8 @@ type conn struct {
 	deadline         timers.Timer
 	lastID           int32
 	buffer           []byte
+	// straggler, if set, takes all that is written.
+	straggler *straggler
 }
 
 // connKey tells the connections of a client apart. Requests that may wait long have connections of
@@ -42,7 +45,7 @@ type call struct {
 
 // connTo returns an open connection to a node.
 func (p *process) connTo(address env.Endpoint, purpose kmsg.Key) *conn {
-	if p.sharesConns && purpose != kmsg.JoinGroup {
+	if p.sharesConns && purpose != kmsg.JoinGroup && purpose != kmsg.EndTxn {
 		purpose = kmsg.Metadata
 	}
 	key := connKey{address, purpose}
@@ -91,8 +94,9 @@ func (c *conn) version(key kmsg.Key) int16 {
 		return v
 	}
 	for _, k := range c.served {
-		if low := max(k.MinVersion, c.floors[key]); k.ApiKey == key.Int16() && low <= k.MaxVersion {
-			c.versions[key] = int16(c.random.Between(int64(low), int64(k.MaxVersion)))
+		low, high := max(k.MinVersion, c.floors[key]), min(k.MaxVersion, cmp.Or(c.ceilings[key], k.MaxVersion))
+		if k.ApiKey == key.Int16() && low <= high {
+			c.versions[key] = int16(c.random.Between(int64(low), int64(high)))
 			return c.versions[key]
 		}
 	}
@@ -103,7 +107,12 @@ func (c *conn) version(key kmsg.Key) int16 {
 func (c *conn) write(one call) {
 	c.lastID++
 	one.id = c.lastID
-	c.stream.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(string(c.Host.Name))).AppendRequest(nil, one.request, one.id))
+	data := kmsg.NewRequestFormatter(kmsg.FormatterClientID(string(c.Host.Name))).AppendRequest(nil, one.request, one.id)
+	if c.straggler != nil {
+		c.straggler.data = append(c.straggler.data, data...)
+	} else {
+		c.stream.Write(data)
+	}
 	if q, ok := one.request.(*kmsg.ProduceRequest); ok && q.Acks == 0 {
 		c.after(0, func() { one.done(nil) })
 		return
@@ -130,6 +139,9 @@ func (c *conn) setDeadline() {
 
 // Received implements world.Receiver.
 func (c *conn) Received(data []byte) {
+	if !c.isOpen() {
+		return
+	}
 	c.buffer = append(c.buffer, data...)
 	for len(c.buffer) >= 4 {
 		size, rest := int64(binary.BigEndian.Uint32(c.buffer)), c.buffer[4:]
@@ -179,16 +191,21 @@ func (c *conn) reject(format string, args ...any) {
 	c.fail(WrongAnswer, oracle.About(oracle.Clients).On(node), "%s %s", node, fmt.Sprintf(format, args...))
 }
 
-// hangUp closes the connection, if it is still open.
+func (c *conn) isOpen() bool { return c.conns[c.key] == c }
+
+// hangUp closes the connection. The node learns of that only after the requests that are held up.
 func (c *conn) hangUp() {
-	if c.conns[c.key] == c {
+	if c.straggler == nil {
 		c.stream.Close()
-		c.Closed()
 	}
+	c.Closed()
 }
 
 // Closed implements world.Receiver.
 func (c *conn) Closed() {
+	if !c.isOpen() {
+		return
+	}
 	delete(c.conns, c.key)
 	c.timers.Stop(&c.deadline)
 	lost := slices.Concat(c.inflight, c.queued)

@@ -1,6 +1,8 @@
 package kafkaclient
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -19,7 +21,7 @@ const (
 
 // consumer fetches records and lists offsets.
 type consumer struct {
-	*process
+	*router
 	codecs batch.Codecs
 	// The limits of a fetch are low, so that answers are often cut short by them.
 	minBytes, maxBytes, partitionBytes int32
@@ -36,12 +38,14 @@ type cursor struct {
 	busy bool
 	// handed, if set, gets the records that are read.
 	handed func([]histories.Record)
+	// last is the answer to the last fetch.
+	last *kmsg.FetchResponseTopicPartition
 }
 
-func newConsumer(p *process) *consumer {
+func newConsumer(p *router) *consumer {
 	r := p.random
 	return &consumer{
-		process: p, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
+		router: p, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
 		minBytes: 1 + int32(r.Below(2)*r.Below(2<<10)), maxBytes: int32(r.Between(4<<10, 64<<10)), partitionBytes: int32(r.Between(2<<10, 16<<10)),
 	}
 }
@@ -97,11 +101,14 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 }
 
 func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
+	at.last = p
 	switch c := code(p.ErrorCode); c {
 	case none:
-		records := r.decode(at, p.RecordBatches)
+		records, next := r.decode(at, p)
 		r.history.fetched(at.op, histories.Answer{Records: records, HighWatermark: api.Offset(p.HighWatermark), LogStart: api.Offset(p.LogStartOffset)})
-		at.advance(records)
+		if at.offset = next; len(records) > 0 && at.handed != nil {
+			at.handed(records)
+		}
 	case offsetOutOfRange:
 		r.history.fail(at.op, c.recorded())
 		r.reset(at)
@@ -113,36 +120,29 @@ func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
 	at.done()
 }
 
-func (at *cursor) advance(records []histories.Record) {
-	if len(records) == 0 {
-		return
+// decode returns the records of an answer from the cursor on, and the offset after its last batch. Like
+// a real client, it leaves it to the node to stop at the stable offset.
+func (r *consumer) decode(at reading, p *kmsg.FetchResponseTopicPartition) (records []histories.Record, next api.Offset) {
+	records, next = []histories.Record{}, at.offset
+	take := func(offset api.Offset, record batch.Record) {
+		if offset >= at.offset {
+			records = append(records, histories.ParsePayload(offset, record.Value))
+		}
 	}
-	at.offset = records[len(records)-1].Offset + 1
-	if at.handed != nil {
-		at.handed(records)
-	}
-}
-
-// decode returns the records of an answer, without those of its first batch that precede the cursor.
-func (r *consumer) decode(at reading, data []byte) []histories.Record {
-	records := []histories.Record{}
-	for len(data) > 0 {
+	filter := abortFilter{ahead: p.AbortedTransactions}
+	for data := p.RecordBatches; len(data) > 0; {
+		var header kmsg.RecordBatch
 		first, rest, err := batch.Next(data)
-		if err == nil {
-			err = batch.Visit(first, r.codecs, func(offset api.Offset, record batch.Record) {
-				records = append(records, histories.ParsePayload(offset, record.Value))
-			})
+		if err = cmp.Or(err, header.ReadFrom(first)); err == nil && filter.admits(&header) {
+			err = batch.Visit(first, r.codecs, take)
 		}
 		if err != nil {
 			at.conn.reject("answers a fetch of %s/%d at offset %d with a bad batch: %v", r.topic, at.partition, at.offset, err)
 			break
 		}
-		data = rest
+		data, next = rest, max(next, api.Offset(header.FirstOffset)+api.Offset(header.LastOffsetDelta)+1)
 	}
-	for len(records) > 0 && records[0].Offset < at.offset {
-		records = records[1:]
-	}
-	return records
+	return records, next
 }
 
 // reset moves a cursor to the log start, as auto.offset.reset=earliest does. If that is no step

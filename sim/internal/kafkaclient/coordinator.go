@@ -9,15 +9,23 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// coordinator finds the group's coordinator, and commits and reads offsets there.
+// coordinator finds the coordinator of a group or a transactional id, and sends requests there.
 type coordinator struct {
-	*process
+	*router
+	// name is the group, or the transactional id if kind is ofTransactions.
+	name string
+	kind int8
+	// purpose chooses the connection.
+	purpose kmsg.Key
+	// stable: a read of offsets fails while a transaction has staged one of them.
+	stable bool
 	// address is "" while the coordinator is unknown.
 	address env.Endpoint
 }
+
+const ofTransactions = 1
 
 // attemptFunc sends a request once, and passes the error of its answer to settle. If settle returns
 // false, the attempt will be repeated.
@@ -30,7 +38,11 @@ func (o *coordinator) insist(key kmsg.Key, try attemptFunc) {
 		o.after(o.backoff, func() { o.find(again) })
 		return
 	}
-	try(o.connTo(o.address, kmsg.JoinGroup), func(c code) bool {
+	try(o.connTo(o.address, o.purpose), func(c code) bool {
+		if o.purpose == kmsg.EndTxn && (c == concurrentTransactions || c == coordinatorLoadInProgress) {
+			o.after(o.backoff/10, again)
+			return false
+		}
 		if !slices.Contains(coordinatorErrors, c) {
 			return true
 		}
@@ -62,7 +74,7 @@ type answer interface {
 
 // find asks some node for the coordinator, and then calls done, also after an error.
 func (o *coordinator) find(done func()) {
-	c, q := o.anyNode(), &kmsg.FindCoordinatorRequest{CoordinatorKey: plan.KafkaGroupName, CoordinatorKeys: []string{plan.KafkaGroupName}}
+	c, q := o.anyNode(), &kmsg.FindCoordinatorRequest{CoordinatorType: o.kind, CoordinatorKey: o.name, CoordinatorKeys: []string{o.name}}
 	ask(c, q, func(a *kmsg.FindCoordinatorResponse) {
 		a = cmp.Or(a, &kmsg.FindCoordinatorResponse{ErrorCode: int16(networkException)})
 		if a.Version >= 4 {
@@ -122,20 +134,25 @@ func (o *coordinator) recordCommit(op histories.Process, codes []code) code {
 }
 
 // fetchOffsets reads the committed offsets of some partitions. histories.NoOffset stands for none.
+// The list is nil if the offsets have to be stable, and are not.
 func (o *coordinator) fetchOffsets(partitions []int32, done func([]api.Offset)) {
 	var ops []histories.Process
 	for _, p := range partitions {
-		ops = append(ops, o.history.invokeOn(p, histories.Call{Op: histories.FetchOffset, Group: plan.KafkaGroupName}))
+		ops = append(ops, o.history.invokeOn(p, histories.Call{Op: histories.FetchOffset, Group: o.name}))
 	}
 	q := &kmsg.OffsetFetchRequest{
-		Group: plan.KafkaGroupName, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: o.topic, Partitions: partitions}},
+		RequireStable: o.stable, Group: o.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: o.topic, Partitions: partitions}},
 		Groups: []kmsg.OffsetFetchRequestGroup{{
-			Group: plan.KafkaGroupName, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: o.topic, Partitions: partitions}},
+			Group: o.name, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: o.topic, Partitions: partitions}},
 		}},
 	}
 	o.insist(kmsg.OffsetFetch, func(c *conn, settle func(code) bool) {
 		ask(c, q, func(a *kmsg.OffsetFetchResponse) {
 			offsets, e := fetchedOffsets(c, a)
+			if e == unstableOffsetCommit && o.stable {
+				done(nil)
+				return
+			}
 			if e != none {
 				o.expect(kmsg.OffsetFetch, e, coordinatorErrors)
 				settle(e)

@@ -54,7 +54,7 @@ func NewGroup(run *testbed.Run, c Cluster, produced func() bool) *Group {
 
 // NewMember returns a client that is a member of the group.
 func (g *Group) NewMember(c Config) *Client {
-	return &Client{config: c, launch: func(p *process) application { return newMember(p, g) }}
+	return &Client{config: c, launch: func(p *process) application { return newMember(newRouter(p, c.Run.Plan.Workload.Topic), g) }}
 }
 
 // admit checks that a member may begin to read a partition. It returns false if the member has been
@@ -101,7 +101,7 @@ func (g *Group) isFinished() bool {
 // lag describes a partition with records that the group has not committed, if there is one.
 func (g *Group) lag() testbed.Unmet {
 	topic := g.run.Plan.Workload.Topic
-	for p := range partitionCount(g.run) {
+	for p := range partitionCount(g.run, topic) {
 		if start, end := g.cluster.LogBounds(api.Partition(p)); max(start, g.committed[p]) < end {
 			return testbed.NotYet(g.run.AboutPartition(topic, api.Partition(p), oracle.KafkaGroup, oracle.Consumers),
 				"group %q has committed offset %d of %s/%d, which ends at %d", plan.KafkaGroupName, g.committed[p], topic, p, end)

@@ -15,55 +15,25 @@ import (
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
-// session is the session timeout of members, the shortest that Kafka allows by default.
-const session = 6 * env.Second
-
 // member is a member of the group. It has one request at a time with the coordinator, and each chain
 // of them schedules the next step. Its fetches go on meanwhile.
 type member struct {
-	*process
-	group       *Group
-	consumer    *consumer
-	coordinator coordinator
-	protocol    protocol
-	recorder    *histories.Member
-	// id is "" before the first join. generation is 0 while the client is no member.
-	id         string
-	generation int32
-	// instance is nil unless the member is static.
-	instance *string
+	*membership
+	group    *Group
+	consumer *consumer
+	recorder *histories.Member
 	owned    []*ownership
-	// interval is the time between heartbeats, and between polls.
-	interval, rebalanceTimeout env.Time
-	// safeUntil is the true time before which the coordinator must not give the partitions to others.
-	safeUntil env.Time
 	// lastCommit is the last commit that was acknowledged, or nil.
 	lastCommit *kmsg.OffsetCommitRequest
 	gone       bool
 }
 
-// protocol is how a member gets and loses its partitions.
-type protocol interface {
-	// beat joins the group or sends a heartbeat, and acts on the answer.
-	beat(done func())
-	leave(done func())
-	// fences reports whether the coordinator must by now refuse an earlier commit of this client.
-	fences(old *kmsg.OffsetCommitRequest) bool
-}
-
-func newMember(p *process, g *Group) *member {
-	m := &member{
-		process: p, group: g, consumer: newConsumer(p), coordinator: coordinator{process: p},
-		recorder: histories.NewMember(p.Run.Recorder, plan.KafkaGroupName),
-		interval: p.drawMillis(250, 750), rebalanceTimeout: p.drawMillis(2_000, 5_000),
-	}
+func newMember(p *router, g *Group) *member {
+	m := &member{group: g, consumer: newConsumer(p), recorder: histories.NewMember(p.Run.Recorder, plan.KafkaGroupName)}
+	m.membership = newMembership(p, plan.KafkaGroupName, p.Run.Plan.Kafka.Protocol, m)
 	if name := string(p.Host.Name); prng.Hash(p.Run.Plan.Seed, prng.HashString("static "+name))%3 == 0 {
 		m.instance = &name
-		maps.Copy(p.floors, map[kmsg.Key]int16{kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 3, kmsg.OffsetCommit: 7})
-	}
-	m.protocol = &classic{member: m, cooperative: p.Run.Plan.Kafka.Protocol == plan.Cooperative}
-	if p.Run.Plan.Kafka.Protocol == plan.Consumer {
-		m.protocol, p.floors[kmsg.OffsetCommit] = &assigned{member: m}, 9
+		maps.Copy(p.floors, map[kmsg.Key]int16{kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 3, kmsg.OffsetCommit: max(7, p.floors[kmsg.OffsetCommit])})
 	}
 	m.poll()
 	return m
@@ -81,7 +51,7 @@ func (m *member) step() {
 		m.stepLater()
 	case !m.Run.Healed() && m.random.Chance(1, 30):
 		m.leave(func() { m.after(m.drawMillis(0, 4_000), m.step) })
-	case old != nil && m.protocol.fences(old):
+	case old != nil && m.protocol.fences(old, m.hasPassedOn(old)):
 		m.commitLate(beat)
 	case m.Run.Healed() || m.random.Chance(1, 2):
 		m.commit(beat)
@@ -107,19 +77,17 @@ func (m *member) poll() {
 	}
 }
 
-// identify sets the member id. A new one is a new member in the history.
-func (m *member) identify(id string) {
-	if id != m.id {
-		m.group.lastMember++
-		m.id, m.recorder.ID = id, m.group.lastMember
-	}
+// renamed begins a new member in the history.
+func (m *member) renamed() {
+	m.group.lastMember++
+	m.recorder.ID = m.group.lastMember
 }
 
-// renewal returns the function to call if the request that is sent now shows that the member need not
-// give anything up. Neither its session nor a rebalance can then have begun to run out before now.
-func (m *member) renewal() func() {
-	until := m.Run.World.Agenda.Now() + min(session, m.rebalanceTimeout)
-	return func() { m.safeUntil = until }
+// hasPassedOn reports whether another member has since got a partition of a commit.
+func (m *member) hasPassedOn(old *kmsg.OffsetCommitRequest) bool {
+	return slices.ContainsFunc(old.Topics[0].Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
+		return m.group.owners[p.Partition].member != m
+	})
 }
 
 func (m *member) partitions() []int32 {
@@ -218,30 +186,6 @@ func (m *member) release(how histories.Op) {
 	})
 }
 
-// expelled handles the errors that say that the client is no member of the current generation. Any
-// other error fails the run.
-func (m *member) expelled(key kmsg.Key, c code) {
-	m.expect(key, c, memberErrors)
-	m.note("is not in the group any more: %s of generation %d gets error code %d", key.Name(), m.generation, c)
-	m.lose()
-	if m.generation = 0; c != illegalGeneration {
-		m.id = ""
-	}
-}
-
-func (m *member) leave(done func()) {
-	m.revoke(nil, func() {
-		if m.id == "" {
-			done()
-			return
-		}
-		m.protocol.leave(func() {
-			m.id, m.generation = "", 0
-			done()
-		})
-	})
-}
-
 // commit commits what has been processed, if that differs from what the group has committed.
 func (m *member) commit(done func()) {
 	t := kmsg.OffsetCommitRequestTopic{Topic: m.topic}
@@ -287,7 +231,7 @@ func (m *member) commitLate(done func()) {
 // check reads all offsets of the group, which the checker compares with the commits.
 func (m *member) check(done func()) {
 	var all []int32
-	for p := range partitionCount(m.Run) {
+	for p := range partitionCount(m.Run, m.topic) {
 		all = append(all, p)
 	}
 	m.coordinator.fetchOffsets(all, func([]api.Offset) { done() })

@@ -19,16 +19,18 @@ import (
 // process is a client from its start to its crash. It implements env.Process.
 type process struct {
 	Config
-	topic   string
 	clock   env.Clock
 	random  *prng.Stream
 	timers  timers.Queue
 	history history
-	router  router
 	conns   map[connKey]*conn
 	// versions has the version in which each kind of request is sent, once it has been drawn. floors
-	// has the lowest version with the fields that this client needs.
-	versions, floors map[kmsg.Key]int16
+	// has the lowest version with the fields that this client needs, and ceilings the highest that it knows.
+	versions, floors, ceilings map[kmsg.Key]int16
+	// sendsEpochs: requests name the leader epoch, which older clients do not know.
+	sendsEpochs bool
+	// stragglers are the connections whose last requests are held up on their way.
+	stragglers []*straggler
 	// sharesConns: produces, fetches and metadata share one connection to a node, as in librdkafka.
 	sharesConns bool
 	// timeout is how long an answer may take beyond the wait that its request allows.
@@ -39,12 +41,12 @@ type process struct {
 func newProcess(c Config, place world.Place) *process {
 	r := place.Random
 	p := &process{
-		Config: c, topic: c.Run.Plan.Workload.Topic, clock: place.Clock, random: r, history: history{run: c.Run},
+		Config: c, clock: place.Clock, random: r, history: history{run: c.Run, recorder: c.Run.Recorder},
 		conns: make(map[connKey]*conn), versions: make(map[kmsg.Key]int16), floors: make(map[kmsg.Key]int16),
 		sharesConns: r.Chance(1, 2),
 	}
 	p.timeout, p.backoff = p.drawMillis(500, 3_000), p.drawMillis(50, 250)
-	p.router = router{process: p, leaders: make(map[int32]leader), sendsEpochs: r.Chance(1, 2)}
+	p.sendsEpochs = r.Chance(1, 2)
 	return p
 }
 
@@ -75,10 +77,6 @@ func (p *process) note(format string, args ...any) {
 	}
 }
 
-func (p *process) about(partition int32, aspects ...oracle.Aspect) oracle.Subject {
-	return p.Run.AboutPartition(p.topic, api.Partition(partition), aspects...)
-}
-
 // Wake implements env.Process.
 func (p *process) Wake() {
 	for t := p.timers.PopDue(p.clock.Now()); t != nil; t = p.timers.PopDue(p.clock.Now()) {
@@ -103,13 +101,18 @@ func (p *process) Lost(env.Endpoint)                        {}
 // history records a client's operations. Each is a process of the history, because they overlap.
 type history struct {
 	run *testbed.Run
+	// recorder is nil if nothing is recorded.
+	recorder *histories.Recorder
 	// open are the operations under way, oldest first.
 	open []histories.Process
 }
 
 func (h *history) invoke(call histories.Call) histories.Process {
-	op := h.run.Recorder.NewProcess()
-	h.run.Recorder.Invoke(h.run.Now(), op, call)
+	if h.recorder == nil {
+		return 0
+	}
+	op := h.recorder.NewProcess()
+	h.recorder.Invoke(h.run.Now(), op, call)
 	h.open = append(h.open, op)
 	return op
 }
@@ -121,15 +124,21 @@ func (h *history) invokeOn(partition int32, call histories.Call) histories.Proce
 }
 
 func (h *history) ok(op histories.Process, a histories.Answer) {
-	h.run.Recorder.Ok(h.run.Now(), h.end(op), a)
+	if h.recorder != nil {
+		h.recorder.Ok(h.run.Now(), h.end(op), a)
+	}
 }
 
 func (h *history) fail(op histories.Process, code api.Code) {
-	h.run.Recorder.Fail(h.run.Now(), h.end(op), code)
+	if h.recorder != nil {
+		h.recorder.Fail(h.run.Now(), h.end(op), code)
+	}
 }
 
 func (h *history) info(op histories.Process, code api.Code) {
-	h.run.Recorder.Info(h.run.Now(), h.end(op), code)
+	if h.recorder != nil {
+		h.recorder.Info(h.run.Now(), h.end(op), code)
+	}
 }
 
 // fetched records the answer to a fetch. In Kafka's protocol, an answer without records may come from
@@ -139,7 +148,9 @@ func (h *history) fetched(op histories.Process, a histories.Answer) {
 		h.ok(op, a)
 		return
 	}
-	h.run.Recorder.FailedFetch(h.run.Now(), h.end(op), api.Code_TIMED_OUT, a)
+	if h.recorder != nil {
+		h.recorder.FailedFetch(h.run.Now(), h.end(op), api.Code_TIMED_OUT, a)
+	}
 }
 
 func (h *history) end(op histories.Process) histories.Process {

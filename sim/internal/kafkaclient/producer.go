@@ -20,8 +20,10 @@ const maxInflight = 5
 
 // producer writes batches. A request has one batch for each of several partitions.
 type producer struct {
-	*process
-	codec batch.Codec
+	*router
+	// transactor is nil unless the batches are transactional. The producer then lasts for one epoch.
+	transactor *transactor
+	codec      batch.Codec
 	// id is 0 until InitProducerId has given one. initializing: that request has been begun.
 	id           api.ProducerID
 	initializing bool
@@ -38,11 +40,11 @@ type attempt struct {
 	done      func(code, histories.Answer)
 }
 
-func newProducer(p *process) *producer {
+func newProducer(p *router) *producer {
 	codecs := []batch.Codec{batch.Plain{}, testbed.Codec(batch.Gzip), testbed.Codec(batch.Snappy), testbed.Codec(batch.LZ4)}
-	r := &producer{process: p, codec: codecs[p.random.Below(int64(len(codecs)))], linger: p.drawMillis(0, 5)}
+	r := &producer{router: p, codec: codecs[p.random.Below(int64(len(codecs)))], linger: p.drawMillis(0, 5)}
 	r.flusher.Do = r.flush
-	p.floors[kmsg.Produce] = 3 // like Kafka, the gateway advertises older versions than it serves
+	p.floors[kmsg.Produce] = max(3, p.floors[kmsg.Produce]) // like Kafka, the gateway advertises older versions than it serves
 	return r
 }
 
@@ -163,6 +165,10 @@ func (r *producer) send(c *conn, acks int16, attempts []attempt) {
 		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: a.partition, Records: a.data})
 	}
 	q := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: int32(r.timeout / env.Millisecond), Topics: []kmsg.ProduceRequestTopic{t}}
+	if r.transactor != nil {
+		q.TransactionID = &r.transactor.job.ID
+		c.mayStraggle(atEnd)
+	}
 	ask(c, q, func(answer *kmsg.ProduceResponse) {
 		for i, a := range attempts {
 			p := kmsg.ProduceResponseTopicPartition{ErrorCode: int16(networkException)}
@@ -175,6 +181,7 @@ func (r *producer) send(c *conn, acks int16, attempts []attempt) {
 }
 
 func (r *producer) encode(b *pending, identity batch.Producer) []byte {
+	identity.Transactional = r.transactor != nil
 	data, err := batch.Encode(b.records, identity, r.codec)
 	if err != nil {
 		panic(fmt.Sprintf("kafkaclient: a batch of %d records cannot be encoded: %v", len(b.records), err))

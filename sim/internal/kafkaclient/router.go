@@ -6,16 +6,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// router finds the leaders of the topic's partitions. It believes whichever node it asks, so it may
+// router finds the leaders of a topic's partitions. It believes whichever node it asks, so it may
 // go back to a leader that was deposed.
 type router struct {
 	*process
+	topic   string
 	leaders map[int32]leader
-	// sendsEpochs: requests name the leader epoch, which older clients do not know.
-	sendsEpochs bool
 	// waiting are called after the next attempt to get metadata. One is under way if there are any.
 	waiting []func()
 }
@@ -23,6 +24,14 @@ type router struct {
 type leader struct {
 	address env.Endpoint
 	epoch   int32
+}
+
+func newRouter(p *process, topic string) *router {
+	return &router{process: p, topic: topic, leaders: make(map[int32]leader)}
+}
+
+func (r *router) about(partition int32, aspects ...oracle.Aspect) oracle.Subject {
+	return r.Run.AboutPartition(r.topic, api.Partition(partition), aspects...)
 }
 
 // withLeader calls a function as soon as a partition's leader is known.

@@ -23,14 +23,15 @@ const window = 12
 // NewWorker returns a client that carries out operations of a workload.
 func NewWorker(c Config, ops []workloads.Op) *Client {
 	return &Client{config: c, launch: func(p *process) application {
-		w := &worker{process: p, producer: newProducer(p), consumer: newConsumer(p), left: &ops}
+		r := newRouter(p, c.Run.Plan.Workload.Topic)
+		w := &worker{router: r, producer: newProducer(r), consumer: newConsumer(r), left: &ops}
 		w.alarm.Do = w.step
 		return w
 	}}
 }
 
 type worker struct {
-	*process
+	*router
 	producer *producer
 	consumer *consumer
 	// left are the operations that no process of the client has begun.
@@ -67,7 +68,7 @@ func (w *worker) end(op *workloads.Op) {
 
 func (w *worker) begin(op *workloads.Op, done func()) {
 	partition := int32(op.Partition)
-	if !isServed(w.Run) || partition >= partitionCount(w.Run) {
+	if !isServed(w.Run) || partition >= partitionCount(w.Run, w.topic) {
 		w.router.refresh(func() {}) // a real client would ask, too
 		done()
 		return
@@ -112,7 +113,7 @@ func (w *worker) poll(op *workloads.Op, done func()) {
 // had passed them on. So the node that this client takes for the leader may not have got so far.
 func (w *worker) tail(op *workloads.Op, done func()) {
 	var ends []*cursor
-	for partition := range partitionCount(w.Run) {
+	for partition := range partitionCount(w.Run, w.topic) {
 		_, end := w.Cluster.LogBounds(api.Partition(partition))
 		ends = append(ends, &cursor{partition: partition, offset: end})
 	}
@@ -157,7 +158,7 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 
 // check repeats the last batches, and finds the leader of each partition.
 func (w *worker) check(done func()) {
-	count := partitionCount(w.Run)
+	count := partitionCount(w.Run, w.topic)
 	each := countdown(int(count)+1, done)
 	w.producer.repeat(each)
 	for partition := range count {

@@ -51,6 +51,8 @@ type pending struct {
 	offset api.Offset
 	// repeated: the operation has ended, and the batch is sent only to test the partition's memory.
 	repeated bool
+	// failure is why a transactional batch was given up.
+	failure code
 }
 
 func (w *writer) add(b *pending) {
@@ -152,6 +154,10 @@ func (w *writer) recover() {
 		// Real clients go on under a new epoch, which duplicates each batch that had been written.
 		w.failAt(ProducerForgotten, oldest, fmt.Sprintf("is refused with error code %d, although all batches before it are acknowledged", c))
 		w.nextEpoch()
+	case w.transactor != nil && w.transactor.givesUp(c):
+		w.giveUp(c)
+	case w.transactor != nil && c == concurrentTransactions:
+		w.router.failed(kmsg.Produce, w.partition, notEnoughReplicas) // as older versions say it
 	case !refusesBatch(c):
 		w.router.failed(kmsg.Produce, w.partition, c)
 	case oldest.attempts == 1:
@@ -163,6 +169,15 @@ func (w *writer) recover() {
 			w.finish(func(op histories.Process) { w.history.info(op, api.Code_TIMED_OUT) })
 		}
 		w.nextEpoch()
+	}
+}
+
+// giveUp fails all batches of a transaction. Only the oldest can be known not to be written.
+func (w *writer) giveUp(c code) {
+	for ; len(w.queue) > 0; c = requestTimedOut {
+		b := w.queue[0]
+		b.failure, w.queue = c, w.queue[1:]
+		b.done()
 	}
 }
 
