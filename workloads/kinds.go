@@ -12,10 +12,12 @@ const (
 	Membership = "membership"
 	// Mixed combines Retention, Group and Membership.
 	Mixed = "mixed"
+	// Transactions: chained steps read, process and write in transactions, on topics of their own.
+	Transactions = "transactions"
 )
 
 // Kinds are all kinds of workloads except the standard one.
-var Kinds = []string{Retention, Group, Membership, Mixed}
+var Kinds = []string{Retention, Group, Membership, Mixed, Transactions}
 
 // Retains reports whether the topic has retention limits. If it has, its configs change during the
 // run, and it gets more partitions.

@@ -47,21 +47,33 @@ func topicConfigs(w *workloads.Config) []*api.TopicConfig {
 	return list
 }
 
-// CreateTopic creates the workload's main topic, which all clients share. It retries until it
-// succeeds.
+// CreateTopic creates the workload's main topic, which all clients share, and those of the pipeline.
+// It retries until it succeeds.
 func (a *Admin) CreateTopic(done func()) {
 	w := &a.run.Plan.Workload
-	q := &api.CreateTopicRequest{Name: w.Topic, Partitions: int32(w.Partitions), Configs: topicConfigs(w)}
+	all := []*api.CreateTopicRequest{{Name: w.Topic, Partitions: int32(w.Partitions), Configs: topicConfigs(w)}}
+	for _, name := range a.run.Plan.Pipeline.Topics() {
+		all = append(all, &api.CreateTopicRequest{Name: name, Partitions: int32(a.run.Plan.Pipeline.Width())})
+	}
+	a.create(all, done)
+}
+
+func (a *Admin) create(all []*api.CreateTopicRequest, done func()) {
+	if len(all) == 0 {
+		done()
+		return
+	}
+	q := all[0]
 	if a.run.Plan.Replicas > 0 {
 		q.ReplicationFactor = int32(a.run.Plan.ReplicationFactor())
 	}
 	a.Do(func(c *core.Client) {
 		c.CreateTopic(q, testbed.AdminTimeout, func(result core.Result) {
 			if result.Err == nil || result.Err.Code == api.Code_TOPIC_ALREADY_EXISTS {
-				done()
+				a.create(all[1:], done)
 				return
 			}
-			a.run.World.Agenda.After(adminPause, func() { a.CreateTopic(done) })
+			a.run.World.Agenda.After(adminPause, func() { a.create(all, done) })
 		})
 	})
 }

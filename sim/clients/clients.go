@@ -13,7 +13,9 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
+	"github.com/reprise-mq/reprise/sim/internal/pipeline"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
 	"github.com/reprise-mq/reprise/sim/ownership"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -33,8 +35,8 @@ type Cluster interface {
 
 // Clients are all clients of a run that behave well.
 type Clients struct {
-	// All are the clients of the workload, then the members of our own consumer group, and then those
-	// of the Kafka group.
+	// All are the clients of the workload, then the members of our own consumer group, those of the
+	// Kafka group, and the clients of the pipeline.
 	All []*Client
 	// Admin is the administrator's client. It is not among All.
 	Admin *Admin
@@ -42,6 +44,8 @@ type Clients struct {
 	Homes *Homes
 	// Group judges who owns a partition of the consumer group; nil if the run has no group.
 	Group *ownership.Judge
+	// Pipeline is the workload of transactions. It does nothing in a plan without one.
+	Pipeline *pipeline.Pipeline
 	// Assigned is called when a member of the consumer group begins to read a partition.
 	Assigned func(*Client)
 
@@ -56,6 +60,7 @@ type Clients struct {
 // New makes a Clients that has no clients yet. Add adds those of the plan.
 func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
 	all := &Clients{run: run, cluster: c, Admin: admin, Homes: newHomes(run), topics: newIncarnations(), promises: promises.New(run)}
+	all.Pipeline = pipeline.New(run, admin.Do)
 	if run.Plan.Workload.Grouped() {
 		all.Group = ownership.New(run, all.isStatic)
 	}
@@ -73,6 +78,8 @@ type Client struct {
 	member *runner.Member
 	// kafka is set if the client speaks Kafka's protocol. It then has no core, runner or member.
 	kafka *kafkaclient.Client
+	// piped is set for a client of the pipeline, which has no runner or member.
+	piped pipeline.Application
 	// writes: the client carries out operations of the plan, and is no member of a group.
 	writes bool
 	// scans: the client also runs a scanner. scanner is that of the current core.
@@ -159,6 +166,7 @@ func (c *Clients) Add() {
 		one.kafka = group.NewMember(one.kafkaConfig())
 		c.All = append(c.All, one)
 	}
+	c.addPipeline()
 }
 
 func (c *Client) kafkaConfig() kafkaclient.Config {
@@ -179,10 +187,12 @@ func (c *Clients) Start() {
 	}
 	c.startOnlooker()
 	c.startRoamer()
+	c.Pipeline.Start()
 }
 
 // Heal ends the faults of all clients.
 func (c *Clients) Heal() {
+	c.Pipeline.Drain()
 	for _, one := range c.All {
 		one.Host.Resume()
 		one.Host.SetClockRight()
@@ -216,6 +226,11 @@ func (c *Client) start() {
 	c.started = c.clients.run.World.Agenda.Now()
 	c.clients.startCore(c.Host, c.attempt)
 	c.Host.Do(func(p env.Process) {
+		if c.piped != nil {
+			random := prng.New(c.clients.run.Plan.Seed + uint64(c.started)).Split(string(c.Host.Name))
+			c.piped.Start(pipeline.Own(p.(*core.Client), random))
+			return
+		}
 		if c.member != nil {
 			c.member.Start(p.(*core.Client))
 			return
@@ -233,6 +248,8 @@ func (c *Client) Crash() {
 	switch {
 	case c.kafka != nil:
 		c.kafka.Crashed()
+	case c.piped != nil:
+		c.piped.Crashed()
 	case c.member != nil:
 		c.member.Crash()
 	default:

@@ -37,6 +37,9 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		c.audit.read() // the committed offsets must still be there
 	}
 	f := &FinalReads{clients: c, searches: c.search(topics)}
+	for _, name := range c.run.Plan.Pipeline.Topics() {
+		topics = append(topics, runner.Topic{Name: name, Recorded: name, Partitions: c.run.Plan.Pipeline.Width()})
+	}
 	for _, one := range c.All {
 		if one.kafka != nil {
 			f.checking = append(f.checking, one)
@@ -44,6 +47,7 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		}
 	}
 	c.Admin.Do(func(client *core.Client) {
+		c.Pipeline.ReadOffsets(client)
 		runner.NewReader(c.log(), client, topics, func(all bool) { f.done, f.Complete = true, all }).Start()
 	})
 	return f

@@ -12,7 +12,7 @@ import (
 
 // Answered reports whether all clients are done, and no operation is under way.
 func (c *Clients) Answered() bool {
-	return !slices.ContainsFunc(c.All, func(one *Client) bool { return !one.done }) && c.run.Pending() == 0
+	return !slices.ContainsFunc(c.All, func(one *Client) bool { return !one.done }) && c.run.Pending() == 0 && !c.Pipeline.Missing().Exists()
 }
 
 // isProducingDone reports whether all clients outside consumer groups are done.
@@ -23,7 +23,7 @@ func (c *Clients) isProducingDone() bool {
 // Missing describes what the clients still have to do, if anything.
 func (c *Clients) Missing() testbed.Unmet {
 	for _, one := range c.All {
-		if one.kafka != nil && !one.done && (one.writes || c.isProducingDone()) {
+		if one.kafka != nil && one.piped == nil && !one.done && (one.writes || c.isProducingDone()) {
 			return one.kafka.Missing()
 		}
 	}
@@ -36,7 +36,7 @@ func (c *Clients) Missing() testbed.Unmet {
 			return testbed.NotYet(oldest.About.On(one.Host.Name), "client %s is not done (operations not begun: %d); %s", one.Host.Name, one.runner.Left(), oldest.Text)
 		}
 	}
-	return testbed.Unmet{}
+	return c.Pipeline.Missing()
 }
 
 // Unanswered describes the operation that has waited longest for its answer.

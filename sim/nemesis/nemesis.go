@@ -123,6 +123,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.operator.Permit(f)
 	case plan.SetOffsets:
 		return n.operator.SetOffsets(f)
+	case plan.AbortTransactions, plan.DeleteGroup:
+		return n.clients.Pipeline.Interfere(f)
 	case plan.CrashAll:
 		return n.crashAll(i)
 	case plan.RollingRestart:

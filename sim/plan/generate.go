@@ -30,8 +30,8 @@ const ReserveBytes = 1024 * kibi
 // scrub reads one log after another and must cover all within Plan.Liveness. The shards of consumer
 // groups count as partitions.
 func (p *Plan) ScrubBytes() int {
-	partitions := p.Workload.Partitions
-	if p.Workload.Members > 0 || p.Kafka.Members > 0 {
+	partitions := p.Workload.Partitions + len(p.Pipeline.Steps)*p.Pipeline.Width()
+	if p.Workload.Members > 0 || p.Kafka.Members > 0 || p.Pipeline.Used() {
 		partitions += GroupShards
 	}
 	return 8 * kibi * max(1, partitions/workloads.Standard.Partitions)
@@ -44,6 +44,8 @@ type generator struct {
 	seed *prng.Stream
 	// needsProcessFaults turns Families.Process on, whatever the seed draws.
 	needsProcessFaults bool
+	// shards is the number of shards in a plan with a pipeline.
+	shards int64
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.
@@ -61,6 +63,9 @@ func newGenerator(seed uint64) *generator {
 // Generate makes the standard plan of a seed.
 func Generate(seed uint64) *Plan {
 	g := newGenerator(seed)
+	if g.seed.Split(workloads.Transactions).Chance(1, 5) {
+		return g.transactions()
+	}
 	g.drawLength()
 	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
 	return g.standard()
@@ -94,6 +99,7 @@ func (g *generator) drawFaults() {
 	g.addAddressFaults()
 	g.addScenarios()
 	g.addCoordinatorFaults()
+	g.addPipelineFaults()
 	g.addCommands()
 	g.addPairs()
 	g.addAimedFaults()
@@ -187,34 +193,7 @@ func (g *generator) addFaults(s *prng.Stream, kind Kind, count int64, each func(
 	}
 }
 
-// target chooses a node: by its number, as a follower, or as the leader of a partition or of the
-// meta group.
-func (g *generator) target(s *prng.Stream) Target {
-	t := g.partition(s)
-	switch s.Below(6) {
-	case 0:
-		return Target{Node: int(s.Between(1, int64(g.plan.Nodes)))}
-	case 1:
-		return Target{Role: MetaLeader}
-	case 2:
-		t.Role, t.Nth = Follower, int(s.Below(2))
-	default:
-		t.Role = Leader
-	}
-	return t
-}
-
-func (g *generator) partition(s *prng.Stream) Target {
-	w := &g.plan.Workload
-	return Target{Topic: w.Topic, Partition: int32(s.Below(int64(w.Partitions)))}
-}
-
 func between(s *prng.Stream, low, high int64) Milliseconds { return Milliseconds(s.Between(low, high)) }
-
-// client chooses a client.
-func (g *generator) client(s *prng.Stream) int {
-	return int(s.Below(int64(g.plan.Workload.Clients + g.plan.Workload.Members)))
-}
 
 // drawCrash draws the effects of a power failure.
 func drawCrash(s *prng.Stream, f *Fault) {
@@ -475,7 +454,7 @@ func (g *generator) addLoadFaults() {
 		f.Target, f.Strength = g.target(s), s.Between(10, 80)
 	})
 	g.maybeAddFaults(RogueProducer, 1, 3, func(s *prng.Stream, f *Fault) {
-		f.Target, f.Length, f.Strength = g.partition(s), between(s, 5_000, 40_000), s.Between(20, 80)
+		f.Target, f.Length, f.Strength = g.sharedPartition(s), between(s, 5_000, 40_000), s.Between(20, 80)
 		if g.plan.Families.Clock && s.Chance(1, 2) {
 			// The wall clock of the partition's leader jumps ahead by one to two days.
 			leader := f.Target

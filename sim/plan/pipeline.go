@@ -17,12 +17,14 @@ type Pipeline struct {
 	// topics, with our own protocol and with Kafka's.
 	Readers      int `json:"readers,omitempty"`
 	KafkaReaders int `json:"kafka_readers,omitempty"`
+	// Bystander: one more client writes to these topics without transactions, and deletes records of the last.
+	Bystander bool `json:"bystander,omitempty"`
 }
 
 // Step is a step of a Pipeline.
 type Step struct {
 	// Workers is the number of workers that have a transactional id of their own.
-	Workers int `json:"workers" needed:"true"`
+	Workers int `json:"workers"`
 	// Rivals is the number of further workers. Each takes another's id over from time to time.
 	Rivals int `json:"rivals,omitempty"`
 	// Kafka is the version of Kafka's transaction protocol that the workers speak, 1 or 2. With 0
@@ -65,6 +67,9 @@ func (p *Pipeline) Workers() (n int) {
 	return n
 }
 
+// FirstWorker is the number that the pipeline's first worker has in Fault.Client.
+func (p *Plan) FirstWorker() int { return p.Workload.Clients + p.Workload.Members + p.Kafka.Members }
+
 // SpeaksKafka reports whether any client of the plan speaks Kafka's protocol.
 func (p *Plan) SpeaksKafka() bool {
 	return p.Kafka.Used() || p.Pipeline.KafkaReaders > 0 || slices.ContainsFunc(p.Pipeline.Steps, func(s Step) bool { return s.Kafka > 0 })
@@ -73,19 +78,20 @@ func (p *Plan) SpeaksKafka() bool {
 // maxPipeline bounds the steps, partitions and readers of a pipeline, and the workers of a step.
 const maxPipeline = 16
 
-func (p *Plan) checkPipeline() error {
+// CheckPipeline returns an error if the pipeline has an unknown name, or a number that is out of range.
+func (p *Plan) CheckPipeline() error {
 	l := &p.Pipeline
 	switch most := max(l.Partitions, l.Readers, l.KafkaReaders); {
 	case min(l.Partitions, l.Readers, l.KafkaReaders) < 0 || max(most, len(l.Steps)) > maxPipeline:
-		return fmt.Errorf("pipeline: the numbers of steps, partitions and readers are from 0 to %d", maxPipeline)
-	case most > 0 && !l.Used():
-		return fmt.Errorf("pipeline: it needs from 1 to %d steps", maxPipeline)
+		return fmt.Errorf("a pipeline's numbers of steps, partitions and readers are from 0 to %d", maxPipeline)
+	case (most > 0 || l.Bystander) && !l.Used():
+		return fmt.Errorf("a pipeline needs from 1 to %d steps", maxPipeline)
 	case slices.Contains(l.Topics(), p.Workload.Topic):
-		return fmt.Errorf("pipeline: a step writes the topic %q, so the workload's topic needs another name", p.Workload.Topic)
+		return fmt.Errorf("a step writes the topic %q, so the workload's topic needs another name", p.Workload.Topic)
 	}
 	for i, s := range l.Steps {
 		if err := s.check(); err != nil {
-			return fmt.Errorf("pipeline: step %d: %w", i, err)
+			return fmt.Errorf("step %d: %w", i, err)
 		}
 	}
 	return nil

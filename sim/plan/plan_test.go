@@ -24,7 +24,7 @@ func TestSwarm(t *testing.T) {
 			"process": p.Families.Process, "disk": p.Families.Disk,
 			"network": p.Families.Network, "membership": p.Families.Membership,
 			"clock": p.Families.Clock, "load": p.Families.Load,
-			"groups": p.Workload.Grouped(),
+			"groups": p.Workload.Grouped() || p.Pipeline.Used(),
 			"topics": p.Workload.Retains(),
 		}
 		if p.Config.DirectBytes > 0 {
@@ -64,8 +64,8 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
 		case DropReplica, RenewReplica:
 			least /= 3 // only by scenarios, and only in plans that damage no disk
-		case RogueMember, SetOffsets:
-			least /= 2 // these need a consumer group
+		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup:
+			least /= 2 // these need a consumer group or a pipeline
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults
 		}

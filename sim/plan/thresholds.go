@@ -174,14 +174,14 @@ func (g *generator) drawThresholds() {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}
-	if p.Workload.Scanners > 0 || p.Workload.Members > 0 {
+	if p.Workload.Scanners > 0 || p.Workload.Members > 0 || p.Pipeline.Used() {
 		delete(p.Thresholds, waiting) // a reader needs an operation for each of its partitions
 	}
 	if len(p.Thresholds) == 0 {
 		p.Thresholds = nil // as in a plan that was read from a file
 	}
 	for i := range p.Faults {
-		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic {
+		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic && !p.Pipeline.Used() {
 			t.Partition = p.Coordinator().Partition
 		}
 	}
@@ -189,6 +189,9 @@ func (g *generator) drawThresholds() {
 
 // Coordinator is the function of that name for a plan whose thresholds may set the number of shards.
 func (p *Plan) Coordinator() Target { return p.shardOf(GroupName) }
+
+// TransactionCoordinator returns the partition of topic __groups that stores the first worker's transactions.
+func (p *Plan) TransactionCoordinator() Target { return p.shardOf(TransactionalID(0, 0)) }
 
 func (p *Plan) shardOf(group string) Target {
 	shards := cmp.Or(int(p.Thresholds[groupShards]), GroupShards)

@@ -31,6 +31,9 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		g.schedule(Fault{Kind: Upgrade, At: at, Length: between(s, 200, 3_000), Target: to, Strength: int64(level)})
 	}
 	last := nodes - s.Below(4)/3
+	if g.plan.Pipeline.Used() {
+		last = nodes // transactions need the new release on all nodes
+	}
 	for i := range last {
 		upgrade(at, order(i), api.HighestLevel)
 		at += g.betweenScaled(s, 1_500, 7_000)

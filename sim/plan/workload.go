@@ -29,8 +29,8 @@ func New(seed uint64) *Plan {
 // Workloads returns the names that GenerateWorkload takes.
 func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
 
-// GenerateWorkload makes a plan like Generate, but of FullLength and with the given kind of
-// workload; see Workloads.
+// GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
+// Except with transactions, it has FullLength.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
 	switch kind {
@@ -38,6 +38,8 @@ func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 		return g.idle(), nil
 	case "direct":
 		return direct(seed), nil
+	case workloads.Transactions:
+		return g.transactions(), nil
 	}
 	if !slices.Contains(Workloads(), kind) {
 		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))

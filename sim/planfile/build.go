@@ -35,7 +35,7 @@ func build(root *yaml.Node, seed uint64) (*plan.Plan, error) {
 	if err := d.value(root, reflect.ValueOf(p).Elem(), "", field{}); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{d.checkCluster, d.completeWorkload, d.completeFaults, d.completeLength, d.completeOperations, d.checkFaults, p.Check} {
+	for _, step := range []func() error{d.checkCluster, d.completeWorkload, d.completePipeline, d.completeFaults, d.completeLength, d.completeOperations, d.checkFaults, p.Check} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -88,6 +88,23 @@ func (d *decoder) completeWorkload() error {
 		return d.errorf("kafka.clients", "the last client, %d, creates topics, so it cannot speak Kafka's protocol", w.Clients-1)
 	}
 	return nil
+}
+
+// completePipeline gives the workload of transactions two steps and a reader.
+func (d *decoder) completePipeline() error {
+	l := &d.plan.Pipeline
+	if d.plan.Workload.Kind != workloads.Transactions && !d.given("pipeline") {
+		return nil
+	}
+	fill(d, "pipeline.steps", &l.Steps, make([]plan.Step, 2))
+	fill(d, "pipeline.partitions", &l.Partitions, 2)
+	fill(d, "pipeline.readers", &l.Readers, 1)
+	for i := range l.Steps {
+		at := path("pipeline.steps").item(i)
+		fill(d, at.field("workers"), &l.Steps[i].Workers, 2)
+		fill(d, at.field("aborts"), &l.Steps[i].Aborts, 10)
+	}
+	return d.blame("pipeline", d.plan.CheckPipeline())
 }
 
 // completeLength makes the run long enough for all that the plan lists, and the clients busy throughout.

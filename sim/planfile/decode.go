@@ -169,7 +169,7 @@ func (d *decoder) table(n *yaml.Node, v reflect.Value, at path) error {
 }
 
 // checkSetting checks the plan after a value was set. The plan was valid before, so this value is to
-// blame. Faults and operations are checked later, when they have their defaults.
+// blame. Faults, operations and the pipeline are checked later, when they have their defaults.
 func (d *decoder) checkSetting(at path) error {
 	if strings.Contains(string(at), "].") {
 		return nil
@@ -180,6 +180,6 @@ func (d *decoder) checkSetting(at path) error {
 		return d.errorf(at, "there is no workload %q; there are %s, %s", w.Kind, logWorkload, strings.Join(workloads.Kinds, ", "))
 	}
 	settings := *d.plan
-	settings.Faults, settings.Operations = nil, nil
+	settings.Faults, settings.Operations, settings.Pipeline = nil, nil, plan.Pipeline{}
 	return d.blame(at, settings.Check())
 }

@@ -75,6 +75,8 @@ func (d *decoder) fillTarget(f *plan.Fault, at path) {
 		shard := d.plan.KafkaCoordinator()
 		if d.plan.Workload.Grouped() {
 			shard = d.plan.Coordinator()
+		} else if d.plan.Pipeline.Used() {
+			shard = d.plan.TransactionCoordinator()
 		}
 		fill(d, at.field("partition"), &t.Partition, shard.Partition)
 	}

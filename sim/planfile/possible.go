@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -27,7 +28,7 @@ var fewestNodes = map[plan.Kind]int{plan.Isolate: 2, plan.OneWay: 2, plan.CutPai
 // checkFaults refuses the faults that cannot fire under any seed.
 func (d *decoder) checkFaults() error {
 	p := d.plan
-	clients := p.Workload.Clients + p.Workload.Members + p.Kafka.Members
+	clients := p.FirstWorker() + p.Pipeline.Workers() + p.Pipeline.Readers + p.Pipeline.KafkaReaders
 	for i := range p.Faults {
 		f, at := planned{&p.Faults[i], p}, path("faults").item(i)
 		if f.At+plan.Milliseconds(f.Delay/1000) >= p.Safety {
@@ -77,6 +78,8 @@ func (f planned) lacks() string {
 		return `3 replicas throughout the run, or "unrestricted: true"`
 	case (f.Kind == plan.RogueMember || f.Moment == plan.Beginning) && !p.Workload.Grouped():
 		return `"workload: group" or mixed`
+	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup) && !p.Pipeline.Used():
+		return `"workload: transactions"`
 	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains():
 		return `"workload: retention" or mixed`
 	case f.Kind == plan.Move && p.Nodes == p.ReplicationFactor() && f.after(plan.Join, plan.DropReplica, plan.SetReplicas)+f.after(losses...) == 0:
@@ -101,6 +104,11 @@ func (f planned) checkTargetExists() error {
 	if t.Topic == api.GroupsTopic {
 		partitions = plan.GroupShards
 	}
+	steps := f.in.Pipeline.Topics()
+	ofStep := slices.Contains(steps, t.Topic)
+	if ofStep {
+		partitions = f.in.Pipeline.Width()
+	}
 	followers := f.in.ReplicationFactor() - 1
 	if t.Topic != w.Topic || f.after(moves...) > 0 {
 		followers = f.nodes() - 1
@@ -108,10 +116,12 @@ func (f planned) checkTargetExists() error {
 	switch {
 	case t.Node > f.nodes():
 		return fmt.Errorf("there is no node n%d at %s; the nodes are n1 to n%d", t.Node, duration(f.At), f.nodes())
-	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members == 0:
+	case t.Topic == api.GroupsTopic && w.Members+f.in.Kafka.Members+len(steps) == 0:
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
-	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic:
-		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, w.Topic, api.GroupsTopic)
+	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep:
+		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
+	case ofStep && (f.Kind.Family() == "topics" || f.Kind == plan.RogueProducer):
+		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)
 	case int(t.Partition) >= partitions:
 		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
 	case t.Role == plan.Follower && t.Nth >= followers:

@@ -29,7 +29,7 @@ func Sketch(p *plan.Plan) string {
 		if len(kinds) == sketchFaults || f.Moment.Aimed() || slices.Contains(kinds, f.Kind) {
 			continue
 		}
-		longer := text + "  - {" + sketchFault(&f) + "}\n"
+		longer := text + "  - {" + sketchFault(p, &f) + "}\n"
 		if _, err := Read(strings.NewReader(longer)); err == nil { // a seed also draws faults that cannot fire
 			text, kinds = longer, append(kinds, f.Kind)
 		}
@@ -40,7 +40,7 @@ func Sketch(p *plan.Plan) string {
 	return text
 }
 
-func sketchFault(f *plan.Fault) string {
+func sketchFault(p *plan.Plan, f *plan.Fault) string {
 	u := usages[f.Kind]
 	text := fmt.Sprintf("kind: %s, at: %s", f.Kind, duration(f.At))
 	if u.takes("for") {
@@ -48,7 +48,7 @@ func sketchFault(f *plan.Fault) string {
 	}
 	switch u.hits {
 	case aNode:
-		text += ", target: " + sketchNode(f.Target)
+		text += ", target: " + sketchNode(p, f.Target)
 	case aPartition:
 		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
 	}
@@ -61,7 +61,7 @@ func sketchFault(f *plan.Fault) string {
 	return text
 }
 
-func sketchNode(t plan.Target) string {
+func sketchNode(p *plan.Plan, t plan.Target) string {
 	switch {
 	case t.Node != 0:
 		return fmt.Sprintf("n%d", t.Node)
@@ -69,6 +69,8 @@ func sketchNode(t plan.Target) string {
 		return "any"
 	case t.Topic == api.GroupsTopic:
 		return "coordinator"
+	case slices.Contains(p.Pipeline.Topics(), t.Topic):
+		return fmt.Sprintf("{role: %s, topic: %s, partition: %d}", t.Role, t.Topic, t.Partition)
 	case t.Partition == 0 || t.Role == plan.MetaLeader:
 		return string(t.Role)
 	}

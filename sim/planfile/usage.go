@@ -92,6 +92,9 @@ var usages = map[plan.Kind]usage{
 	plan.RogueMember:   {nothing, "for", number(40, 1, 1000)},
 	plan.SetOffsets:    {nothing, "", number(20, 1, 100)},
 
+	plan.AbortTransactions: {nothing, "for", span{}},
+	plan.DeleteGroup:       {nothing, "", span{}},
+
 	plan.Join:         {nothing, "", span{}},
 	plan.Leave:        {aNode, "", span{}},
 	plan.Move:         {aPartition, "", span{}},

@@ -97,6 +97,7 @@ func (s *shrinker) round() *plan.Plan {
 	s.reduce(operations, len(s.best.Operations)/coarse)
 	s.reduce(faults, len(s.best.Faults)/coarse)
 	s.cutAfterFailure()
+	s.shortenPipeline()
 	s.compress()
 	s.fewerNodes()
 	s.reduce(partitions, 1)
@@ -193,6 +194,7 @@ func clone(p *plan.Plan) *plan.Plan {
 	c := *p
 	c.Faults, c.Operations = slices.Clone(p.Faults), slices.Clone(p.Operations)
 	c.Thresholds, c.Kafka.Clients = maps.Clone(p.Thresholds), slices.Clone(p.Kafka.Clients)
+	c.Pipeline.Steps = slices.Clone(p.Pipeline.Steps)
 	return &c
 }
 

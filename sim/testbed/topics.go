@@ -54,10 +54,10 @@ func (r *Run) SharedTopic() api.TopicID {
 }
 
 // RecordedTopic returns the history's name for the nth topic that was created under a name. The
-// shared topic is never recreated, so it keeps its plain name.
+// shared topic and those of a pipeline are never recreated, so they keep their plain names.
 func (r *Run) RecordedTopic(name string, nth int) string {
 	switch {
-	case name == r.Plan.Workload.Topic, r.Program != nil && nth == 1:
+	case name == r.Plan.Workload.Topic, slices.Contains(r.Plan.Pipeline.Topics(), name), r.Program != nil && nth == 1:
 		return name
 	case r.Program != nil:
 		return fmt.Sprintf("%s.(%d)", name, nth) // a program may have a topic such as orders.2

@@ -102,28 +102,30 @@ var plan = map[string]int{
 	"broker/embed":             9,
 
 	"sim/cluster":              9,
-	"sim/internal/kafkaclient": 9,
+	"sim/internal/pipeline":    9,
 	"sim/internal/promises":    9,
 	"sim/internal/wirehistory": 9,
 	"sim/ownership":            9,
 
-	"sim/adversary":         10,
-	"sim/clients":           10,
-	"sim/internal/program":  10,
-	"sim/convergence":       10,
-	"sim/internal/operator": 10,
+	"sim/internal/kafkaclient": 10,
 
-	"sim/nemesis":               11,
-	"sim/internal/availability": 11,
+	"sim/adversary":         11,
+	"sim/clients":           11,
+	"sim/internal/program":  11,
+	"sim/convergence":       11,
+	"sim/internal/operator": 11,
 
-	"sim": 12,
+	"sim/nemesis":               12,
+	"sim/internal/availability": 12,
 
-	"sim/story": 13,
+	"sim": 13,
 
-	"sim/page":  14,
-	"sim/saved": 14,
+	"sim/story": 14,
 
-	"sim/simtest": 15,
+	"sim/page":  15,
+	"sim/saved": 15,
+
+	"sim/simtest": 16,
 
 	"sim/simtest/examples/invoices":  9,
 	"sim/simtest/examples/pageviews": 9,
@@ -132,10 +134,10 @@ var plan = map[string]int{
 
 	"sim/planted/internal/lab":    9,
 	"sim/planted/internal/source": 9,
-	"sim/planted/coverage":        15,
-	"sim/planted/demo":            15,
-	"sim/planted/killsheet":       15,
-	"sim/planted/mutants":         15,
+	"sim/planted/coverage":        16,
+	"sim/planted/demo":            16,
+	"sim/planted/killsheet":       16,
+	"sim/planted/mutants":         16,
 
 	"cmd/bare":          8,
 	"cmd/bench/machine": 8,
@@ -143,7 +145,7 @@ var plan = map[string]int{
 	"cmd/bench/cluster": 9,
 	"cmd/bench/load":    10,
 
-	"cmd": 15,
+	"cmd": 16,
 }
 
 // This map says which packages may import a restricted package. Every library is restricted, and so

@@ -145,7 +145,7 @@ func (j *Judge) Returned(host env.Endpoint) {
 		switch e := &events[j.read]; e.Kind {
 		case histories.Noted:
 		case histories.Invoke:
-			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host && !c.SpeaksKafka() }); at >= 0 {
+			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host && !c.SpeaksKafka() && !c.InPipeline() }); at >= 0 {
 				j.requests = append(j.requests, &request{host: j.clients.All[at].Host, process: e.Process, event: e.Index, call: e.Call, began: j.now()})
 			}
 		default:

@@ -1,3 +1,129 @@
-// Package pipeline runs the workload of transactions: chained steps that read, process and write, and
-// readers of what they commit. See plan.Pipeline.
+// Package pipeline runs the workload of transactions: chained steps that read, process and write, readers
+// of what they commit, and an operator who interferes. See plan.Pipeline.
+//
+// The package records their operations, and decides when all work is done. It owns no machine, and
+// leaves the verdict on the answers to the checker.
 package pipeline
+
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// Pipeline has the workers and readers of a run, and what they share.
+type Pipeline struct {
+	run   *testbed.Run
+	admin func(func(*core.Client))
+	// history has the operations of the administrator's client, which never crashes.
+	history history
+	workers []*worker
+	// last is the latest value that was produced.
+	last histories.Value
+	// deleted has, for each partition of the last topic, the offset below which records may be deleted.
+	deleted []api.Offset
+	// errands counts the administrator's writes and transactions that are under way.
+	errands int
+	// drained is the number of steps whose output is complete and processed; -1 until the heal.
+	drained int
+	missing testbed.Unmet
+}
+
+// New returns the pipeline of a run. admin runs a function on the administrator's client.
+func New(run *testbed.Run, admin func(func(*core.Client))) *Pipeline {
+	return &Pipeline{run: run, admin: admin, history: history{run: run}, drained: -1, deleted: make([]api.Offset, run.Plan.Pipeline.Width())}
+}
+
+// Client is a worker or a reader that needs a machine.
+type Client struct {
+	Application
+	Name string
+	// Kafka: its Library has to speak Kafka's protocol.
+	Kafka bool
+}
+
+// Clients makes the workers and readers, in the order in which faults count them. done is called with
+// the name of each that has ended its work.
+func (p *Pipeline) Clients(done func(name string)) (all []Client) {
+	l := &p.run.Plan.Pipeline
+	for step, s := range l.Steps {
+		for i := range s.Workers + s.Rivals {
+			w := newWorker(p.newProcess(fmt.Sprint("w", len(all)+1), done), step, i)
+			p.workers, all = append(p.workers, w), append(all, Client{w, w.name, s.Kafka > 0})
+		}
+	}
+	for i := range l.Readers + l.KafkaReaders {
+		r := &reader{process: p.newProcess(fmt.Sprint("r", i+1), done), kafka: i >= l.Readers}
+		all = append(all, Client{r, r.name, r.kafka})
+	}
+	return all
+}
+
+// Start starts the bystander, if the plan has one.
+func (p *Pipeline) Start() {
+	if p.run.Plan.Pipeline.Bystander {
+		p.standBy(p.stream("bystander"))
+	}
+}
+
+func (p *Pipeline) stream(purpose string) *prng.Stream {
+	return prng.New(p.run.Plan.Seed).Split("pipeline " + purpose)
+}
+
+func (p *Pipeline) isServed() bool { return p.run.Oracle.Level(api.MetaGroup) >= api.TransactionLevel }
+
+func (p *Pipeline) lastTopic() string { return plan.StepName(len(p.run.Plan.Pipeline.Steps) - 1) }
+
+func (p *Pipeline) anyPartition(s *prng.Stream) api.Partition {
+	return api.Partition(s.Below(int64(p.run.Plan.Pipeline.Width())))
+}
+
+// logEnd is the true end of a partition, with markers and open transactions.
+func (p *Pipeline) logEnd(topic string, partition api.Partition) api.Offset {
+	return p.run.Oracle.LogEnd(p.run.Partition(plan.Target{Topic: topic, Partition: int32(partition)}).Group)
+}
+
+// newBatch returns a produce of new values to some partition of a topic, and their payloads.
+func (p *Pipeline) newBatch(s *prng.Stream, topic string, count int) (call histories.Call, payloads [][]byte) {
+	call = histories.Call{Op: histories.Produce, Topic: topic, Partition: p.anyPartition(s)}
+	for range count {
+		p.last++
+		call.Values, payloads = append(call.Values, p.last), append(payloads, histories.Payload(p.last, int(s.Below(300))))
+	}
+	return call, payloads
+}
+
+// process is what workers and readers have in common.
+type process struct {
+	*Pipeline
+	name    string
+	random  *prng.Stream
+	library Library
+	history history
+	done    func(name string)
+}
+
+func (p *Pipeline) newProcess(name string, done func(string)) process {
+	return process{Pipeline: p, name: name, random: p.stream(name), history: history{run: p.run}, done: done}
+}
+
+// Crashed implements Application.
+func (p *process) Crashed() { p.history.abandon() }
+
+// pause waits between low and high milliseconds. Once the faults are over, it waits the least.
+func (p *process) pause(low, high int64, then func()) {
+	if p.run.Healed() {
+		high = low
+	}
+	p.library.After(millis(p.random, low, high), then)
+}
+
+func millis(s *prng.Stream, low, high int64) env.Time {
+	return env.Time(s.Between(low, high)) * env.Millisecond
+}

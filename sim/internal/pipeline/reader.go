@@ -1,0 +1,85 @@
+package pipeline
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+)
+
+// reader reads the committed records of all partitions until the heal. It mostly waits at the stable
+// offset. Now and then it falls behind, or goes back.
+type reader struct {
+	process
+	kafka bool
+	// reading is the number of partitions that it has not stopped reading.
+	reading int
+}
+
+const readWait = 2 * env.Second
+
+// Start implements Application.
+func (r *reader) Start(l Library) {
+	r.library, r.reading = l, 0
+	for _, topic := range r.run.Plan.Pipeline.Topics() {
+		for p := range r.run.Plan.Pipeline.Width() {
+			r.reading++
+			r.readLater(histories.GroupOffset{Topic: topic, Partition: api.Partition(p)})
+		}
+	}
+}
+
+func (r *reader) readLater(at histories.GroupOffset) { r.pause(50, 1_000, func() { r.read(at) }) }
+
+func (r *reader) read(at histories.GroupOffset) {
+	switch {
+	case r.run.Healed():
+		if r.reading--; r.reading == 0 {
+			r.done(r.name)
+		}
+	case !r.isServed():
+		r.readLater(at)
+	default:
+		ended := r.record(at)
+		r.library.Fetch(at, readWait, func(f Fetched, o Outcome) {
+			ended(f, o)
+			r.readOn(at, f.Next, o)
+		})
+	}
+}
+
+// record records that a fetch begins. It returns the function that records the answer.
+func (r *reader) record(at histories.GroupOffset) func(Fetched, Outcome) {
+	call := histories.Call{Op: histories.Fetch, Topic: at.Topic, Partition: at.Partition, Offset: at.Offset}
+	if r.kafka {
+		call.Isolation = api.Isolation_READ_COMMITTED
+	}
+	ended := r.history.invoke(call)
+	return func(f Fetched, o Outcome) {
+		a := histories.Answer{Records: f.Records, HighWatermark: f.Stable, LogStart: f.LogStart}
+		if r.kafka {
+			a.HighWatermark, a.Stable = histories.NoOffset, &f.Stable
+		}
+		if n := len(f.Records); f.Next > at.Offset && (n == 0 || f.Next > f.Records[n-1].Offset+1) {
+			a.Next = f.Next
+		}
+		if o.OK() && f.MaybeStale && len(f.Records) == 0 {
+			o.Code = api.Code_TIMED_OUT
+		}
+		ended(a, Outcome{Code: o.Code})
+	}
+}
+
+func (r *reader) readOn(at histories.GroupOffset, next api.Offset, o Outcome) {
+	switch {
+	case o.Code == api.Code_OFFSET_OUT_OF_RANGE && at.Topic == r.lastTopic():
+		at.Offset = r.deleted[at.Partition]
+	case !o.OK():
+	case r.random.Chance(1, 8):
+		at.Offset = max(0, next-api.Offset(r.random.Below(40)))
+	default:
+		at.Offset = next
+		r.read(at)
+		return
+	}
+	r.readLater(at)
+}

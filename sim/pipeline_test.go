@@ -1,0 +1,35 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/checker"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// Runs with transactions pass, and have commits, aborts, refused commits and outputs of inputs.
+func TestTransactionSeeds(t *testing.T) {
+	var committed, aborted, refused, outputs int
+	for seed := uint64(1); seed <= 3; seed++ {
+		r := Run(planOf(t, workloads.Transactions, seed), Options{})
+		if report(t, r); r.Verdict != checker.Pass {
+			t.Errorf("seed %d is %s: %v", seed, r.Verdict, r.Reasons)
+		}
+		for _, o := range operationsOf(t, r) {
+			switch {
+			case o.Call.Op != histories.EndTxn:
+				outputs += len(o.Call.From)
+			case !o.Call.Commit:
+				aborted++
+			case o.Outcome == histories.Ok:
+				committed++
+			case o.Outcome == histories.Fail:
+				refused++
+			}
+		}
+	}
+	if committed < 50 || aborted < 5 || refused == 0 || outputs < 50 {
+		t.Errorf("%d commits, %d aborts, %d refused commits, %d outputs", committed, aborted, refused, outputs)
+	}
+}

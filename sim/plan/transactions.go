@@ -1,0 +1,98 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// Acts of an operator in a plan with a Pipeline.
+const (
+	// AbortTransactions: for Length, an operator lists the open transactions, and aborts them.
+	AbortTransactions Kind = "abort-transactions"
+	// DeleteGroup: an operator tries to delete a consumer group without members, for which an open
+	// transaction has staged an offset.
+	DeleteGroup Kind = "delete-group"
+)
+
+// transactions makes a plan of the workload of that name. A transaction costs as much as ten
+// produces, so the plan is short, and the ordinary clients have little to do.
+func (g *generator) transactions() *Plan {
+	p, s := g.plan, g.seed.Split("pipeline")
+	w := &p.Workload
+	w.Kind, w.Clients, w.Partitions, w.Ops = workloads.Transactions, 1, 1, w.Ops/4
+	g.setLength([]Milliseconds{15_000, 15_000, 20_000, 30_000}[s.Below(4)])
+	g.shards = s.Between(1, 3)
+	p.Pipeline = Pipeline{Partitions: int(s.Between(1, 3)), Readers: 1, Bystander: s.Chance(1, 2)}
+	for i := range 2 + s.Below(3)/2 {
+		p.Pipeline.Steps = append(p.Pipeline.Steps, drawStep(s.Split(StepName(int(i)))))
+	}
+	g.drawFamilies()
+	g.drawFaults()
+	g.drawThresholds()
+	p.Thresholds = p.Thresholds.with(groupShards, g.shards)
+	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
+	g.finish(workloads.Generate(p.Seed, p.Workload))
+	return p
+}
+
+func drawStep(s *prng.Stream) Step {
+	return Step{
+		Workers: int(1 + min(s.Below(4), 1)), Rivals: int(s.Below(3) / 2),
+		Aborts: s.Below(4) * 10, Stalls: s.Below(3) * 3, Quits: s.Below(3) * 3,
+	}
+}
+
+// participant chooses a partition of the pipeline, or a shard.
+func (g *generator) participant(s *prng.Stream) Target {
+	l := &g.plan.Pipeline
+	if s.Chance(1, 2) {
+		return Target{Topic: api.GroupsTopic, Partition: int32(s.Below(g.shards))}
+	}
+	return Target{Topic: StepName(int(s.Below(int64(len(l.Steps))))), Partition: int32(s.Below(int64(l.Width())))}
+}
+
+// worker chooses a worker of the pipeline.
+func (g *generator) worker(s *prng.Stream) int {
+	return g.plan.FirstWorker() + int(s.Below(int64(g.plan.Pipeline.Workers())))
+}
+
+// The requests of a transaction: those of its worker, and those between nodes.
+var (
+	workerRequests = []string{"init_transactor", "produce", "commit_offsets", "commit_offsets", "end_transaction"}
+	nodeRequests   = []string{"enlist", "write_marker", "write_marker"}
+)
+
+// addPipelineFaults adds the operator's acts, and aims faults at the requests of transactions. Some
+// workers are away for longer than their timeouts and sessions.
+func (g *generator) addPipelineFaults() {
+	p, s := g.plan, g.seed.Split("pipeline faults")
+	if !p.Pipeline.Used() {
+		return
+	}
+	g.maybeAddFaults(AbortTransactions, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 200, 3_000) })
+	g.maybeAddFaults(DeleteGroup, 2, 8, func(*prng.Stream, *Fault) {})
+	aim := func(kinds []Kind, requests []string) {
+		for range g.faultCount(s.Between(4, 12)) {
+			f := g.sudden(s, kinds)
+			f.At, f.Moment, f.Event = between(s, 0, int64(p.Safety-quiet)), Sending, requests[s.Below(int64(len(requests)))]
+			if f.Kind.HitsClient() {
+				f.Length = between(s, 10, 5_000)
+			}
+			g.schedule(f)
+		}
+	}
+	if kinds := g.suddenKinds(); len(kinds) > 0 {
+		aim(kinds, slices.Concat(workerRequests, nodeRequests))
+	}
+	if p.Families.Process {
+		aim([]Kind{CrashClient, PauseClient}, workerRequests)
+	}
+	if p.Families.Network {
+		g.maybeAddFaults(CutClient, 2, 8, func(s *prng.Stream, f *Fault) {
+			f.Target, f.Client, f.Length = script{g}.anyLeader(s), g.worker(s), between(s, 500, 6_000)
+		})
+	}
+}
