@@ -69,7 +69,7 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 		if shards := p.Topic.Partitions; r.Named {
 			p = shards[api.GroupShard(r.Group, len(shards))]
 		}
-		h.withLeader(p, refuse, func(g *group) {
+		h.withLeader(p, func(e *api.Error) { h.relayToCoordinator(c, q, e) }, func(g *group) {
 			g.shard().Handle(r, c.endpoint, func(response *api.Response) { h.reply(c, h.boundedResponse(response)) })
 		})
 	})

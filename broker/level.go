@@ -23,6 +23,9 @@ import (
 //
 // Until the level is raised, nodes can go back to the earlier release.
 
+// Level returns the cluster level as this node knows it. After a start it is too low for a moment.
+func (n *Node) Level() api.Level { return n.meta.state.Level() }
+
 // checkLevel stops the node if a log has a higher cluster level than this release supports. The
 // node could not understand all commands in that log, and would get a wrong state.
 func (g *group) checkLevel() {

@@ -32,3 +32,14 @@ func (h *handlers) relay(c caller, q *api.Request) {
 		h.meta.confirm(func(*api.Error) { h.reply(c, response) })
 	})
 }
+
+// relayToCoordinator passes an operator's request about transactions on to the leader that the error
+// names, if the request asks for that. It refuses any other with the error, because coordinators know
+// members and producers by their connections.
+func (h *handlers) relayToCoordinator(c caller, q *api.Request, e *api.Error) {
+	if !q.GetRelay() || e.GetLeaderAddress() == "" || q.GetListTransactions() == nil && q.GetAbortTransaction() == nil {
+		h.refuse(c, e)
+		return
+	}
+	h.meta.calls.send(env.Endpoint(e.GetLeaderAddress()), &api.Request{Body: q.GetBody()}, func(r *api.Response) { h.reply(c, r) })
+}

@@ -23,6 +23,8 @@ type Port struct {
 	// Process is the node. Set it before the driver makes its first call.
 	env.Process
 	env.Clock
+	// Level returns the cluster level as the node knows it. Set it with Process.
+	Level func() api.Level
 
 	network env.Network
 	random  *prng.Stream
@@ -60,7 +62,7 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 
 // Accept serves a new connection. The node knows it by the name, which no other endpoint may have.
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
-	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(kafka.Config{Host: string(name), Random: prng.New(p.random.Uint64())})}
+	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(kafka.Config{Host: string(name), Level: p.Level, Random: prng.New(p.random.Uint64())})}
 	c.timer.Do = func() {
 		c.gateway.Wake(p.Now())
 		c.advance()

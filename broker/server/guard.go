@@ -15,6 +15,8 @@ import (
 // check requests. Only the node's driver updates it.
 type published struct {
 	view atomic.Pointer[access.View]
+	// level is the cluster level, by which Kafka's clients are told their versions.
+	level atomic.Uint64
 }
 
 // refresh takes a new snapshot of the node's users and ACLs if they have changed.
@@ -24,7 +26,10 @@ func (p *published) refresh(n *broker.Node) {
 		view := n.Access()
 		p.view.Store(&view)
 	}
+	p.level.Store(uint64(n.Level()))
 }
+
+func (p *published) clusterLevel() api.Level { return api.Level(p.level.Load()) }
 
 // publishing wraps the node's network. Before it sends an answer, it refreshes the snapshot of
 // users and ACLs against which requests are checked. So a removed permission stops working before

@@ -12,6 +12,9 @@ import (
 // has synced it. With acks=0 the gateway waits for that too, so that the client cannot outrun the
 // node.
 func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
+	if q.TransactionID != nil && x.renegotiate() {
+		return
+	}
 	named := make(map[topicPartition]int)
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
@@ -28,6 +31,7 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
 			if answer.ErrorCode == codeNone {
 				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true}
+				request.Transactor = x.senderOf(q.TransactionID, p.Records)
 				x.ask(request, func(r *api.Response) { x.produced(r, topic, answer) })
 			}
 		}
@@ -43,8 +47,8 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 	switch {
 	case q.Acks < -1 || q.Acks > 1:
 		return codeInvalidRequiredAcks, new("acks is -1, 0 or 1")
-	case q.TransactionID != nil:
-		return codeTransactionalIDAuthorizationFailed, new("transactions are not served; produce without a transactional id")
+	case q.TransactionID == nil && isTransactional(records):
+		return codeTransactionalIDAuthorizationFailed, new("the batch belongs to a transaction, but the request has no transactional id")
 	case topic.Name == api.GroupsTopic:
 		return codeInvalidTopic, new("the topic is internal, and takes no records")
 	case times > 1:
@@ -55,7 +59,7 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 
 func (x *exchange) produced(r *api.Response, topic *api.TopicRef, out *kmsg.ProduceResponseTopicPartition) {
 	e := r.GetError()
-	out.ErrorCode, out.ErrorMessage = produceCode(e, x.request.GetVersion()), errorMessage(e)
+	out.ErrorCode, out.ErrorMessage = transactionCode(x.request, e, produceCode(e, x.request.GetVersion())), errorMessage(e)
 	switch out.ErrorCode {
 	case codeNone:
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
@@ -74,7 +78,7 @@ func produceCode(e *api.Error, version int16) int16 {
 	switch code := e.GetCode(); {
 	case !code.Definite():
 		return errorCodeOr(e, codeRequestTimedOut)
-	case code == api.Code_OVERLOADED, code == api.Code_STORAGE_FULL && version < 4:
+	case code == api.Code_OVERLOADED, code == api.Code_COORDINATOR_UNAVAILABLE, code == api.Code_STORAGE_FULL && version < 4:
 		return codeNotEnoughReplicas
 	}
 	return errorCodeOr(e, codeNotLeaderOrFollower)

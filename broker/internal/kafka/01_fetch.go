@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -18,9 +20,10 @@ const (
 // fetcher gathers the answer to a fetch, in rounds. A round waits until some partitions have records,
 // and reads these. Further rounds follow only while the answer is below the client's minimum.
 type fetcher struct {
-	x        *exchange
-	q        *kmsg.FetchRequest
-	deadline env.Time
+	x         *exchange
+	q         *kmsg.FetchRequest
+	isolation api.Isolation
+	deadline  env.Time
 	// all has the request's partitions, in order. cursors lacks those of offsetsTopic, which looks
 	// empty. due are the cursors that this round has yet to read.
 	all, cursors, due []*cursor
@@ -28,7 +31,8 @@ type fetcher struct {
 	reads, room int
 	// bytes counts the gathered records.
 	bytes int
-	// last: this round is the last one, because a partition has an error, or more records than fit.
+	// last: this round is the last one, because a partition has an error, more records than fit, or a
+	// list of aborted transactions, which that of another read could overlap.
 	last bool
 }
 
@@ -40,9 +44,27 @@ type cursor struct {
 	// records has the batches before at, and bytes is their length.
 	records [][]byte
 	bytes   int
+	// aborted has the aborted transactions that overlap records, by first offset.
+	aborted []*api.AbortedTransaction
 }
 
-// fetch answers with whole batches of committed records. It declines fetch sessions, so clients name
+// setBounds notes the offsets of the partition's log. stable is nil if it is the high watermark.
+func (c *cursor) setBounds(start, highWatermark int64, stable *int64) {
+	c.out.LogStartOffset, c.out.HighWatermark, c.out.LastStableOffset = start, highWatermark, highWatermark
+	if stable != nil {
+		c.out.LastStableOffset = *stable
+	}
+}
+
+// isolationOf translates Kafka's isolation level.
+func isolationOf(level int8) api.Isolation {
+	if level == 0 {
+		return api.Isolation_READ_UNCOMMITTED
+	}
+	return api.Isolation_READ_COMMITTED
+}
+
+// fetch answers with whole batches, as they are stored. It declines fetch sessions, so clients name
 // all their partitions each time.
 func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if q.SessionEpoch > 0 {
@@ -51,7 +73,7 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	f := &fetcher{
 		x: x, q: q, deadline: x.conn.now + env.Time(q.MaxWaitMillis)*env.Millisecond,
-		room: min(max(int(q.MaxBytes), 1), maxFetchBytes),
+		room: min(max(int(q.MaxBytes), 1), maxFetchBytes), isolation: isolationOf(q.IsolationLevel),
 	}
 	out.Topics = defaults[kmsg.FetchResponseTopic](len(q.Topics))
 	for i, t := range q.Topics {
@@ -63,7 +85,8 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 				at.LeaderTerm = new(uint64(p.CurrentLeaderEpoch))
 			}
 			c := &cursor{at: at, asked: &t.Partitions[j], out: &answers[j]}
-			c.out.Partition, c.out.LogStartOffset = p.Partition, 0
+			c.out.Partition = p.Partition
+			c.setBounds(0, 0, nil)
 			if f.all = append(f.all, c); t.Topic != offsetsTopic {
 				c.out.HighWatermark, f.cursors = -1, append(f.cursors, c)
 			}
@@ -76,14 +99,14 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 }
 
 func (f *fetcher) beginRound() {
-	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis()}
+	q := &api.AwaitRecordsRequest{MaxWaitMs: f.waitMillis(), Isolation: f.isolation}
 	for _, c := range f.cursors {
 		q.Positions = append(q.Positions, c.at)
 	}
 	f.x.ask(q, func(r *api.Response) {
 		for i, log := range r.GetAwaitRecords().GetLogs() {
 			c := f.cursors[i]
-			c.out.HighWatermark, c.out.LogStartOffset = log.GetHighWatermark(), log.GetLogStart()
+			c.setBounds(log.LogStart, log.HighWatermark, log.StableOffset)
 			if !log.GetAtEnd() {
 				f.due = append(f.due, c)
 			}
@@ -131,24 +154,36 @@ func (f *fetcher) read(c *cursor, limit int) {
 	first := f.bytes == 0 && f.reads == 0
 	f.reads++
 	f.room -= limit
-	q := &api.FetchRequest{Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit), WithTerms: true, Codecs: allCodecs}
+	q := &api.FetchRequest{
+		Topic: c.at.Topic, Partition: c.at.Partition, Offset: c.at.Offset, MaxBytes: int32(limit),
+		WithTerms: true, Codecs: allCodecs, Isolation: f.isolation,
+	}
 	f.x.ask(q, func(r *api.Response) {
 		f.reads--
 		f.room += limit
-		got, code := r.GetFetch(), f.codeOf(c, r)
-		c.out.HighWatermark, c.out.LogStartOffset = got.GetHighWatermark(), got.GetLogStart()
+		got, code := cmp.Or(r.GetFetch(), &api.FetchResponse{}), f.codeOf(c, r)
+		c.setBounds(got.LogStart, got.HighWatermark, got.StableOffset)
 		switch {
 		case code != codeNone:
-			c.out.ErrorCode, c.out.HighWatermark, c.out.LogStartOffset = code, -1, -1
-			c.records, c.bytes = nil, 0
+			c.setBounds(-1, -1, nil)
+			c.out.ErrorCode, c.records, c.bytes, c.aborted = code, nil, 0, nil
 		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
 			f.keep(c, got.GetBatches())
+			c.aborted = got.Aborted
 		default:
 			f.room = -maxFetchBytes // further reads would probably be wasted, too
 		}
-		f.last = f.last || c.at.Offset != c.out.HighWatermark || code != codeNone
+		f.last = f.last || c.at.Offset != f.endOf(c) || code != codeNone || len(c.aborted) > 0
 		f.readDue()
 	})
+}
+
+// endOf returns the offset up to which the client may read.
+func (f *fetcher) endOf(c *cursor) int64 {
+	if f.isolation == api.Isolation_READ_COMMITTED {
+		return c.out.LastStableOffset
+	}
+	return c.out.HighWatermark
 }
 
 func (f *fetcher) codeOf(c *cursor, r *api.Response) int16 {

@@ -1,6 +1,10 @@
 package kafka
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
 
 // encode returns the answer to a fetch with its records as pieces of their own, for writev. kmsg would
 // copy them.
@@ -27,20 +31,25 @@ func (f *fetcher) encode(head []byte) [][]byte {
 }
 
 func (f *fetcher) encodePartition(w *pieceWriter, c *cursor) {
-	const readCommitted, null = 1, -1
+	const null = -1
 	w.number(4, int64(c.out.Partition))
 	w.number(2, int64(c.out.ErrorCode))
 	w.number(8, c.out.HighWatermark)
-	w.number(8, c.out.HighWatermark) // last stable offset
+	w.number(8, c.out.LastStableOffset)
 	if f.q.Version >= 5 {
 		w.number(8, c.out.LogStartOffset)
 	}
 	aborted := null
 	switch code := c.out.ErrorCode; {
-	case code == codeNone && f.q.IsolationLevel == readCommitted, code == codeUnknownTopicOrPartition, code == codeTopicAuthorizationFailed:
-		aborted = 0 // where Kafka's list is empty, not null
+	case code == codeNone && f.isolation == api.Isolation_READ_COMMITTED, code == codeUnknownTopicOrPartition, code == codeTopicAuthorizationFailed:
+		aborted = len(c.aborted) // where Kafka's list is never null
 	}
 	w.length(4, aborted)
+	for _, a := range c.aborted {
+		w.number(8, a.ProducerId)
+		w.number(8, a.FirstOffset)
+		w.tags()
+	}
 	if f.q.Version >= 11 {
 		w.number(4, -1) // preferred read replica
 	}

@@ -29,7 +29,7 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
 		for j, p := range partitions {
 			answers[j].Partition = p.Partition
-			switch list := func() { x.listOffset(t.Topic, &p, &answers[j]) }; {
+			switch list := func() { x.listOffset(t.Topic, q.IsolationLevel, &p, &answers[j]) }; {
 			case refusals[j] == errRepeated:
 				answers[j].ErrorCode = codeInvalidRequest
 			case p.Timestamp == latestTimestamp, p.Timestamp == earliestTimestamp:
@@ -50,8 +50,8 @@ func listOffsets(x *exchange, q *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsR
 	}
 }
 
-func (x *exchange) listOffset(topic string, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) {
-	q := &api.ListOffsetsRequest{Topic: topicRef(topic), Partition: p.Partition, WithTerm: true}
+func (x *exchange) listOffset(topic string, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) {
+	q := &api.ListOffsetsRequest{Topic: topicRef(topic), Partition: p.Partition, WithTerm: true, Isolation: isolationOf(isolation)}
 	switch p.Timestamp {
 	case latestTimestamp:
 		q.Spec = api.OffsetSpec_LATEST

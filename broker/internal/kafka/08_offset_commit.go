@@ -7,19 +7,28 @@ import (
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
 
-// offsetCommit refuses partitions one by one, and commits the others together.
+// offsetCommit commits offsets outside a transaction.
 func offsetCommit(x *exchange, q *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitResponse) {
+	commit := &api.CommitOffsetsRequest{Shard: groupsRef, Group: q.Group, Kafka: groupMember(q.MemberID, q.InstanceID, q.Generation)}
+	x.commitOffsets(commit, q.Topics, func(answers []kmsg.OffsetCommitResponseTopic) { out.Topics = answers })
+}
+
+// commitOffsets refuses partitions one by one, and commits the others together.
+func (x *exchange) commitOffsets(commit *api.CommitOffsetsRequest, topics []kmsg.OffsetCommitRequestTopic, done func([]kmsg.OffsetCommitResponseTopic)) {
 	var names []string
-	for _, t := range q.Topics {
+	for _, t := range topics {
 		names = append(names, t.Topic)
 	}
-	x.withOffsetTopics(api.Acl_READ, names, func(v *view) {
-		commit := &api.CommitOffsetsRequest{Shard: groupsRef, Group: q.Group, Kafka: groupMember(q.MemberID, q.InstanceID, q.Generation)}
-		for _, t := range q.Topics {
-			out.Topics = append(out.Topics, addOffsets(commit, v, t))
+	x.withAllowedTopics(api.Acl_READ, names, func(v *view) {
+		var answers []kmsg.OffsetCommitResponseTopic
+		for _, t := range topics {
+			answers = append(answers, addOffsets(commit, v, t))
 		}
 		// Even a commit without offsets is sent, because the group's ACLs go before all other errors.
-		x.askGroup(commit, func(_ *api.Response, code int16) { setCommitCode(out, commitCode(code, q.Version)) })
+		x.askGroup(commit, func(r *api.Response, code int16) {
+			setCommitCode(answers, transactionCode(x.request, r.GetError(), commitCode(code, x.request.GetVersion())))
+			done(answers)
+		})
 	})
 }
 
@@ -42,7 +51,7 @@ func addOffsets(commit *api.CommitOffsetsRequest, v *view, t kmsg.OffsetCommitRe
 
 func commitCode(code, version int16) int16 {
 	switch {
-	case code == codeGroupIDNotFound && version < 9:
+	case code == codeGroupIDNotFound && version < 9: // and so in every version of TxnOffsetCommit
 		return codeIllegalGeneration
 	case code == codeInvalidRequest, code == codeGroupMaxSizeReached:
 		return codeInvalidCommitOffsetSize // all else was checked here
@@ -50,10 +59,11 @@ func commitCode(code, version int16) int16 {
 	return code
 }
 
-func setCommitCode(out *kmsg.OffsetCommitResponse, code int16) {
-	for _, t := range out.Topics {
+func setCommitCode(topics []kmsg.OffsetCommitResponseTopic, code int16) {
+	denied := code == codeGroupAuthorizationFailed || code == codeTransactionalIDAuthorizationFailed
+	for _, t := range topics {
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.ErrorCode == codeNone || code == codeGroupAuthorizationFailed {
+			if p := &t.Partitions[i]; p.ErrorCode == codeNone || denied {
 				p.ErrorCode = code
 			}
 		}

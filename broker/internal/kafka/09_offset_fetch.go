@@ -26,9 +26,9 @@ func offsetFetch(x *exchange, q *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchR
 		}
 	}
 	out.Groups = make([]kmsg.OffsetFetchResponseGroup, len(groups))
-	x.withOffsetTopics(api.Acl_DESCRIBE, names, func(v *view) {
+	x.withAllowedTopics(api.Acl_DESCRIBE, names, func(v *view) {
 		for i, g := range groups {
-			x.fetchOffsets(v, g, &out.Groups[i])
+			x.fetchOffsets(v, g, q.RequireStable, &out.Groups[i])
 		}
 		if q.Version < 8 {
 			x.then(func() { answerSoleGroup(out) })
@@ -61,8 +61,8 @@ func answerSoleGroup(out *kmsg.OffsetFetchResponse) {
 	}
 }
 
-func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
-	request := &api.FetchOffsetsRequest{Shard: groupsRef, Group: q.Group, Partitions: askedOffsets(v, q.Topics, out)}
+func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, stable bool, out *kmsg.OffsetFetchResponseGroup) {
+	request := &api.FetchOffsetsRequest{Shard: groupsRef, Group: q.Group, Partitions: askedOffsets(v, q.Topics, out), ListStaged: true}
 	if id := emptyIfNull(q.MemberID); id != "" {
 		request.Kafka = groupMember(id, nil, q.MemberEpoch)
 	}
@@ -76,7 +76,29 @@ func (x *exchange) fetchOffsets(v *view, q kmsg.OffsetFetchRequestGroup, out *km
 		default:
 			fillOffsets(out.Topics, offsets)
 		}
+		if stable {
+			markUnstable(out.Topics, r.GetFetchOffsets().GetStaged())
+		}
 	})
+}
+
+// markUnstable withholds the offsets that an open transaction may replace. The client asks again.
+func markUnstable(topics []kmsg.OffsetFetchResponseGroupTopic, staged []*api.GroupPartition) {
+	unstable := make(map[topicPartition]bool)
+	for _, p := range staged {
+		unstable[topicPartition{topicName(p.GetTopic()), p.GetPartition()}] = true
+	}
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if unstable[topicPartition{t.Topic, p.Partition}] && p.ErrorCode == codeNone {
+				t.Partitions[i] = noOffset(p.Partition, codeUnstableOffsetCommit)
+			}
+		}
+	}
+}
+
+func noOffset(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
+	return kmsg.OffsetFetchResponseGroupTopicPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
 }
 
 // askedOffsets puts the partitions of a request into its answer, without offsets. It returns those to
@@ -90,7 +112,7 @@ func askedOffsets(v *view, topics []kmsg.OffsetFetchRequestGroupTopic, out *kmsg
 				continue
 			}
 			seen[topicPartition{t.Topic, number}] = true
-			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: number, Offset: -1, LeaderEpoch: -1, Metadata: new("")}
+			p := noOffset(number, codeNone)
 			// Only the topic is looked up, because a former coordinator may have known more partitions.
 			switch at, code := v.groupPartition(t.Topic, min(number, 0)); code {
 			case codeNone:

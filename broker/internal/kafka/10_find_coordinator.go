@@ -8,11 +8,10 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// The types of a coordinator's key.
-const groupKey, transactionKey = 0, 1
+// keyResources has the types of a coordinator's key.
+var keyResources = map[int8]api.Acl_Resource{0: api.Acl_GROUP, 1: api.Acl_TRANSACTIONAL_ID}
 
-// findCoordinator names the leader of each key's shard. A transactional id gets a coordinator, too,
-// because clients give up only when InitProducerId refuses them.
+// findCoordinator names the leader of each key's shard.
 func findCoordinator(x *exchange, q *kmsg.FindCoordinatorRequest, out *kmsg.FindCoordinatorResponse) {
 	keys := q.CoordinatorKeys
 	if q.Version < 4 {
@@ -20,12 +19,10 @@ func findCoordinator(x *exchange, q *kmsg.FindCoordinatorRequest, out *kmsg.Find
 	}
 	refused := make([]*api.Error, len(keys))
 	for i, key := range keys {
-		switch q.CoordinatorType {
-		case groupKey:
-			x.retry(&api.AuthorizeRequest{Resource: api.Acl_GROUP, Names: []string{clipName(key)}, Operation: api.Acl_DESCRIBE},
+		if resource, ok := keyResources[q.CoordinatorType]; ok {
+			x.retry(&api.AuthorizeRequest{Resource: resource, Names: []string{clipName(key)}, Operation: api.Acl_DESCRIBE},
 				func(r *api.Response) { refused[i] = r.GetError() })
-		case transactionKey:
-		default:
+		} else {
 			refused[i] = api.Errorf(api.Code_INVALID_REQUEST, "there are no coordinators of type %d", q.CoordinatorType)
 		}
 	}
@@ -51,7 +48,7 @@ func coordinatorOf(key string, leaders []*api.NodeInfo) *api.NodeInfo {
 
 func describeCoordinator(key string, node *api.NodeInfo, e *api.Error) kmsg.FindCoordinatorResponseCoordinator {
 	if e == nil && node == nil {
-		e = api.Errorf(api.Code_NOT_READY, "the group's partition of %s has no leader; retry after a pause", offsetsTopic)
+		e = api.Errorf(api.Code_NOT_READY, "the key's partition of %s has no leader; retry after a pause", offsetsTopic)
 	}
 	out := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: errorCodeOr(e, codeCoordinatorNotAvailable), ErrorMessage: errorMessage(e)}
 	if e == nil {

@@ -10,24 +10,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// listGroups lists the groups that this node coordinates. A client asks every node. While a shard has
-// no leader the request fails, because the sum of the lists would silently lack its groups.
+// listGroups lists the groups that this node coordinates.
 func listGroups(x *exchange, q *kmsg.ListGroupsRequest, out *kmsg.ListGroupsResponse) {
-	allLed := func(leaders []*api.NodeInfo) bool { return len(leaders) > 0 && !slices.Contains(leaders, nil) }
 	var groups []*api.GroupSummary
-	x.shards(allLed, func(leaders []*api.NodeInfo) {
-		if !allLed(leaders) {
-			out.ErrorCode = codeCoordinatorNotAvailable
-		}
-		for shard := range int32(len(leaders)) {
-			x.ask(&api.ListGroupsRequest{Shard: groupsRef, Partition: shard}, func(r *api.Response) {
-				groups = append(groups, r.GetListGroups().GetGroups()...)
-				if e := r.GetError(); e != nil && e.GetLeaderId() == 0 {
-					out.ErrorCode = errorCodeOr(e, codeCoordinatorNotAvailable)
-				}
-			})
-		}
-	})
+	request := func(shard int32) api.RequestBody { return &api.ListGroupsRequest{Shard: groupsRef, Partition: shard} }
+	x.listShards(request, &out.ErrorCode, func(r *api.Response) { groups = append(groups, r.GetListGroups().GetGroups()...) })
 	x.then(func() {
 		slices.SortStableFunc(groups, func(a, b *api.GroupSummary) int { return cmp.Compare(a.Group, b.Group) })
 		wantsState, wantsType := groupFilter(q.StatesFilter), groupFilter(q.TypesFilter)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
 )
 
 // softwareName is the form of a client's name and version (KIP-511).
@@ -16,31 +18,46 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 	switch {
 	case !served[kmsg.ApiVersions].has(q.Version):
 		// Every client can read version 0, and then asks again in a version that the answer names.
-		out.Version, out.ErrorCode, out.ApiKeys = 0, codeUnsupportedVersion, advertise(kmsg.ApiVersions)
+		out.Version, out.ErrorCode, out.ApiKeys = 0, codeUnsupportedVersion, x.conn.advertise(kmsg.ApiVersions)
 		return
 	case q.Version >= 3 && !(softwareName.MatchString(q.ClientSoftwareName) && softwareName.MatchString(q.ClientSoftwareVersion)),
 		(q.ClusterID == nil) != (q.NodeID == -1):
 		out.ErrorCode = codeInvalidRequest
 		return
 	}
-	out.ApiKeys = advertise(slices.Sorted(maps.Keys(served))...)
+	x.conn.oldVersions = x.conn.lacksTransactions()
+	out.ApiKeys = x.conn.advertise(slices.Sorted(maps.Keys(served))...)
+	if level := x.conn.cfg.Level(); level >= api.TransactionLevel && !x.conn.oldVersions {
+		const feature, version = "transaction.version", 2
+		out.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: feature, MaxVersion: version}}
+		out.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: feature, MinVersionLevel: version, MaxVersionLevel: version}}
+		out.FinalizedFeaturesEpoch = int64(level)
+	}
+	if q.Version < 4 {
+		out.SupportedFeatures = nil // older clients fail on a range that begins at 0 (KAFKA-17011)
+	}
 	if q.ClusterID == nil || x.conn.cfg.LoginRequired {
 		return
 	}
 	x.topics(nil, func(v *view) {
 		if v.GetClusterId() != *q.ClusterID || v.GetNodeId() != uint64(q.NodeID) {
-			out.ErrorCode, out.ApiKeys = codeRebootstrapRequired, nil
+			*out = kmsg.ApiVersionsResponse{Version: q.Version, ErrorCode: codeRebootstrapRequired, FinalizedFeaturesEpoch: -1}
 		}
 	})
 }
 
-func advertise(keys ...kmsg.Key) (list []kmsg.ApiVersionsResponseApiKey) {
+func (c *Conn) advertise(keys ...kmsg.Key) (list []kmsg.ApiVersionsResponseApiKey) {
 	for _, key := range keys {
 		s := served[key]
 		if key == kmsg.Produce {
 			s.lowest = 0 // as Kafka does, because librdkafka before 2.11.1 would not compress otherwise
 		}
-		list = append(list, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: s.lowest, MaxVersion: s.highest})
+		if highest, ok := beforeTransactions[key]; ok && c.oldVersions {
+			s.highest = highest
+		}
+		if s.highest >= 0 {
+			list = append(list, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: s.lowest, MaxVersion: s.highest})
+		}
 	}
 	return list
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// initProducerID gives out a new producer id, whatever id the request names.
+// initProducerID takes a transactional id over. Without one it gives out a new producer id, whatever id
+// the request names.
 func initProducerID(x *exchange, q *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
 	out.ProducerEpoch = -1
 	switch {
@@ -14,18 +15,33 @@ func initProducerID(x *exchange, q *kmsg.InitProducerIDRequest, out *kmsg.InitPr
 		out.ErrorCode = codeInvalidRequest
 		return
 	case q.TransactionalID != nil:
-		// Transactions are not served. All clients give up at once on this code, and retry the others.
-		out.ErrorCode = codeTransactionalIDAuthorizationFailed
+		x.initTransactor(q, out)
 		return
 	}
-	request := api.NewRequest(&api.InitProducerRequest{})
-	request.Relay = true
-	x.repeat(request, func(r *api.Response) {
+	x.relay(&api.InitProducerRequest{}, func(r *api.Response) {
 		switch out.ErrorCode = errorCodeOr(r.GetError(), codeCoordinatorLoadInProgress); out.ErrorCode {
 		case codeNone:
 			out.ProducerID, out.ProducerEpoch = r.GetInitProducer().GetProducerId(), int16(r.GetInitProducer().GetEpoch())
 		case codeTopicAuthorizationFailed:
 			out.ErrorCode = codeClusterAuthorizationFailed
+		}
+	})
+}
+
+func (x *exchange) initTransactor(q *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
+	if x.conn.lacksTransactions() {
+		out.ErrorCode = codeTransactionalIDAuthorizationFailed // the only code on which all clients give up at once
+		return
+	}
+	if x.renegotiate() {
+		return
+	}
+	request := &api.InitTransactorRequest{
+		Shard: groupsRef, Transactor: x.transactor(*q.TransactionalID, q.ProducerID, q.ProducerEpoch), TimeoutMs: q.TransactionTimeoutMillis,
+	}
+	x.askTransaction(request, func(r *api.Response, code int16) {
+		if out.ErrorCode = code; code == codeNone {
+			out.ProducerID, out.ProducerEpoch = r.GetInitTransactor().GetProducerId(), int16(r.GetInitTransactor().GetEpoch())
 		}
 	})
 }

@@ -14,7 +14,7 @@ func offsetDelete(x *exchange, q *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDele
 	for _, t := range q.Topics {
 		names = append(names, t.Topic)
 	}
-	x.withOffsetTopics(api.Acl_READ, names, func(v *view) {
+	x.withAllowedTopics(api.Acl_READ, names, func(v *view) {
 		request := &api.DeleteOffsetsRequest{Shard: groupsRef, Group: q.Group, Partitions: deletableOffsets(v, q.Topics)}
 		x.askGroup(request, func(r *api.Response, code int16) {
 			if out.ErrorCode = code; code != codeNone {

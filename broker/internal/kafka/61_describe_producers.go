@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +35,7 @@ func (x *exchange) describeProducersOf(topic string, out *kmsg.DescribeProducers
 		for _, p := range r.GetDescribeProducers().GetProducers() {
 			out.ActiveProducers = append(out.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
 				ProducerID: p.ProducerId, ProducerEpoch: p.Epoch, LastSequence: p.LastSequence, LastTimestamp: p.LastUsed,
-				CoordinatorEpoch: -1, CurrentTxnStartOffset: -1,
+				CoordinatorEpoch: -1, CurrentTxnStartOffset: *cmp.Or(p.TransactionStart, new(int64(-1))),
 			})
 		}
 	})

@@ -32,6 +32,9 @@ type Config struct {
 	EnforcesACLs bool
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
 	AutoCreateTopics bool
+	// Level returns the cluster level as the node knows it. It is no api.Request, because a client asks
+	// for versions before it logs in. If Level is nil, the cluster has transactions.
+	Level func() api.Level
 	// Random gives tokens and member ids. No two connections may get the same numbers.
 	Random *prng.Stream
 	// Lend returns memory of the given length for fetched records, which comes back in Output.Spent.
@@ -50,6 +53,8 @@ type Conn struct {
 	// cluster is the id of the node's cluster, known from the first successful answer on.
 	cluster string
 	login   login
+	// oldVersions: the client was told the versions of a cluster without transactions.
+	oldVersions bool
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
@@ -85,6 +90,9 @@ type Output struct {
 func NewConn(cfg Config) *Conn {
 	if cfg.Lend == nil {
 		cfg.Lend = func(length int) []byte { return make([]byte, length) }
+	}
+	if cfg.Level == nil {
+		cfg.Level = func() api.Level { return api.TransactionLevel }
 	}
 	return &Conn{cfg: cfg, calls: make(map[uint64]call)}
 }

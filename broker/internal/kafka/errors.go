@@ -47,8 +47,12 @@ const (
 	codePolicyViolation                    int16 = 44
 	codeOutOfOrderSequenceNumber           int16 = 45
 	codeInvalidProducerEpoch               int16 = 47
+	codeInvalidTxnState                    int16 = 48
+	codeInvalidProducerIDMapping           int16 = 49
+	codeInvalidTransactionTimeout          int16 = 50
 	codeTransactionalIDAuthorizationFailed int16 = 53
 	codeSecurityDisabled                   int16 = 54
+	codeOperationNotAttempted              int16 = 55
 	codeStorageError                       int16 = 56
 	codeSASLAuthenticationFailed           int16 = 58
 	codeUnknownProducerID                  int16 = 59
@@ -68,16 +72,20 @@ const (
 	codeNoReassignmentInProgress           int16 = 85
 	codeGroupSubscribedToTopic             int16 = 86
 	codeInvalidRecord                      int16 = 87
+	codeUnstableOffsetCommit               int16 = 88
+	codeProducerFenced                     int16 = 90
 	codeResourceNotFound                   int16 = 91
 	codeDuplicateResource                  int16 = 92
 	codeUnacceptableCredential             int16 = 93
 	codeUnknownTopicID                     int16 = 100
+	codeTransactionalIDNotFound            int16 = 105
 	codeFencedMemberEpoch                  int16 = 110
 	codeUnreleasedInstanceID               int16 = 111
 	codeUnsupportedAssignor                int16 = 112
 	codeStaleMemberEpoch                   int16 = 113
 	codeMismatchedEndpointType             int16 = 114
 	codeUnsupportedEndpointType            int16 = 115
+	codeTransactionAbortable               int16 = 120
 	codeInvalidRegularExpression           int16 = 128
 	codeRebootstrapRequired                int16 = 129
 )
@@ -125,6 +133,13 @@ var codes = map[api.Code]int16{
 	api.Code_GROUP_AUTHORIZATION_FAILED:   codeGroupAuthorizationFailed,
 	api.Code_CLUSTER_AUTHORIZATION_FAILED: codeClusterAuthorizationFailed,
 	api.Code_UNKNOWN_USER:                 codeResourceNotFound,
+
+	api.Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED: codeTransactionalIDAuthorizationFailed,
+	api.Code_UNKNOWN_TRANSACTIONAL_ID:              codeInvalidProducerIDMapping,
+	api.Code_INVALID_TRANSACTION_TIMEOUT:           codeInvalidTransactionTimeout,
+	api.Code_INVALID_TRANSACTION_STATE:             codeInvalidTxnState,
+	api.Code_TRANSACTION_ABORTED:                   codeInvalidProducerEpoch,
+	api.Code_TRANSACTIONS_FULL:                     codePolicyViolation,
 }
 
 // errorCode translates an error of the node, which may be nil.

@@ -85,6 +85,13 @@ func (x *exchange) retry(body api.RequestBody, done func(*api.Response)) {
 	x.repeat(api.NewRequest(body), done)
 }
 
+// relay is like retry, for a request that the node passes on to the leader in charge.
+func (x *exchange) relay(body api.RequestBody, done func(*api.Response)) {
+	q := api.NewRequest(body)
+	q.Relay = true
+	x.repeat(q, done)
+}
+
 // change is like retry, for a change of the cluster's metadata. The change happens at most once,
 // whichever node leads the meta group.
 func (x *exchange) change(body api.RequestBody, done func(*api.Response)) {

@@ -38,6 +38,8 @@ func groupCode(e *api.Error) int16 {
 	case code == api.Code_UNKNOWN_TOPIC_OR_PARTITION:
 		// The topic of the groups does not exist yet, or another was deleted a moment ago.
 		return codeNotCoordinator
+	case code == api.Code_COORDINATOR_UNAVAILABLE:
+		return codeCoordinatorLoadInProgress // the client repeats the request on the same connection
 	case code.Retriable():
 		return codeCoordinatorNotAvailable
 	}
@@ -69,6 +71,26 @@ func (x *exchange) shards(enough func(leaders []*api.NodeInfo) bool, done func(l
 	attempt()
 }
 
+func allLed(leaders []*api.NodeInfo) bool { return len(leaders) > 0 && !slices.Contains(leaders, nil) }
+
+// listShards asks each shard that this node leads for a list. A client asks every node. While a shard
+// has no leader, code is set, because the sum of the lists would silently lack that shard.
+func (x *exchange) listShards(request func(shard int32) api.RequestBody, code *int16, add func(*api.Response)) {
+	x.shards(allLed, func(leaders []*api.NodeInfo) {
+		if !allLed(leaders) {
+			*code = codeCoordinatorNotAvailable
+		}
+		for shard := range int32(len(leaders)) {
+			x.ask(request(shard), func(r *api.Response) {
+				add(r)
+				if e := r.GetError(); e != nil && e.GetLeaderId() == 0 {
+					*code = errorCodeOr(e, codeCoordinatorNotAvailable)
+				}
+			})
+		}
+	})
+}
+
 func shardLeaders(v *view) (leaders []*api.NodeInfo) {
 	up := make(map[uint64]*api.NodeInfo)
 	for _, node := range v.GetNodes() {
@@ -82,9 +104,9 @@ func shardLeaders(v *view) (leaders []*api.NodeInfo) {
 	return leaders
 }
 
-// withOffsetTopics prepares a request about a group's offsets. The callback gets a view in which the
+// withAllowedTopics prepares a request to a coordinator. The callback gets a view in which the
 // topics fail that the client may not use for the operation.
-func (x *exchange) withOffsetTopics(operation api.Acl_Operation, names []string, done func(*view)) {
+func (x *exchange) withAllowedTopics(operation api.Acl_Operation, names []string, done func(*view)) {
 	x.topics(names, func(v *view) {
 		for _, name := range distinct(names) {
 			x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topicRef(name).Name}, Operation: operation}, func(r *api.Response) {

@@ -8,14 +8,14 @@ var served = make(map[kmsg.Key]service)
 
 func init() {
 	// Records.
-	serve(produce, 3, 9)
+	serve(produce, 3, 12)
 	serve(fetch, 4, 12)
 	serve(listOffsets, 1, 7)
-	serve(initProducerID, 0, 4)
+	serve(initProducerID, 0, 5)
 	serve(offsetForLeaderEpoch, 2, 4)
 
 	// Consumer groups.
-	serve(findCoordinator, 0, 4)
+	serve(findCoordinator, 0, 5)
 	serve(joinGroup, 0, 9)
 	serve(syncGroup, 0, 5)
 	serve(heartbeat, 0, 4)
@@ -28,6 +28,15 @@ func init() {
 	serve(describeGroups, 0, 5)
 	serve(consumerGroupDescribe, 0, 1)
 	serve(deleteGroups, 0, 2)
+
+	// Transactions. Later versions of AddPartitionsToTxn are for Kafka's brokers.
+	serve(addPartitionsToTxn, 0, 3)
+	serve(addOffsetsToTxn, 0, 4)
+	serve(txnOffsetCommit, 0, 5)
+	serve(endTxn, 0, 5)
+	serve(listTransactions, 0, 2)
+	serve(describeTransactions, 0, 0)
+	serve(writeTxnMarkers, 1, 2)
 
 	// The cluster and its topics.
 	serve(apiVersions, 0, 5)
@@ -55,6 +64,14 @@ func init() {
 	serve(deleteACLs, 1, 3)
 	serve(describeCredentials, 0, 0)
 	serve(alterCredentials, 0, 0)
+}
+
+// beforeTransactions has the highest versions that are advertised below api.TransactionLevel, so that
+// all nodes agree during an upgrade. -1 is none.
+var beforeTransactions = map[kmsg.Key]int16{
+	kmsg.Produce: 9, kmsg.InitProducerID: 4, kmsg.FindCoordinator: 4,
+	kmsg.AddPartitionsToTxn: -1, kmsg.AddOffsetsToTxn: -1, kmsg.TxnOffsetCommit: -1, kmsg.EndTxn: -1,
+	kmsg.ListTransactions: -1, kmsg.DescribeTransactions: -1, kmsg.WriteTxnMarkers: -1,
 }
 
 // service is the handler of a request, and the versions that it answers.

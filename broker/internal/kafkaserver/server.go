@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/bufferpool"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
@@ -36,6 +37,8 @@ const (
 type Config struct {
 	// AutoCreateTopics lets a Metadata request create the topics that it names.
 	AutoCreateTopics bool
+	// Level returns the cluster level. Any goroutine may call it.
+	Level func() api.Level
 	// MemoryBytes is the node's memory for records, from which the budgets are derived.
 	MemoryBytes int
 	// Report is called at most once for a connection, if the node closes it for a fault. It must not
@@ -124,7 +127,7 @@ func (s *Server) enter() bool {
 func (s *Server) gatewayConfig(c *conn) kafka.Config {
 	cfg := kafka.Config{
 		Mechanisms: c.session.Mechanisms(), LoginRequired: c.session.IsAnonymous(), EnforcesACLs: c.session.EnforcesACLs(),
-		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend,
+		AutoCreateTopics: s.cfg.AutoCreateTopics, Random: prng.New(rand.Uint64()), Lend: c.lend, Level: s.cfg.Level,
 	}
 	cfg.Host, _, _ = net.SplitHostPort(c.socket.Client.Address) // empty if the network is not IP
 	return cfg
