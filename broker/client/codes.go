@@ -67,4 +67,12 @@ const (
 	CodeLastNode                   Code = api.Code_LAST_NODE
 	CodeStaleCommit                Code = api.Code_STALE_COMMIT
 	CodeDuplicateSequence          Code = api.Code_DUPLICATE_SEQUENCE
+
+	CodeTransactionalIDAuthorizationFailed Code = api.Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+	CodeUnknownTransactionalID             Code = api.Code_UNKNOWN_TRANSACTIONAL_ID
+	CodeInvalidTransactionTimeout          Code = api.Code_INVALID_TRANSACTION_TIMEOUT
+	CodeInvalidTransactionState            Code = api.Code_INVALID_TRANSACTION_STATE
+	CodeTransactionAborted                 Code = api.Code_TRANSACTION_ABORTED
+	CodeCoordinatorUnavailable             Code = api.Code_COORDINATOR_UNAVAILABLE
+	CodeTransactionsFull                   Code = api.Code_TRANSACTIONS_FULL
 )

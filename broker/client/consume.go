@@ -36,9 +36,11 @@ type Fetched struct {
 	Messages []Message
 	// Topic is the topic's id. A topic that is deleted and created again has another id.
 	Topic uint64
-	// HighWatermark is one past the last committed offset; LogStart is the first offset that is not
-	// deleted.
+	// HighWatermark is the stable offset: the end of the log, or where its oldest open transaction
+	// begins. LogStart is the first offset that is not deleted.
 	HighWatermark, LogStart int64
+	// Next is the offset to fetch next. Offsets have gaps, so it may lie further than after the last message.
+	Next int64
 }
 
 // Fetch reads records from an offset on. An empty result without an error means that the partition
@@ -75,7 +77,7 @@ func fetchOp(topic string, partition int32, offset int64) string {
 
 func fetched(r core.Result) Fetched {
 	body := r.Response.GetFetch()
-	return Fetched{Messages: r.Records, Topic: uint64(r.Topic), HighWatermark: body.GetHighWatermark(), LogStart: body.GetLogStart()}
+	return Fetched{Messages: r.Records, Topic: uint64(r.Topic), HighWatermark: body.GetHighWatermark(), LogStart: body.GetLogStart(), Next: int64(r.Next)}
 }
 
 // Start positions of a Consumer, besides an offset.

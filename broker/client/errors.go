@@ -58,7 +58,8 @@ func (e *Error) Is(target error) bool {
 	return ok && t.Code == e.Code
 }
 
-// Unwrap returns the context's error, ErrClosed or ErrTopicReplaced, if that is the cause.
+// Unwrap returns the context's error, ErrClosed or ErrTopicReplaced, if that is the cause. An error
+// of Transact wraps its outcome as well.
 func (e *Error) Unwrap() error { return e.cause }
 
 // errorOf converts a failed result to an *Error, which wraps the context's error if there is one.

@@ -279,7 +279,7 @@ func TestPagesHaveTheGuide(t *testing.T) {
 		}
 		code += trimmed(string(file))
 	}
-	for _, name := range []string{"go-client.md", "consumer-groups.md", "testing.md"} {
+	for _, name := range []string{"go-client.md", "consumer-groups.md", "testing.md", "transactions.md"} {
 		for _, block := range codeOf(t, name) {
 			if !isProgram(block) && !strings.Contains(code, trimmed(block)) {
 				t.Errorf("%s has code that is not tested:\n%s", name, block)

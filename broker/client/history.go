@@ -96,8 +96,8 @@ func (h *History) fetching(p core.TopicPartition) func(api.Offset) func(core.Res
 			return histories.Call{Op: histories.Fetch, Topic: p.Topic, Partition: p.Partition, Offset: from, Continue: from == next}
 		}, by)
 		return func(r core.Result) {
-			if n := len(r.Records); n > 0 {
-				next = r.Records[n-1].Offset + 1
+			if r.Next > from {
+				next = r.Next
 			}
 			e.end(r)
 		}
@@ -144,7 +144,7 @@ func answer(op histories.Op, r core.Result) histories.Answer {
 	case histories.Fetch:
 		body := r.Response.GetFetch()
 		return histories.Answer{
-			Records:       parseRecords(r.Records),
+			Records: parseRecords(r.Records), Next: gapEnd(r),
 			HighWatermark: api.Offset(body.GetHighWatermark()), LogStart: api.Offset(body.GetLogStart()),
 		}
 	case histories.ListOffsets:
@@ -158,6 +158,14 @@ func answer(op histories.Op, r core.Result) histories.Answer {
 		return histories.Answer{LogStart: api.Offset(r.Response.GetDeleteRecords().GetLogStart())}
 	}
 	return histories.Answer{}
+}
+
+// gapEnd returns where a reader goes on if a fetch has passed a gap after its records, and 0 otherwise.
+func gapEnd(r core.Result) api.Offset {
+	if r.Next != api.Offset(r.Response.GetFetch().GetNextOffset()) {
+		return 0
+	}
+	return r.Next
 }
 
 // parseRecords converts fetched records to the form in which a history stores them.

@@ -73,12 +73,12 @@ func (m *memberHistory) processed(member uint64) {
 }
 
 // recordCommit records the start of a commit, and returns the function that records its result.
-func (m *memberHistory) recordCommit(member uint64, list []core.CommitPosition) func(core.Result) {
+func (m *memberHistory) recordCommit(member uint64, txn histories.Txn, list []core.CommitPosition) func(core.Result) {
 	if m == nil {
 		return func(core.Result) {}
 	}
 	e := m.history.invoke(func() histories.Call {
-		call := histories.Call{Op: histories.Commit, Group: m.group, Member: member}
+		call := histories.Call{Op: histories.Commit, Group: m.group, Member: member, Txn: txn}
 		for _, p := range list {
 			call.Offsets = append(call.Offsets, histories.GroupOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
 		}

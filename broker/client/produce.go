@@ -71,6 +71,8 @@ type production struct {
 	// bytes is the buffer space that is reserved for the records in Client.budget.
 	bytes int
 	event *event
+	// tx is the transaction of the records until they reach the core, or nil.
+	tx *Tx
 	// ended is an optional callback that is called once with the result. It must not block.
 	ended func(Appended)
 
@@ -182,7 +184,7 @@ func (p *production) choosePartition(spread *partitioner) (err error) {
 	p.partition, p.chosen = c.choose(spread, key, p.bytes), true
 	// A History records the partition before the records are sent. So with a History, the client
 	// must not move them to another partition.
-	p.anywhere = key == nil && c.config.History == nil
+	p.anywhere = key == nil && p.tx == nil && c.config.History == nil
 	return nil
 }
 
@@ -206,7 +208,13 @@ func (p *production) admit() error {
 // must already be reserved.
 func (p *production) handOver() error {
 	c := p.client
-	p.event = c.config.History.invoke(func() histories.Call { return produceCall(p.mode, p.topic, p.partition, p.records) }, nil)
+	p.event = c.config.History.invoke(func() histories.Call {
+		call := produceCall(p.mode, p.topic, p.partition, p.records)
+		if p.tx != nil {
+			call.Txn = p.tx.record.txn
+		}
+		return call
+	}, nil)
 	if c.intake.add(p) {
 		return nil
 	}
@@ -217,6 +225,12 @@ func (p *production) handOver() error {
 
 // start submits the records to core.Client, the client's state machine.
 func (p *production) start(timeout env.Time, done func(core.Result)) {
+	if tx := p.tx; tx != nil {
+		p.tx = nil
+		tx.core.Produce(p.topic, api.Partition(p.partition), p.records, timeout, done)
+		tx.arrive(nil)
+		return
+	}
 	options := core.ProduceOptions{Mode: p.mode, Anywhere: p.anywhere, Timeout: timeout}
 	p.client.core.Produce(p.topic, api.Partition(p.partition), p.records, options, done)
 }
@@ -247,6 +261,9 @@ func (p *production) finish(r core.Result) {
 // report passes the result to p.ended and wakes the waiting goroutines. It drops the references to
 // the records, because the caller may keep p for a long time.
 func (p *production) report() {
+	if p.tx != nil {
+		p.tx.arrive(p.appended(p.ctx).Err)
+	}
 	if p.ended != nil {
 		p.ended(p.appended(p.ctx))
 	}

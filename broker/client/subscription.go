@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 )
 
@@ -200,7 +201,7 @@ func (s *Subscription) consumerEvents() core.ConsumerEvents {
 			})
 		},
 		Committing: func(list []core.CommitPosition) func(core.Result) {
-			return s.record.recordCommit(s.consumer.Member(), list)
+			return s.record.recordCommit(s.consumer.Member(), 0, list)
 		},
 	}
 }
@@ -238,6 +239,16 @@ const pollWait = 5 * time.Second
 // processed. If ctx ends first, Poll returns the error of ctx. The next Poll continues without a
 // gap.
 func (s *Subscription) Poll(ctx context.Context) ([]GroupRecord, error) {
+	return s.poll(ctx, func(max int, wait env.Time, done func([]GroupRecord, *api.Error)) {
+		s.record.processed(s.consumer.Member())
+		s.consumer.Poll(max, wait, done)
+	})
+}
+
+// corePoll starts a poll in the core, inside or outside a transaction.
+type corePoll func(max int, wait env.Time, done func([]GroupRecord, *api.Error))
+
+func (s *Subscription) poll(ctx context.Context, start corePoll) ([]GroupRecord, error) {
 	op := fmt.Sprintf("poll in group %q", s.options.Group)
 	for {
 		s.client.scheduler.Called()
@@ -245,7 +256,7 @@ func (s *Subscription) Poll(ctx context.Context) ([]GroupRecord, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		ok := s.pollOnce(ctx)
+		ok := s.pollOnce(ctx, start)
 		s.runEvents()
 		records, err := s.take()
 		switch {
@@ -263,11 +274,10 @@ func (s *Subscription) Poll(ctx context.Context) ([]GroupRecord, error) {
 // pollOnce runs one poll of the core and stops it when ctx ends. If the poll continued in the
 // background, its records could belong to another member by the time of the next Poll. pollOnce
 // returns false if the client is closed.
-func (s *Subscription) pollOnce(ctx context.Context) bool {
+func (s *Subscription) pollOnce(ctx context.Context, start corePoll) bool {
 	answered := make(chan struct{})
 	begun := s.client.driver.Do(func() {
-		s.record.processed(s.consumer.Member())
-		s.consumer.Poll(s.options.MaxPoll, duration(pollWait), func(records []core.ConsumedRecord, err *api.Error) {
+		start(s.options.MaxPoll, duration(pollWait), func(records []core.ConsumedRecord, err *api.Error) {
 			s.put(polled{s.consumer.Member(), records, err, s.granted})
 			close(answered)
 		})

@@ -104,6 +104,8 @@ func (tx *Transaction) checkOpen() *api.Error {
 	switch {
 	case tx.ending:
 		return api.Errorf(api.Code_INVALID_TRANSACTION_STATE, "the transaction has ended; begin another")
+	case tx.failure != nil && tx.failure.Code.Definite():
+		return api.Errorf(tx.failure.Code, "the transaction has failed: %s", tx.failure.Message)
 	case tx.failure != nil:
 		return api.Errorf(api.Code_INVALID_TRANSACTION_STATE, "the transaction has failed: %s", tx.failure.Error())
 	}
@@ -192,6 +194,10 @@ func (tx *Transaction) closeWriters() {
 	err := tx.checkOpen()
 	for _, w := range tx.writers {
 		for _, b := range slices.Clone(w.inflight) {
+			if b.attempt != nil {
+				tx.client.network.drop(b.attempt)
+				b.attempt, b.doubt = nil, api.Errorf(api.Code_TIMED_OUT, "not waited for")
+			}
 			w.failBatch(b, err)
 		}
 		w.restart()

@@ -18,7 +18,7 @@ type transactionReads struct {
 }
 
 func inTransaction(group string) *api.Error {
-	return api.Errorf(api.Code_INVALID_TRANSACTION_STATE, "the member of group %q takes part in a transaction; only that may poll and commit until it ends", group)
+	return api.Errorf(api.Code_INVALID_REQUEST, "the member of group %q takes part in a transaction; only that may poll and commit until it ends", group)
 }
 
 // take takes the records for a poll, and holds their partitions.

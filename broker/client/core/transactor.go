@@ -100,7 +100,7 @@ func (t *Transactor) Begin(events TransactionEvents, timeout env.Time, done func
 // prepare calls ready as soon as a transaction may begin, and done in the Flush after that.
 func (t *Transactor) prepare(timeout env.Time, ready func(), done func(Result)) {
 	if t.open != nil || t.waiter != nil {
-		t.client.refuse(done, api.Errorf(api.Code_INVALID_TRANSACTION_STATE,
+		t.client.refuse(done, api.Errorf(api.Code_INVALID_REQUEST,
 			"the transactional id %q has a transaction under way; concurrent transactions need an id each", t.options.ID))
 		return
 	}
@@ -212,6 +212,9 @@ func nextProducer(r *api.Response) (id int64, epoch int32) {
 // coordinator is believed that the producer is fenced, because partitions say so after a timeout, too.
 func (t *Transactor) handleRefusal(err *api.Error) {
 	result := Result{Err: err, Definite: !t.inDoubt || err.Code == api.Code_TRANSACTION_ABORTED}
+	if !result.Definite {
+		result.Err = api.Errorf(api.Code_TIMED_OUT, "an attempt to commit was not answered, and a later one got %s", err.Error())
+	}
 	isOver := err.Code == api.Code_TRANSACTION_ABORTED || err.Code == api.Code_INVALID_TRANSACTION_STATE || err.Code == api.Code_UNKNOWN_TRANSACTIONAL_ID
 	switch {
 	case err.Code == api.Code_PRODUCER_FENCED:
