@@ -24,7 +24,7 @@ func newACL() *cobra.Command {
 type aclFlags struct {
 	connection
 	principals, operations, topics, groups []string
-	hosts                                  []string
+	hosts, transactionalIDs                []string
 	cluster, prefixed, literal             bool
 	allow, deny                            bool
 	asJSON                                 bool
@@ -37,20 +37,22 @@ func (f *aclFlags) register(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.operations, "operation", nil, "one or more operations, or all")
 	flags.StringArrayVar(&f.topics, "topic", nil, "name of a topic, or * for every one")
 	flags.StringArrayVar(&f.groups, "group", nil, "name of a consumer group, or * for every one")
+	flags.StringArrayVar(&f.transactionalIDs, "transactional-id", nil, "a transactional `ID`, or * for every one")
 	flags.StringArrayVar(&f.hosts, "host", nil, "IP address of the clients that the ACL applies to")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
-	flags.BoolVar(&f.prefixed, "prefixed", false, "names are what the names of topics or groups begin with")
+	flags.BoolVar(&f.prefixed, "prefixed", false, "names are what the names of topics, groups or ids begin with")
 }
 
 func newACLAdd() *cobra.Command {
 	var f aclFlags
 	cmd := &cobra.Command{
-		Use:   "add --principal User:NAME --operation OPERATION,... (--topic NAME | --group NAME | --cluster)",
+		Use:   "add --principal User:NAME --operation OPERATION,... (--topic NAME | --group NAME | --transactional-id ID | --cluster)",
 		Short: "Allow or deny principals operations",
 		Long: `Allow or deny principals operations. What no ACL allows is denied, and one that denies
 goes before all that allow. There are
   on a topic      read, write, create, delete, describe, alter, describe-configs, alter-configs
   on a group      read, delete, describe
+  on an id        write, describe (transactions need write on their transactional id)
   on the cluster  create, describe, alter, cluster-action, describe-configs, alter-configs,
                   idempotent-write
 A consumer needs read on its topics and on its group, a producer write on its topics.`,
@@ -145,8 +147,8 @@ func (f *aclFlags) registerFilter(cmd *cobra.Command) {
 
 // acls are the ACLs that the flags describe.
 func (f *aclFlags) acls() ([]*api.Acl, error) {
-	if len(f.principals) == 0 || len(f.operations) == 0 || len(f.topics)+len(f.groups) == 0 && !f.cluster {
-		return nil, cli.Usagef("acl add needs --principal, --operation, and --topic, --group or --cluster")
+	if len(f.principals) == 0 || len(f.operations) == 0 || len(f.topics)+len(f.groups)+len(f.transactionalIDs) == 0 && !f.cluster {
+		return nil, cli.Usagef("acl add needs --principal, --operation, and --topic, --group, --transactional-id or --cluster")
 	}
 	f.literal, f.allow = !f.prefixed, !f.deny
 	list, err := f.filters()
@@ -199,8 +201,8 @@ func (f *aclFlags) filters() ([]*api.Acl, error) {
 	return each(list, f.principals, func(a *api.Acl, p string) { a.Principal = p }), nil
 }
 
-// resources returns one copy of the given template ACL for each resource named by --topic, --group
-// or --cluster. If no resource is named, it returns just the template.
+// resources returns one copy of the given template ACL for each resource that the flags name.
+// If no resource is named, it returns just the template.
 func (f *aclFlags) resources(common *api.Acl) []*api.Acl {
 	var list []*api.Acl
 	one := []*api.Acl{common}
@@ -212,6 +214,9 @@ func (f *aclFlags) resources(common *api.Acl) []*api.Acl {
 	}
 	if len(f.groups) > 0 {
 		list = append(list, each(one, f.groups, named(api.Acl_GROUP))...)
+	}
+	if len(f.transactionalIDs) > 0 {
+		list = append(list, each(one, f.transactionalIDs, named(api.Acl_TRANSACTIONAL_ID))...)
 	}
 	if f.cluster {
 		list = append(list, each(one, []string{access.ClusterName}, named(api.Acl_CLUSTER))...)

@@ -23,7 +23,7 @@ type listNames func(context.Context, *client.Client) ([]string, error)
 
 // completedArguments maps commands to the functions that complete the arguments of their
 // subcommands in a shell. For example, topicsThere completes the name in 'reprise topic delete'.
-var completedArguments = map[string]listNames{"topic": topicsThere, "group": groupsThere, "user": usersThere}
+var completedArguments = map[string]listNames{"topic": topicsThere, "group": groupsThere, "user": usersThere, "transaction": transactionsThere}
 
 // completedFlags maps flags to the functions that complete their values in a shell. completedNodes
 // lists the flags of 'reprise cluster' whose values are nodes.
@@ -44,7 +44,8 @@ func addCompletions(cmd *cobra.Command) {
 		return
 	}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	if names := completedArguments[cmd.Parent().Name()]; names != nil && cmd.Name() != "create" && strings.Contains(cmd.Use, " NAME") {
+	takesName := strings.Contains(cmd.Use, " NAME") || strings.HasSuffix(cmd.Use, " ID")
+	if names := completedArguments[cmd.Parent().Name()]; names != nil && cmd.Name() != "create" && takesName {
 		cmd.ValidArgsFunction = complete(names, 1)
 	}
 	completeFlag := func(name string, f cobra.CompletionFunc) {
@@ -127,6 +128,14 @@ func groupsThere(ctx context.Context, cl *client.Client) (list []string, err err
 	groups, err := cl.ListGroups(ctx)
 	for _, g := range groups {
 		list = append(list, g.Group)
+	}
+	return list, err
+}
+
+func transactionsThere(ctx context.Context, cl *client.Client) (list []string, err error) {
+	transactions, err := cl.ListTransactions(ctx)
+	for _, t := range transactions {
+		list = append(list, printable(t.TransactionalId))
 	}
 	return list, err
 }

@@ -31,6 +31,7 @@ func newConsume() *cobra.Command {
 		Use:   "consume --topic T",
 		Short: "Print records as they come",
 		Long: `Print the records of a topic, and wait for more. Within a partition they come in order.
+Records of transactions come when these have committed, so offsets may have gaps.
 
 --until-end ends with the last record that there is now, and begins with the first one
 unless told otherwise.
@@ -71,7 +72,7 @@ offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.`
 	flags.StringVar(&f.topic, "topic", "", "name of the topic")
 	flags.StringVar(&f.group, "group", "", "read as a member of this consumer group")
 	flags.Int32Var(&f.partition, "partition", -1, "number of the partition (-1: all)")
-	flags.StringVar(&f.from, "from", "latest", "`WHERE` to begin: earliest, latest, an offset, or -N for the last N of each partition")
+	flags.StringVar(&f.from, "from", "latest", "`WHERE` to begin: earliest, latest, an offset, or -N for the last N offsets of each partition")
 	flags.StringVar(&f.fromTime, "from-time", "", "begin at a `TIME`: 2026-01-31T15:04:05Z, milliseconds since 1970, or an age like 90m")
 	flags.BoolVar(&f.untilEnd, "until-end", false, "end after the last record that there is now")
 	flags.Int64Var(&f.max, "max", 0, "stop after so many records (0: never)")

@@ -56,7 +56,7 @@ func newGroupList() *cobra.Command {
 				return show(cmd.OutOrStdout(), asJSON, groups, func(out io.Writer) error {
 					table := newTable(out, "GROUP", "MEMBERS", "GENERATION")
 					for _, g := range groups {
-						fmt.Fprintf(table, "%s\t%d\t%d\n", g.Group, g.Members, g.Generation)
+						fmt.Fprintf(table, "%s\t%d\t%d\n", printable(g.Group), g.Members, g.Generation)
 					}
 					return table.Flush()
 				})
@@ -102,7 +102,7 @@ type groupOffsetView struct {
 	// End is the end offset. It is null if the leader does not answer, the topic is deleted, or the
 	// user may not describe the topic.
 	End *int64 `json:"end"`
-	// Lag counts the existing records that the group has yet to read. It is 0 for a deleted topic.
+	// Lag counts the offsets that the group has yet to pass. It is 0 for a deleted topic.
 	// Otherwise it is null if End is null, or if nothing is committed and the members' reset policy
 	// (earliest or latest) decides where the group starts.
 	Lag *int64 `json:"lag"`

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type produceFlags struct {
 	topic, key, acks, compression, format string
 	headers                               []string
 	partition                             int32
+	transaction                           client.TransactorOptions
 }
 
 func newProduce() *cobra.Command {
@@ -37,7 +39,10 @@ before it counts as acknowledged; with --acks none nobody learns what became of 
 A line is a value, unless --format says more: a text with %k for the key, %v the value,
 %h headers and %T the time in milliseconds; or json, as consume prints it.
 
-Records wait in order for the end of an outage, but not longer than --timeout.`,
+Records wait in order for the end of an outage, but not longer than --timeout.
+
+With --transactional-id readers get all of the input or none: an invalid line, a failed
+record or a signal aborts the transaction.`,
 		Example: `  reprise produce --topic orders --key customer-7 hello
   reprise produce --topic orders --format '%k\t%v' < orders.tsv
   reprise consume --topic orders --until-end --format json |
@@ -45,7 +50,7 @@ Records wait in order for the end of an outage, but not longer than --timeout.`,
 		Args: cli.Arguments(0, 1, "at most one value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode, compression, err := f.check()
-			if err != nil {
+			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed)); err != nil {
 				return err
 			}
 			input, err := f.input()
@@ -58,6 +63,9 @@ Records wait in order for the end of an outage, but not longer than --timeout.`,
 			}
 			err = f.withClient(cmd.Context(), compression, func(cl *client.Client) error {
 				p := producer{produceFlags: f, input: input, client: cl, mode: mode, outage: outage{says: says, lacks: f.describeMissing}}
+				if f.transaction.ID != "" {
+					return p.produceTransaction(cmd, args)
+				}
 				if len(args) == 1 {
 					return p.produceOne(cmd.Context(), args[0], cmd.OutOrStdout())
 				}
@@ -79,6 +87,8 @@ Records wait in order for the end of an outage, but not longer than --timeout.`,
 	flags.StringVar(&f.format, "format", "%v", "what a line has of a record, or json")
 	flags.StringVar(&f.acks, "acks", "all", "all, or none: do not wait and never know")
 	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+	flags.StringVar(&f.transaction.ID, "transactional-id", "", "write one transaction under this `ID`, and fence its earlier holder")
+	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "from the first record to the commit; 15m at most")
 	return cmd
 }
 

@@ -32,6 +32,8 @@ type producerView struct {
 	LastSequence int32 `json:"last_sequence"`
 	LastOffset   int64 `json:"last_offset"`
 	IdleMS       int64 `json:"idle_ms"`
+	// TransactionStart is the first offset of the producer's open transaction, if it has one.
+	TransactionStart *int64 `json:"transaction_start,omitempty"`
 }
 
 func newProducerDescribe() *cobra.Command {
@@ -62,7 +64,7 @@ entries a minute counts at most; after a day a producer is forgotten.`,
 				}
 				v := producersView{Topic: topic, Partition: partition, Known: known, Producers: []producerView{}}
 				for _, p := range list {
-					v.Producers = append(v.Producers, producerView{p.ProducerId, p.Epoch, p.LastSequence, p.LastOffset, p.IdleMs})
+					v.Producers = append(v.Producers, producerView{p.ProducerId, p.Epoch, p.LastSequence, p.LastOffset, p.IdleMs, p.TransactionStart})
 				}
 				return show(cmd.OutOrStdout(), asJSON, v, v.table)
 			})
