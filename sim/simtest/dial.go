@@ -54,7 +54,7 @@ func (o connOwner) Wake() {
 }
 
 func (o connOwner) Sending(key kmsg.Key) {
-	if key == kmsg.OffsetCommit {
+	if key == kmsg.OffsetCommit || key == kmsg.EndTxn {
 		o.in.reached(KillBeforeCommit)
 	}
 }

@@ -55,8 +55,8 @@ const (
 const (
 	// Kill: a process is killed.
 	Kill Kind = 1 << (32 + iota)
-	// KillBeforeCommit: a process is killed as it sends a commit of offsets, and the commit is lost. So
-	// the records that it has handled are delivered again.
+	// KillBeforeCommit: a process is killed as it sends a commit of offsets or of a transaction, and the
+	// commit is lost. So the records that it has handled are delivered again.
 	KillBeforeCommit
 	// KillAfterCommit: a process is killed when a commit has succeeded, before it gets the answer. So the
 	// records that it has committed but not handled are not delivered again.

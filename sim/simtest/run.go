@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/wirehistory"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // run is one run of the body. It implements program.Program. Only the world's goroutine may use it, except
@@ -41,6 +42,8 @@ type run struct {
 	// busyAt is when a record was last produced or fetched, or an offset moved.
 	busyAt    env.Time
 	committed map[groupPartition]int64
+	// commits has the unanswered requests that commit offsets or a transaction.
+	commits map[testbed.RequestKey]bool
 	// panicked is the value with which the program has panicked.
 	panicked any
 	// mayLeak: a fault has killed a process with a Kafka client. Such a client may retry a write for ever,
@@ -83,7 +86,7 @@ var runProgram = program.Run.(func(*plan.Plan, sim.Options, program.Program) *si
 // run runs the current seed with the given faults.
 func (s *search) run(faults []Fault, record bool) *outcome {
 	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, committed: map[groupPartition]int64{}}
-	r.faults.run = r
+	r.faults.run, r.commits = r, map[testbed.RequestKey]bool{}
 	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.t.Failed()
 	broken := r.scheduler.enclose(s.t, s.config.FreezeLimit, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
 	if broken != nil && broken.name != goroutineLeak {
@@ -269,17 +272,17 @@ func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
 	}
 	if q, p := m.GetRequest(), r.find(recording.Name(from)); q != nil && p != nil {
 		r.history.Request(from, q)
-		r.requested(p, q)
+		r.requested(p, from, q)
 	} else if a, p := m.GetResponse(), r.find(recording.Name(to)); a != nil && p != nil {
 		r.history.Response(to, a)
-		r.answered(p, a)
+		r.answered(p, to, a)
 	}
 	if isClosed(r.scheduler.over) {
 		r.history.Close() // a node has taken up a Kafka request late, and may never answer it
 	}
 }
 
-func (r *run) requested(p *process, q *api.Request) {
+func (r *run) requested(p *process, from env.Endpoint, q *api.Request) {
 	commit := q.GetCommitOffsets()
 	if commit != nil && p.current != nil {
 		p.current.commit = commit.Offsets
@@ -292,19 +295,24 @@ func (r *run) requested(p *process, q *api.Request) {
 	switch {
 	case q.GetProduce() != nil:
 		r.busyAt = r.World.Agenda.Now()
-	case commit != nil && commit.Kafka == nil && p.current != nil: // a Kafka request has arrived by now
-		p.current.reached(KillBeforeCommit)
+	case commit != nil && commit.Transactor == nil, q.GetEndTransaction().GetCommit():
+		r.commits[testbed.RequestKey{Client: from, ID: q.Id}] = true
+		if p.current != nil && from == p.host.Name { // a Kafka request has arrived by now
+			p.current.reached(KillBeforeCommit)
+		}
 	}
 }
 
-func (r *run) answered(p *process, a *api.Response) {
+func (r *run) answered(p *process, to env.Endpoint, a *api.Response) {
+	key := testbed.RequestKey{Client: to, ID: a.Id}
+	defer delete(r.commits, key)
 	switch {
 	case a.Error != nil || p.current == nil:
 	case len(a.GetFetch().GetBatches()) > 0:
 		r.busyAt = r.World.Agenda.Now()
 	case a.GetProduce() != nil:
 		p.current.reached(KillAfterProduce)
-	case a.GetCommitOffsets() != nil:
+	case r.commits[key]:
 		p.current.reached(KillAfterCommit)
 	}
 }

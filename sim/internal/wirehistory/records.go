@@ -2,6 +2,7 @@ package wirehistory
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -79,6 +80,11 @@ func (r *records) sent(o *operation, data []byte) *operation {
 	}
 	r.senders[o.batch] = append(r.senders[o.batch], o)
 	r.bySum[checksum(data)] = o.Values
+	if info.Transactional {
+		plain := slices.Clone(data)
+		batch.ClearTransactional(plain) // as our own client fetches it
+		r.bySum[checksum(plain)] = o.Values
+	}
 	return o
 }
 
@@ -95,22 +101,27 @@ func (r *records) place(o *operation, base api.Offset) {
 	r.placed[location{o.batch, base}], o.placed = o, true
 }
 
-// fetched returns room for the records in the answer to a fetch. identifyFetched fills it.
-func (r *records) fetched(o *operation, batches []byte) []histories.Record {
-	f := fetch{from: o.Offset}
-	for len(batches) > 0 {
+// fetched returns room for the records in the answer to a fetch. identifyFetched fills it. If a gap
+// follows the records, next is where it ends.
+func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []histories.Record, next api.Offset) {
+	f, filter := fetch{from: o.Offset}, abortFilter{answer.GetAborted(), map[api.ProducerID]bool{}}
+	for batches := answer.GetBatches(); len(batches) > 0; {
 		data, rest, _ := batch.Next(batches) // after an error, Parse fails too
 		info, err := batch.Parse(data)
 		if err != nil {
-			return []histories.Record{{Offset: o.Offset, Value: histories.Unreadable, Corrupt: true}}
+			return []histories.Record{{Offset: o.Offset, Value: histories.Unreadable, Corrupt: true}}, 0
 		}
-		f.batches, batches = append(f.batches, location{keyOf(o.partition(), info, data), info.BaseOffset}), rest
+		if batches, next = rest, 0; filter.drops(info) {
+			next = info.BaseOffset + api.Offset(info.Count)
+			continue
+		}
+		f.batches = append(f.batches, location{keyOf(o.partition(), info, data), info.BaseOffset})
 		for offset := max(info.BaseOffset, f.from); offset < info.BaseOffset+api.Offset(info.Count); offset++ {
 			f.records = append(f.records, histories.Record{Offset: offset})
 		}
 	}
 	r.fetches = append(r.fetches, f)
-	return f.records
+	return f.records, max(next, api.Offset(answer.GetNextOffset()))
 }
 
 func (r *records) identifyFetched() {

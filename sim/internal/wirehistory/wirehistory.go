@@ -1,5 +1,5 @@
-// Package wirehistory makes a history of the produces, fetches and offset look-ups that clients send to
-// nodes. It needs no help from the clients, so it serves any program, in either protocol.
+// Package wirehistory makes a history of the produces, fetches, offset look-ups and ends of transactions
+// that clients send to nodes. It needs no help from them, so it serves any program, in either protocol.
 //
 // The checker needs a unique value for each record, but a program may send equal records. So the
 // records are numbered as they are sent, and recognized by the headers of their batches. The package
@@ -28,6 +28,8 @@ type Recorder struct {
 	// free has the processes whose operations have ended with a known outcome.
 	free    []histories.Process
 	records records
+	// transactions has the latest transaction of each producer id and epoch.
+	transactions map[batch.Producer]*transaction
 }
 
 // operation is a request. All attempts to produce an idempotent batch are one operation.
@@ -38,12 +40,15 @@ type operation struct {
 	// placed: the batch of this produce is known to be at some offset.
 	placed bool
 	batch  batchKey
+	// ends is the transaction of an EndTxn.
+	ends *transaction
 }
 
 // New begins the history of a run whose cluster is ready.
 func New(run *testbed.Run) *Recorder {
 	r := &Recorder{
 		run: run, asked: make(map[testbed.RequestKey]*operation), open: make(map[histories.Process]*operation), records: newRecords(),
+		transactions: make(map[batch.Producer]*transaction),
 	}
 	// A program may delete records or set a retention at any time. The oracles judge what is deleted.
 	run.Recorder.Note(run.Now(), histories.Note{Op: histories.Retention})
@@ -62,15 +67,18 @@ func (r *Recorder) Request(client env.Endpoint, q *api.Request) {
 		o.Op, o.Acks = histories.Produce, body.Produce.Acks
 	case *api.Request_Fetch:
 		topic, partition = body.Fetch.Topic, body.Fetch.Partition
-		o.Op, o.Offset = histories.Fetch, api.Offset(body.Fetch.Offset)
+		o.Op, o.Offset, o.Isolation = histories.Fetch, api.Offset(body.Fetch.Offset), body.Fetch.Isolation
 	case *api.Request_ListOffsets:
 		topic, partition = body.ListOffsets.Topic, body.ListOffsets.Partition
-		o.Op, o.Spec = histories.ListOffsets, body.ListOffsets.Spec
+		o.Op, o.Spec, o.Isolation = histories.ListOffsets, body.ListOffsets.Spec, body.ListOffsets.Isolation
 		if o.Spec != api.OffsetSpec_EARLIEST && o.Spec != api.OffsetSpec_LATEST {
 			return
 		}
 	case *api.Request_DeleteTopic:
 		topic, o.Op = body.DeleteTopic.Topic, histories.DeleteTopic
+	case *api.Request_EndTransaction:
+		r.asked[testbed.RequestKey{Client: client, ID: q.Id}] = r.ending(client, body.EndTransaction)
+		return
 	default:
 		return
 	}
@@ -82,6 +90,7 @@ func (r *Recorder) Request(client env.Endpoint, q *api.Request) {
 		first = r.records.sent(o, q.GetProduce().Batch)
 	}
 	if first == o {
+		o.Txn = r.txnOf(q.GetProduce().GetTransactor())
 		r.invoke(o)
 	}
 	r.asked[testbed.RequestKey{Client: client, ID: q.Id}] = first
@@ -118,6 +127,9 @@ func (r *Recorder) Response(client env.Endpoint, a *api.Response) {
 	key := testbed.RequestKey{Client: client, ID: a.Id}
 	o := r.asked[key]
 	delete(r.asked, key)
+	if o != nil && o.ends != nil && a.Error == nil {
+		r.ended(o)
+	}
 	switch {
 	case o == nil || r.open[o.process] != o:
 		return
@@ -147,8 +159,9 @@ func (r *Recorder) answer(o *operation, a *api.Response) histories.Answer {
 		return histories.Answer{Offset: base, LogStart: api.Offset(a.GetProduce().GetLogStart())}
 	case histories.Fetch:
 		f := a.GetFetch()
+		records, next := r.records.fetched(o, f)
 		return histories.Answer{
-			Records:       r.records.fetched(o, f.GetBatches()),
+			Records: records, Next: next, Stable: (*api.Offset)(f.StableOffset),
 			HighWatermark: api.Offset(f.GetHighWatermark()), LogStart: api.Offset(f.GetLogStart()),
 		}
 	}
@@ -176,6 +189,9 @@ func (r *Recorder) Logs() *checker.Facts {
 			log := checker.Log{Topic: r.run.RecordedTopic(t.Name, t.Nth), Partition: api.Partition(i)}
 			add := func(base api.Offset, data []byte) {
 				info, _ := batch.Parse(data) // the oracle has checked the batch
+				if info.Control {
+					return
+				}
 				at := location{keyOf(checker.Key{Topic: log.Topic, Partition: log.Partition}, info, data), base}
 				log.Records = r.records.appendBatch(log.Records, at, base)
 			}
