@@ -10,6 +10,7 @@ func (n *Node) Backlog(note func(what string, amount int)) {
 	note("requests for pieces of segments", len(n.host.pieces.sentOnce)+len(n.host.pieces.limit.queue))
 	note("groups that wait for the disk", len(n.stall.frozen))
 	note("claims to its address under way", countTrue(n.announcer.claiming))
+	note("bytes of writes that wait for a coordinator", n.host.heldBytes)
 	n.disk.Backlog(note)
 	n.reader.Backlog(note)
 	n.keeper.cache.Backlog(note)

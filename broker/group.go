@@ -28,6 +28,8 @@ type group struct {
 	// waiting has this node's proposals that are not applied yet, by tag. They fail when the replica
 	// loses leadership.
 	waiting map[command.Tag]func(*api.Response)
+	// enlisting has the writes that wait for the number of their transaction. It may be nil.
+	enlisting map[api.ProducerID]*enlistment
 	// leads: the replica was the leader at the last change of its role.
 	leads bool
 	// ledSince is the tick at which the replica last became leader.
@@ -110,5 +112,6 @@ func (g *group) stepDown() {
 		waiting[tag](&api.Response{Error: api.Errorf(api.Code_LEADERSHIP_LOST,
 			"the leadership of %s changed before the request was committed; it may still be", g.host.directory.groupName(g.id))})
 	}
+	g.failEnlisting()
 	g.machine.stepDown()
 }

@@ -34,6 +34,8 @@ type groupHost struct {
 	// proposals is the number of the last proposal, which is part of its tag. The next proposal gets
 	// the next number.
 	proposals uint64
+	// heldBytes is the size of the writes that wait in all groups; see group.enlist.
+	heldBytes int
 }
 
 // Changed implements replica.Host.
@@ -47,7 +49,7 @@ func (h *groupHost) Changed(r *replica.Replica) {
 	leads := r.Role().State == raft.StateLeader
 	// Proposals may wait even though g.leads is false: the replica may have won and lost leadership
 	// between two calls of Changed. These proposals must fail, too.
-	if g.leads || !leads && len(g.waiting) > 0 {
+	if g.leads || !leads && len(g.waiting)+len(g.enlisting) > 0 {
 		g.leads = false
 		g.stepDown()
 	}

@@ -112,6 +112,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
 		h.produce(c, body.Produce)
+	case *api.Request_WriteMarker:
+		h.writeMarker(c, body.WriteMarker)
 	case *api.Request_Fetch:
 		h.fetch(c, body.Fetch)
 	case *api.Request_AwaitRecords:

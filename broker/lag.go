@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/replica"
 )
 
-// Lag counts only records that can still be read. Deleted records do not count.
+// Lag counts only records that can still be read. Deleted records do not count, nor does anything
+// after the last committed record below the stable offset.
 
 // logPlace says where a partition's log is: on this node, on other nodes, or deleted with its
 // topic.
@@ -82,6 +83,6 @@ func (n *Node) logOf(p consumergroup.Partition) (start, end api.Offset, place lo
 	if g == nil || g.replica == nil || !g.hasRecords() {
 		return 0, 0, logElsewhere
 	}
-	start, end = g.bounds()
-	return start, end, logHere
+	state := g.partition().state
+	return state.LogStart(), state.CommittedEnd(), logHere
 }

@@ -20,9 +20,12 @@ type memoryShares struct {
 	// recovery limits the size of one journal read at startup. The three limits above already add
 	// up to MemoryBytes, so recovery borrows the memory for fetches, which is unused at startup.
 	recovery int
+	// held limits the writes that wait for the coordinators of their transactions. Like other requests
+	// under way, they come on top of MemoryBytes.
+	held int
 }
 
 func (c *Config) memoryShares() memoryShares {
 	all := cmp.Or(c.MemoryBytes, defaultMemoryBytes)
-	return memoryShares{entries: all / 2, tails: all / 4, fetches: all / 4, recovery: all / 8}
+	return memoryShares{entries: all / 2, tails: all / 4, fetches: all / 4, recovery: all / 8, held: all / 2}
 }

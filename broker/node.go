@@ -33,6 +33,7 @@ type Node struct {
 	handlers   *handlers
 	host       *groupHost
 	keeper     *replicaKeeper
+	loopback   *loopback
 	observer   *observer
 	outbox     *outbox
 	quiescence *quiescence
@@ -57,14 +58,16 @@ func New(cfg Config, world World) *Node {
 // assemble creates the parts of a node, and gives each the other parts that it needs.
 func assemble(me *self, world World) *Node {
 	me.limits = world.Limits.OrDefault()
+	network := &loopback{Network: world.Network}
 	n := &Node{
+		loopback:  network,
 		self:      me,
 		disk:      files.New(world.Disk),
 		local:     &localGroups{groups: make(map[api.GroupID]*group)},
 		meta:      &metaGroup{self: me, state: meta.New()},
 		host:      &groupHost{self: me, nonce: world.Random.Uint64()},
 		directory: newDirectory(me),
-		calls:     newCalls(me, world.Network, world.Random),
+		calls:     newCalls(me, network, world.Random),
 		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
 	}
 	calls, directory, local, meta := n.calls, n.directory, n.local, n.meta
@@ -96,7 +99,7 @@ func assemble(me *self, world World) *Node {
 	meta.keeper = n.keeper
 	n.keeper.cache.MaxBytes = me.cfg.memoryShares().tails
 	n.handlers = &handlers{
-		self: me, network: world.Network, announcer: n.announcer, directory: directory, local: local, meta: meta,
+		self: me, network: network, announcer: n.announcer, directory: directory, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
 	n.handlers.checker.Codecs = me.cfg.Codecs
@@ -169,11 +172,13 @@ func (n *Node) Lost(peer env.Endpoint) {
 // messages.
 func (n *Node) Flush() {
 	n.handlers.checker.EndBurst()
+	n.loopback.deliver(n)
 	for i := 0; i < len(n.host.dirty) && n.failed == nil; i++ {
 		n.host.dirty[i].Pump()
 		if g := n.local.groups[n.host.dirty[i].Group()]; g != nil {
 			g.machine.applied()
 		}
+		n.loopback.deliver(n)
 	}
 	if n.failed != nil {
 		return

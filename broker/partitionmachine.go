@@ -2,6 +2,8 @@ package broker
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
@@ -21,6 +23,8 @@ type partitionMachine struct {
 	readers *fetch.Partition
 	// ageOffset is added to the node's uptime to get the log's age, while the node leads.
 	ageOffset api.Milliseconds
+	// archiving: a roll by archiveAborted is under way.
+	archiving bool
 }
 
 func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
@@ -48,10 +52,14 @@ func (m *partitionMachine) noteAge() {
 
 // Apply implements replica.Machine.
 func (m *partitionMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
+	stable, end := m.state.Stable(), m.state.End()
 	out := m.state.ApplySummed(data, sum)
 	m.noteAge()
 	if out.Count > 0 {
 		m.readers.Appended(len(data))
+	}
+	if stable < end && m.state.Stable() > stable {
+		m.readers.Released()
 	}
 	if r := m.group.replica; r != nil {
 		r.DropBefore(out.LogStart)
@@ -90,6 +98,34 @@ func (m *partitionMachine) stepDown() {
 
 func (m *partitionMachine) backlog(note func(string, int)) {
 	note("waiting fetches", m.readers.Waiting())
+}
+
+func (m *partitionMachine) openTransaction(id api.ProducerID, epoch api.Epoch) uint64 {
+	return m.state.OpenTransaction(id, epoch)
+}
+
+func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
+	m.archiveAborted()
+	marker := batch.Marker{
+		Producer: api.ProducerID(q.GetProducerId()), Epoch: api.Epoch(q.GetEpoch()),
+		Commit: q.GetCommit(), CoordinatorTerm: api.Term(q.GetCoordinatorTerm()),
+	}
+	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeTransactional(tag, now, m.age(), partition.Write{Number: q.GetNumber(), Batch: batch.EncodeMarker(marker, now)}), nil
+	}, done)
+}
+
+// archiveAborted rolls the segment if many aborted transactions are in memory; see partition.Ledger.
+// A roll saves all producers, so it also waits for one abort for every four of them.
+func (m *partitionMachine) archiveAborted() {
+	most := max(m.group.host.limits.RecentAborts, m.state.KnownProducers()/4)
+	if m.archiving || len(m.state.Ledger().Aborted()) < most {
+		return
+	}
+	m.archiving = true
+	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeRoll(tag, now), nil
+	}, func(*api.Response) { m.archiving = false })
 }
 
 // directLevel is the cluster level from which entries may be written directly. Below it, a node may

@@ -43,15 +43,39 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
-		encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-			return partition.EncodeProduce(tag, now, g.partition().age(), q.GetBatch()), nil
-		}
-		if q.GetAcks() == api.Acks_NONE {
-			g.propose(encode, nil)
+		if !info.Transactional {
+			g.proposeBatch(q, 0, answer)
 			return
 		}
-		g.propose(encode, answer)
+		g.enlist(q.GetTransactor(), len(q.GetBatch()), func(number uint64, e *api.Error) {
+			if e != nil {
+				refuse(e)
+				return
+			}
+			g.proposeBatch(q, number, answer)
+		})
 	})
+}
+
+// proposeBatch proposes the batch of a request. number is that of its transaction, or 0.
+func (g *group) proposeBatch(q *api.ProduceRequest, number uint64, answer func(*api.Response)) {
+	encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeTransactional(tag, now, g.partition().age(), partition.Write{Number: number, Batch: q.GetBatch()}), nil
+	}
+	if q.GetAcks() == api.Acks_NONE {
+		g.propose(encode, nil)
+		return
+	}
+	g.propose(encode, answer)
+}
+
+// isFrom reports whether a batch is a transaction's of exactly this transactor, or is plain and has
+// none.
+func isFrom(info batch.Info, t *api.Transactor) bool {
+	if !info.Transactional {
+		return t == nil
+	}
+	return t.GetProducerId() == int64(info.Producer) && t.GetEpoch() == int32(info.Epoch)
 }
 
 // checkBatch checks the batch of a request, and may correct it in place; see batch.Checker.
@@ -63,6 +87,8 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	info, err := check(q.GetBatch(), limit)
 	code := api.Code_CORRUPT_BATCH
 	switch {
+	case err == nil && !isFrom(info, q.GetTransactor()):
+		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
 	case err == nil && h.isTooFarAhead(g, q, info.MaxTimestamp):
 		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is further ahead of the node's clock, %d, than message.timestamp.after.max.ms allows", info.MaxTimestamp, h.clock.now())
 	case err == nil && q.GetKafkaRules() && h.checker.Keyless() && h.isCompacted(g):

@@ -33,6 +33,7 @@ func (h *handlers) describeProducers(c caller, q *api.DescribeProducersRequest) 
 				out.Producers = append(out.Producers, &api.ProducerState{
 					ProducerId: int64(p.ID), Epoch: int32(p.Epoch), LastSequence: int32(p.LastSequence),
 					LastOffset: int64(p.LastOffset), IdleMs: int64(p.Idle), LastUsed: int64(h.clock.now() - p.Idle),
+					TransactionStart: p.TransactionStart,
 				})
 			}
 			h.reply(c, api.NewResponse(out))

@@ -175,7 +175,7 @@ func TestParseChecksCount(t *testing.T) {
 // TestEveryBitCounts flips each bit that the CRC covers, and each bit of the CRC. Parse must refuse
 // the batch every time.
 func TestEveryBitCounts(t *testing.T) {
-	data := encode(t, Plain{}, Producer{1, 1, 1}, Record{Value: []byte("v"), Timestamp: 5})
+	data := encode(t, Plain{}, Producer{ID: 1, Epoch: 1, Sequence: 1}, Record{Value: []byte("v"), Timestamp: 5})
 	for bit := atCRC * 8; bit < len(data)*8; bit++ {
 		data[bit/8] ^= 1 << (bit % 8)
 		if _, err := Parse(data); !errors.Is(err, ErrCorrupt) {

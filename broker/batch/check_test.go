@@ -107,9 +107,9 @@ func TestBurst(t *testing.T) {
 }
 
 func TestAppendPlain(t *testing.T) {
-	want := encode(t, Plain{}, Producer{1, 2, 3}, unordered...)
+	want := encode(t, Plain{}, Producer{ID: 1, Epoch: 2, Sequence: 3}, unordered...)
 	for _, codec := range compressors() {
-		data, size := encode(t, codec, Producer{1, 2, 3}, unordered...), len(want)-Overhead
+		data, size := encode(t, codec, Producer{ID: 1, Epoch: 2, Sequence: 3}, unordered...), len(want)-Overhead
 		if got, err := AppendPlain([]byte("x"), data, NewCodecs(codec), size); err != nil || string(got) != "x"+string(want) {
 			t.Errorf("%T: %d bytes, %v", codec, len(got), err)
 		}

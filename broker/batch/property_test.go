@@ -61,7 +61,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Validate: %v", err)
 		}
-		got := Producer{info.Producer, info.Epoch, info.Sequence}
+		got := Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: info.Sequence}
 		if got != producer || info.BaseOffset != offset || int(info.Count) != len(records) ||
 			info.Compression != codec.ID() || info.Length != len(data) {
 			t.Fatalf("header: %+v", info)
@@ -158,7 +158,7 @@ func FuzzBatch(f *testing.F) {
 	for _, c := range captured {
 		data := encode(f, Plain{}, NoProducer, c.records...)
 		f.Add(data, true)
-		f.Add(encode(f, NewGzip(), Producer{1, 2, 3}, c.records...), true)
+		f.Add(encode(f, NewGzip(), Producer{ID: 1, Epoch: 2, Sequence: 3}, c.records...), true)
 		f.Add(append(data, data...), false)
 	}
 	codecs := all()
@@ -195,7 +195,7 @@ func FuzzBatch(f *testing.F) {
 		if err != nil || len(records) != int(info.Count) {
 			t.Fatalf("valid as %+v, but Records gives %d, %v", info, len(records), err)
 		}
-		again, err := Encode(records, Producer{info.Producer, info.Epoch, info.Sequence}, Plain{})
+		again, err := Encode(records, Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: max(info.Sequence, 0)}, Plain{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,8 @@
 // package fetch answers the requests of consumers on the leader of a partition: fetches, offsets of
 // the log's ends, and searches by time.
 //
-// All answers are linearizable, except that of Reader.Await. Only committed records are returned.
+// All answers are linearizable, except that of Reader.Await. Only entries that raft has committed
+// are returned, and of transactions only what the request's api.Isolation allows.
 // Before the leader answers that there are none, a quorum confirms that it still leads.
 package fetch
 
@@ -44,6 +45,11 @@ type Partition struct {
 	appended int64
 	// grown is set if that count has increased since Look last checked the waiting fetches.
 	grown bool
+	// stable is the stable offset at that time.
+	stable api.Offset
+	// gaps are those that fetches have read through. A fetch that is repeated after a timeout goes
+	// on where the first one has got to.
+	gaps partition.Gaps
 }
 
 // Appended tells the partition that a command with records was applied.
@@ -52,13 +58,17 @@ func (p *Partition) Appended(bytes int) {
 	p.appended += int64(bytes)
 }
 
+// Released tells the partition that records which an open transaction held back can be read now.
+// They may be enough for any fetch.
+func (p *Partition) Released() { p.Appended(p.reader.Limits.FetchBytes) }
+
 // Look answers the waiting fetches whose minBytes have arrived.
 func (p *Partition) Look() {
 	if !p.grown {
 		return
 	}
 	p.grown = false
-	p.endWatches()
+	p.wakeWatches()
 	for _, f := range slices.Clone(p.waiting) {
 		f.answerIfReady()
 	}
@@ -70,6 +80,7 @@ func (p *Partition) Waiting() int { return len(p.waiting) + len(p.watches) }
 // End answers all waiting fetches with an error, because the node no longer leads the partition.
 func (p *Partition) End(reason func() *api.Error) {
 	p.endWatches()
+	p.reader.outcomes = slices.DeleteFunc(p.reader.outcomes, func(o segmentOutcomes) bool { return o.partition == p })
 	waiting := p.waiting
 	p.waiting = nil
 	for _, f := range waiting {
@@ -93,9 +104,13 @@ type fetch struct {
 	client    env.Endpoint
 	answer    func(*api.Response)
 
-	offset             api.Offset
-	minBytes, maxBytes int
-	withTerms          bool
+	// offset is the one that was asked for, or the end of a gap that includes that one.
+	asked, offset          api.Offset
+	isolation              api.Isolation
+	minBytes, maxBytes     int
+	withTerms, followsNext bool
+	// readBytes is how much to read at a time. It grows after a read that had nothing for the reader.
+	readBytes int
 	// enough is a threshold for the byte count Partition.appended. Below it, minBytes cannot be
 	// available, so the waiting fetch does not read the log again.
 	enough int64
@@ -110,14 +125,14 @@ type fetch struct {
 	done bool
 }
 
-// Check returns an error for a request with negative numbers.
+// Check returns an error for a request with negative numbers or an unknown isolation.
 func Check(q *api.FetchRequest) *api.Error {
 	if q.GetOffset() < 0 || q.GetMaxBytes() < 0 || q.GetMinBytes() < 0 || q.GetMaxWaitMs() < 0 {
 		return api.Errorf(api.Code_INVALID_REQUEST,
 			"fetch of %s/%d at offset %d with max bytes %d, min bytes %d, max wait %d ms: none may be negative",
 			q.GetTopic().GetName(), q.GetPartition(), q.GetOffset(), q.GetMaxBytes(), q.GetMinBytes(), q.GetMaxWaitMs())
 	}
-	return nil
+	return checkIsolation(q.GetIsolation())
 }
 
 // Fetch answers with committed records. If there are none, it waits for new ones as long as the
@@ -129,10 +144,12 @@ func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(
 		maxBytes: bound(int(q.GetMaxBytes()), p.reader.Limits.FetchBytes),
 		minBytes: max(int(q.GetMinBytes()), 1),
 	}
-	f.withTerms = q.GetWithTerms()
+	f.isolation, f.withTerms, f.followsNext = q.GetIsolation(), q.GetWithTerms(), q.GetFollowsNext()
+	f.asked, f.readBytes = f.offset, f.maxBytes
+	f.skipGap()
 	f.minBytes = min(f.minBytes, f.maxBytes)
 	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, p.reader.Limits.FetchWait)
-	if p.Serves() && f.offset < p.State().End() && f.minBytes == 1 {
+	if p.Serves() && f.offset < p.latest(f.isolation) && f.minBytes == 1 {
 		f.late = true
 		f.answerIfReady()
 		return
@@ -176,16 +193,27 @@ func (f *fetch) confirmed(e *api.Error, wait env.Time) {
 // answerIfReady answers if there are enough records now, or the wait is over.
 func (f *fetch) answerIfReady() {
 	p := f.partition
+	if f.done || f.reading {
+		return
+	}
+	f.skipGap()
 	switch {
-	case f.done || f.reading:
 	case f.offset < p.State().LogStart():
 		f.refuse(p.outOfRange(f.offset))
 	case !f.late && p.appended < f.enough:
-	case f.offset < p.State().End():
+	case f.offset < p.latest(f.isolation):
 		f.reading = true
 		p.reader.admit(f)
-	case f.late:
-		f.succeed(nil)
+	case f.late || f.followsNext && f.offset > f.asked:
+		f.succeed(&api.FetchResponse{}, f.asked)
+	}
+}
+
+// skipGap moves the fetch past a gap. A reader that does not follow next_offset waits just after
+// its last record. It may do so below the log start, if nothing but a gap was deleted.
+func (f *fetch) skipGap() {
+	if p := f.partition; !f.followsNext || f.offset >= p.State().LogStart() {
+		f.offset = p.skip(f.isolation, f.offset)
 	}
 }
 
@@ -196,24 +224,28 @@ func (f *fetch) answerIfReady() {
 // reached the end of the log. Before the end of the log, waiting would not enlarge the answer.
 func (f *fetch) read(over func()) {
 	p := f.partition
-	store, end, appended := p.Store(), p.State().End(), p.appended
+	store, end, appended := p.Store(), p.latest(f.isolation), p.appended
 	if p.Lost(store) != nil || f.offset < p.State().LogStart() {
 		over()
 		f.failed(store) // the log has changed while the fetch waited for its turn
 		return
 	}
-	shared := store.Recent(f.offset)
-	store.Read(f.offset, f.maxBytes, func(frames []segment.Frame, err error) {
+	p.readPiece(f.isolation, f.offset, f.readBytes, func(c piece, err error) {
 		over()
 		f.reading = false
 		if err != nil {
 			f.failed(store)
 			return
 		}
-		batches, next := p.reader.join(frames, f.maxBytes, shared)
+		if len(c.frames) == 0 {
+			p.gaps = p.gaps.Add(partition.Gap{From: f.asked, To: c.next})
+			f.offset, f.readBytes = c.next, f.reservedBytes()
+			f.answerIfReady()
+			return
+		}
+		batches, next := p.reader.join(c.frames, f.maxBytes, c.shared)
 		if f.late || len(batches) >= f.minBytes || next < end {
-			f.setTerms(batches, frames)
-			f.succeed(batches)
+			f.succeedWith(&c, batches, next)
 			return
 		}
 		f.enough = appended + int64(f.minBytes-len(batches))
@@ -244,7 +276,7 @@ func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byt
 	if len(frames) == 1 && !shared {
 		out = batchOf(frames[0])
 		batch.SetBaseOffset(out, frames[0].Base)
-		return out, frames[0].Base + api.Offset(frames[0].Count)
+		return out, endOf(frames[0])
 	}
 	out = r.joined[:0]
 	for _, frame := range frames {
@@ -255,18 +287,29 @@ func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byt
 		at := len(out)
 		out = append(out, data...)
 		batch.SetBaseOffset(out[at:], frame.Base)
-		next = frame.Base + api.Offset(frame.Count)
+		next = endOf(frame)
 	}
 	r.joined = out
 	return out, next
 }
 
-// setTerms writes into each of the joined batches the term of its frame, if the fetch asks for that.
-func (f *fetch) setTerms(batches []byte, frames []segment.Frame) {
-	for i := 0; f.withTerms && len(batches) > 0; i++ {
-		batch.SetLeaderEpoch(batches, frames[i].Term)
-		_, batches, _ = batch.Next(batches)
+// succeedWith answers with the joined batches of a piece, which end at the offset end.
+func (f *fetch) succeedWith(c *piece, batches []byte, end api.Offset) {
+	frames := c.frames
+	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
+		if f.withTerms {
+			batch.SetLeaderEpoch(data, frames[0].Term)
+		}
+		if f.isolation == api.Isolation_COMMITTED_RECORDS {
+			batch.ClearTransactional(data)
+		}
+		frames = frames[1:]
 	}
+	f.offset = end
+	if len(frames) == 0 {
+		f.offset = f.partition.skip(f.isolation, c.next)
+	}
+	f.succeed(&api.FetchResponse{Batches: batches, Aborted: c.abortedBelow(end)}, end)
 }
 
 func batchOf(frame segment.Frame) []byte {
@@ -277,10 +320,12 @@ func batchOf(frame segment.Frame) []byte {
 	return data
 }
 
-func (f *fetch) succeed(batches []byte) {
-	state := f.partition.State()
-	out := &api.FetchResponse{
-		Batches: batches, HighWatermark: int64(state.End()), LogStart: int64(state.LogStart()),
+// succeed completes an answer. By its batches alone, the reader would go on at the offset end.
+func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
+	out.LogStart = int64(f.partition.State().LogStart())
+	out.HighWatermark, out.StableOffset = f.partition.watermarks(f.isolation)
+	if f.offset > end {
+		out.NextOffset = int64(f.offset)
 	}
 	if f.withTerms {
 		out.LeaderTerm = uint64(f.partition.Term())

@@ -6,11 +6,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// CheckSpec returns an error for an unknown kind of offset.
+// CheckSpec returns an error for an unknown kind of offset or isolation.
 func CheckSpec(q *api.ListOffsetsRequest) *api.Error {
 	switch q.GetSpec() {
 	case api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME, api.OffsetSpec_HIGHEST_TIME:
-		return nil
+		return checkIsolation(q.GetIsolation())
 	}
 	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1), AT_TIME (2) or HIGHEST_TIME (100)", q.GetSpec())
 }
@@ -26,13 +26,14 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 			answer(&api.Response{Error: e})
 			return
 		}
-		offset := p.State().End()
+		offset := p.latest(q.GetIsolation())
 		switch q.GetSpec() {
 		case api.OffsetSpec_AT_TIME:
-			p.seek(api.Milliseconds(q.GetTime()), answer)
+			p.seek(q.GetIsolation(), api.Milliseconds(q.GetTime()), answer)
 			return
 		case api.OffsetSpec_HIGHEST_TIME:
-			p.seek(p.State().HighestTime(), answer)
+			// As in Kafka, the highest timestamp may be that of a marker or an aborted record.
+			p.seek(max(q.GetIsolation(), api.Isolation_READ_COMMITTED), p.State().HighestTime(), answer)
 			return
 		case api.OffsetSpec_EARLIEST:
 			offset = p.State().LogStart()
@@ -59,20 +60,21 @@ func (p *Partition) withTerm(answer func(*api.Response)) func(*api.Response) {
 type seek struct {
 	partition *Partition
 	answer    func(*api.Response)
+	isolation api.Isolation
 	time      api.Milliseconds
-	// end is the end of the log when the search began. The search stops there. Otherwise it might
+	// end is the reader's end of the log when the search began. The search stops there. Otherwise it might
 	// never end in a log that grows all the time.
 	end api.Offset
 }
 
-func (p *Partition) seek(time api.Milliseconds, answer func(*api.Response)) {
+func (p *Partition) seek(i api.Isolation, time api.Milliseconds, answer func(*api.Response)) {
 	r := p.reader
 	if r.seeks >= r.Limits.Seeks {
 		answer(&api.Response{Error: api.Errorf(api.Code_OVERLOADED, "node %d looks for %d time stamps already; retry after a pause", r.Node, r.seeks)})
 		return
 	}
 	r.seeks++
-	s := &seek{partition: p, answer: answer, time: time, end: p.State().End()}
+	s := &seek{partition: p, answer: answer, time: time, isolation: i, end: p.latest(i)}
 	s.searchFrom(0)
 }
 
@@ -81,15 +83,16 @@ func (p *Partition) seek(time api.Milliseconds, answer func(*api.Response)) {
 func (s *seek) searchFrom(searchFrom api.Offset) {
 	state := s.partition.State()
 	at, found := state.Seek(searchFrom, s.time)
+	at = s.partition.skip(s.isolation, at)
 	if !found || at >= s.end {
 		s.finish(&api.ListOffsetsResponse{Offset: int64(max(s.end, state.LogStart())), LogStart: int64(state.LogStart())}, nil)
 		return
 	}
 	store := s.partition.Store()
-	store.Read(at, s.partition.reader.Limits.SeekBytes, func(frames []segment.Frame, err error) { s.read(at, store, frames, err) })
+	s.partition.readPiece(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c piece, err error) { s.read(at, store, c, err) })
 }
 
-func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame, err error) {
+func (s *seek) read(at api.Offset, store *segment.Store, c piece, err error) {
 	start := s.partition.State().LogStart()
 	if lost := s.partition.Lost(store); err != nil && lost != nil {
 		s.finish(nil, lost)
@@ -103,18 +106,16 @@ func (s *seek) read(at api.Offset, store *segment.Store, frames []segment.Frame,
 	case err != nil:
 		s.finish(nil, s.partition.damaged(at))
 	default:
-		s.searchBatches(at, frames)
+		s.searchBatches(at, c.frames, c.next)
 	}
 }
 
 // searchBatches looks in frames for the first record at or after the given offset whose time stamp
-// is at least s.time. If there is none, the search continues after these frames.
-func (s *seek) searchBatches(at api.Offset, frames []segment.Frame) {
-	next := at
+// is at least s.time. If there is none, the search continues at next.
+func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Offset) {
 	for i := range frames {
 		frame := &frames[i]
 		data := batchOf(*frame)
-		next = frame.Base + api.Offset(frame.Count)
 		info, err := batch.Parse(data)
 		if err == nil && info.MaxTimestamp < s.time {
 			continue

@@ -32,6 +32,8 @@ type Reader struct {
 	seeks int
 	// joined is the memory in which the batches of an answer are put together.
 	joined []byte
+	// outcomes has the results of the latest lookups, oldest first.
+	outcomes []segmentOutcomes
 }
 
 // Load returns the bytes reserved for disk reads, and the number of fetches queued for memory.

@@ -24,6 +24,7 @@ func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Res
 		if out, err = r.appendReadable(out, q, data, room); err != nil && len(out) == 0 {
 			return &api.Response{Error: api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", q.GetOffset(), err)}
 		} else if err != nil {
+			answer.NextOffset = 0 // it is beyond the batches that are left out
 			break
 		}
 	}

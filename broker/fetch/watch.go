@@ -12,7 +12,8 @@ type Finder func(topic *api.TopicRef, partition int32) *Partition
 
 // watch is a request that waits for records in any of several partitions.
 type watch struct {
-	client env.Endpoint
+	client    env.Endpoint
+	isolation api.Isolation
 	// partitions have this watch in their lists.
 	partitions []*Partition
 	// answer is nil once the watch has ended.
@@ -22,17 +23,21 @@ type watch struct {
 // Await answers as soon as one of the request's positions is not the end of its log, or when the
 // time is up. It reports no errors of partitions, because the fetch that follows finds them.
 func (r *Reader) Await(client env.Endpoint, q *api.AwaitRecordsRequest, find Finder, answer func(*api.Response)) {
+	if e := checkIsolation(q.GetIsolation()); e != nil {
+		answer(&api.Response{Error: e})
+		return
+	}
 	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, r.Limits.FetchWait)
-	w := &watch{client: client, answer: func() {
+	w := &watch{client: client, isolation: q.GetIsolation(), answer: func() {
 		out := &api.AwaitRecordsResponse{}
 		for _, at := range q.GetPositions() {
-			out.Logs = append(out.Logs, describe(find(at.GetTopic(), at.GetPartition()), at))
+			out.Logs = append(out.Logs, describe(find(at.GetTopic(), at.GetPartition()), at, q.GetIsolation()))
 		}
 		answer(api.NewResponse(out))
 	}}
 	for _, at := range q.GetPositions() {
 		p := find(at.GetTopic(), at.GetPartition())
-		if wait <= 0 || !describe(p, at).GetAtEnd() {
+		if wait <= 0 || !describe(p, at, w.isolation).GetAtEnd() {
 			w.end()
 			return
 		}
@@ -46,12 +51,14 @@ func (r *Reader) Await(client env.Endpoint, q *api.AwaitRecordsRequest, find Fin
 
 // describe compares a position with the log of p, which may be nil. A new leader says nothing before
 // it has applied the entries of earlier terms, because its end of the log may be stale until then.
-func describe(p *Partition, at *api.AwaitRecordsRequest_Position) *api.AwaitRecordsResponse_Log {
+func describe(p *Partition, at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
 	if p == nil || !p.Serves() || api.Offset(at.GetOffset()) > p.State().End() {
 		return &api.AwaitRecordsResponse_Log{HighWatermark: -1, LogStart: -1}
 	}
-	end, sameTerm := int64(p.State().End()), at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()
-	return &api.AwaitRecordsResponse_Log{AtEnd: at.GetOffset() == end && sameTerm, HighWatermark: end, LogStart: int64(p.State().LogStart())}
+	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()
+	out := &api.AwaitRecordsResponse_Log{AtEnd: api.Offset(at.GetOffset()) >= p.latest(i) && sameTerm, LogStart: int64(p.State().LogStart())}
+	out.HighWatermark, out.StableOffset = p.watermarks(i)
+	return out
 }
 
 func (w *watch) end() {
@@ -66,6 +73,20 @@ func (w *watch) cancel() {
 		p.watches = slices.DeleteFunc(p.watches, func(other *watch) bool { return other == w })
 	}
 	w.partitions, w.answer = nil, nil
+}
+
+// wakeWatches ends the watches for which the log has grown since the last call. Records that an open
+// transaction holds back concern only READ_UNCOMMITTED.
+func (p *Partition) wakeWatches() {
+	if stable := p.State().Stable(); stable != p.stable {
+		p.stable = stable
+		p.endWatches()
+	}
+	for _, w := range slices.Clone(p.watches) {
+		if w.isolation == api.Isolation_READ_UNCOMMITTED {
+			w.end()
+		}
+	}
 }
 
 func (p *Partition) endWatches() {

@@ -89,6 +89,11 @@ type Node struct {
 	QueuedFetches int
 	// Seeks limits the searches by timestamp that run at once. Each reads SeekBytes at a time.
 	Seeks, SeekBytes int
+	// RecentAborts is the number of aborted transactions in a partition's memory at which its leader
+	// rolls the segment, which moves them to the disk.
+	RecentAborts int
+	// CachedOutcomes is the number of old segments whose aborted transactions a node keeps for readers.
+	CachedOutcomes int
 }
 
 // DefaultNode returns the limits of real nodes.
@@ -138,6 +143,8 @@ func DefaultNode() *Node {
 		QueuedFetches:  16384,
 		Seeks:          64,
 		SeekBytes:      1 << 20,
+		RecentAborts:   4096,
+		CachedOutcomes: 32,
 	}
 }
 

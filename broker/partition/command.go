@@ -10,11 +10,12 @@ import (
 
 // Kinds of commands; the numbers are stored in logs and never change.
 const (
-	kindProduce  = 1
-	kindTrim     = 2
-	kindAge      = 3
-	kindSettings = 4
-	kindRoll     = 5
+	kindProduce       = 1
+	kindTrim          = 2
+	kindAge           = 3
+	kindSettings      = 4
+	kindRoll          = 5
+	kindTransactional = 6
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -27,13 +28,29 @@ const toEnd api.Offset = -1
 // time since the log began, by its leaders' monotonic clocks; retention uses it. Apply uses these
 // two times, and reads no clock itself.
 func EncodeProduce(tag Tag, now, age api.Milliseconds, batch []byte) []byte {
-	const headBytes = 2 + 5*10
+	return EncodeTransactional(tag, now, age, Write{Batch: batch})
+}
+
+// Write is a batch or a marker, with the number of its transaction. That is 0 for a plain batch.
+type Write struct {
+	Number uint64
+	Batch  []byte
+}
+
+// EncodeTransactional is EncodeProduce for a write that may belong to a transaction.
+func EncodeTransactional(tag Tag, now, age api.Milliseconds, w Write) []byte {
+	const headBytes = 2 + 6*10
 	// The capacity leaves out the batch on purpose. make would zero that memory first, while append
 	// grows the slice without zeroing the bytes that it copies in.
 	b := make([]byte, 0, headBytes)
-	b = command.Append(b, command.Head{Kind: kindProduce, Tag: tag, Now: now})
+	if w.Number == 0 {
+		b = command.Append(b, command.Head{Kind: kindProduce, Tag: tag, Now: now})
+	} else {
+		b = command.Append(b, command.Head{Kind: kindTransactional, Tag: tag, Now: now})
+		b = codec.AppendUvarint(b, w.Number)
+	}
 	b = codec.AppendUvarint(b, uint64(age))
-	return codec.AppendBytes(b, batch)
+	return codec.AppendBytes(b, w.Batch)
 }
 
 // EncodeTrim makes the command that deletes the records below an offset. -1 deletes all records
@@ -66,11 +83,17 @@ func (s *State) Rolls(data []byte) bool {
 	return ok && c.head.Kind == kindRoll && s.level >= RollLevel
 }
 
-// Batch returns the record batch of a produce command. It returns false if data is something else.
+// Batch returns the record batch or the marker of a command. It returns false if data has neither.
 // The batch is a part of data, not a copy.
 func Batch(data []byte) ([]byte, bool) {
 	c, ok := decode(data)
-	return c.batch, ok && c.head.Kind == kindProduce
+	return c.batch, ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional)
+}
+
+// TransactionNumber returns the number of the transaction to which a command belongs, or 0.
+func TransactionNumber(data []byte) uint64 {
+	c, _ := decode(data)
+	return c.number
 }
 
 // decoded is a command after decoding. Which fields are set depends on its kind.
@@ -78,6 +101,7 @@ type decoded struct {
 	head     command.Head
 	age      api.Milliseconds
 	batch    []byte
+	number   uint64
 	before   api.Offset
 	settings Settings
 	level    api.Level
@@ -92,6 +116,9 @@ func decode(data []byte) (decoded, bool) {
 	switch head.Kind {
 	case kindProduce:
 		c.age, c.batch = api.Milliseconds(r.Uvarint()), r.Bytes()
+	case kindTransactional:
+		c.number, c.age, c.batch = r.Uvarint(), api.Milliseconds(r.Uvarint()), r.Bytes()
+		ok = ok && c.number != 0
 	case kindTrim:
 		c.before = api.Offset(r.Uvarint()) - 1
 	case kindAge:
@@ -106,6 +133,17 @@ func decode(data []byte) (decoded, bool) {
 		return c, false
 	}
 	return c, ok && c.age >= 0 && r.Close() == nil
+}
+
+// levelOf returns the cluster level from which a log may hold a kind of command.
+func levelOf(kind byte) api.Level {
+	switch kind {
+	case kindRoll:
+		return RollLevel
+	case kindTransactional:
+		return api.TransactionLevel
+	}
+	return 0
 }
 
 func (out *Outcome) refuse(code api.Code, format string, args ...any) {

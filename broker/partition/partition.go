@@ -2,7 +2,7 @@
 // package partition is the replicated state machine of a partition. It knows where the partition's
 // records begin and end, and what each idempotent producer has appended. For each command it
 // decides which offset a batch gets, whether the batch is a duplicate or its producer is fenced,
-// and which records retention drops.
+// which transactions are open or aborted, and which records retention drops.
 //
 // It decides from the command and the state alone, so every replica decides the same. It never
 // holds a record, reads a clock or answers a request.
@@ -21,15 +21,20 @@
 //	            uvarint  retention in milliseconds, + 1; 0: without limit
 //	            uvarint  retention in bytes, + 1; 0: without limit
 //	5 roll      nothing; the active segment ends with this entry. From cluster level 3 on
+//	6 transactional, from cluster level 5 on
+//	            uvarint  number of the transaction, at least 1
+//	            uvarint  age of the log, as the leader measured it
+//	            bytes    a transactional batch, or a marker
 //	200 level   see package command
 //
 // A saved state is
 //
-//	byte     format version: 2 at level 0, and 3 above it
-//	uvarint  level, in version 3
+//	byte     format version: 2 at level 0, 3 at levels 1 to 4, and 4 above
+//	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
 //	uvarint  end
+//	ledger   in version 4; see below
 //	clock    see package logclock
 //	uvarint  age of the log in milliseconds
 //	uvarint  number of spans, then for each, oldest first
@@ -38,6 +43,8 @@
 //	  uvarint  age of the log when its last batch was appended
 //	  uvarint  bytes of its batches
 //	  uvarint  latest time stamp of its records (two's complement)
+//	uvarint  in version 4: number of fences, then for each, the longest idle first
+//	  uvarint  producer id, time of last use, highest ended number, lowest epoch (4 numbers)
 //	uvarint  number of producers, then for each, the longest idle first
 //	  uvarint  id
 //	  uvarint  time of last use, by the clock
@@ -46,6 +53,22 @@
 //	  byte     number of batches known, 1 to 5, then for each, oldest first
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
+//
+// A ledger is
+//
+//	byte     1 if the last command was a roll
+//	uvarint  end of the last plain or committed batch
+//	uvarint  end of the last archived marker
+//	uvarint  number of open transactions, then for each, oldest first
+//	  uvarint  producer id, epoch, number, first offset (4 numbers)
+//	  uvarint  end of the last plain or committed batch before it
+//	  uvarint  number of ends of its batches, then each of them
+//	uvarint  number of aborted transactions, then for each
+//	  uvarint  producer id
+//	  uvarint  offset of its marker, as the difference from the previous one's or from 0
+//	  uvarint  offset of its marker less its first offset
+//	uvarint  number of gaps, then for each
+//	  uvarint  first offset, end (2 numbers)
 //
 // A span is a run of consecutive batches. "Level" is the cluster level (api.Level). Package codec
 // defines the encodings. Equal states give equal bytes.
@@ -76,8 +99,10 @@ type State struct {
 	settings   Settings
 	// age is the time since the log began, as its leaders have measured it with their monotonic
 	// clocks. It never decreases.
-	age   api.Milliseconds
-	spans spans
+	age    api.Milliseconds
+	spans  spans
+	ledger Ledger
+	fences fences
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at
@@ -86,6 +111,7 @@ func New(level api.Level, segmentBytes uint64) *State {
 	return &State{
 		level:     level,
 		producers: newProducers(),
+		fences:    newFences(),
 		settings:  Settings{SegmentBytes: segmentBytes, RetentionTime: NoLimit, RetentionBytes: NoLimit},
 	}
 }
@@ -141,19 +167,24 @@ func (s *State) ApplySummed(data []byte, sum uint32) Outcome {
 
 func (s *State) apply(data []byte, sum uint32, out *Outcome) {
 	c, ok := decode(data)
-	out.Tag, out.Above = c.head.Tag, ok && c.head.Kind == kindRoll && s.level < RollLevel
+	out.Tag, out.Above = c.head.Tag, ok && s.level < levelOf(c.head.Kind)
 	if !ok || out.Above {
 		out.refuse(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 		return
 	}
 	s.clock.Advance(c.head.Now)
 	s.producers.Expire(s.clock.Elapsed())
+	s.fences.Expire(s.clock.Elapsed())
+	s.ledger.archive()
 	s.age = max(s.age, c.age)
+	start := s.start
 	switch c.head.Kind {
 	case kindTrim:
 		s.trim(c.before, out)
-	case kindProduce:
-		s.produce(data, len(data)-len(c.batch), sum, out)
+	case kindProduce, kindTransactional:
+		s.produce(&c, data, sum, out)
+	case kindRoll:
+		s.ledger.rolled = len(s.ledger.aborted) > 0
 	case command.KindLevel:
 		s.level = max(s.level, c.level)
 	case kindSettings:
@@ -162,6 +193,9 @@ func (s *State) apply(data []byte, sum uint32, out *Outcome) {
 		}
 	}
 	s.dropOldSpans()
+	if s.start > start {
+		s.ledger.trim(s.start, s.end)
+	}
 }
 
 func (s *State) trim(before api.Offset, out *Outcome) {
@@ -176,26 +210,38 @@ func (s *State) trim(before api.Offset, out *Outcome) {
 	s.start = max(s.start, before)
 }
 
-// produce appends the batch data[start:], with which a command ends. sum is the CRC-32C of data.
-func (s *State) produce(data []byte, start int, sum uint32, out *Outcome) {
-	info, err := batch.ParseSummed(data, start, sum)
-	if err != nil {
+// produce appends the batch of c, which was decoded from data. sum is the CRC-32C of data.
+func (s *State) produce(c *decoded, data []byte, sum uint32, out *Outcome) {
+	info, err := batch.ParseSummed(data, len(data)-len(c.batch), sum)
+	if err != nil || info.Transactional != (c.number != 0) {
 		out.refuse(codeOf(err), "the record batch was refused when it was applied; encode it again")
+		return
+	}
+	if info.Control {
+		s.mark(c, info, out)
 		return
 	}
 	if int64(info.Count) > maxRecords || s.end > math.MaxInt64-maxRecords {
 		out.refuse(api.Code_BATCH_TOO_LARGE, "the batch claims %d records after offset %d; send fewer at a time", info.Count, s.end)
 		return
 	}
+	if info.Producer != 0 && !s.fitsTransaction(info, c.number, out) {
+		return
+	}
 	if info.Producer != 0 && !s.producers.admit(info, s.clock.Elapsed(), out) {
 		return
 	}
-	out.Base, out.Count = s.end, info.Count
-	s.end += api.Offset(info.Count)
-	s.extend(info)
+	s.assignOffsets(info, out)
+	s.enter(info, c.number, out.Base)
 	if info.Producer != 0 {
 		s.producers.record(info, out.Base, s.clock.Elapsed())
 	}
+}
+
+func (s *State) assignOffsets(info batch.Info, out *Outcome) {
+	out.Base, out.Count = s.end, info.Count
+	s.end += api.Offset(info.Count)
+	s.extend(info)
 }
 
 // Past returns the outcome of a batch that will never be appended: the batch is a duplicate, or its
@@ -212,6 +258,9 @@ func (s *State) Past(info batch.Info) (out Outcome, certain bool) {
 		return out, false
 	}
 	p := s.producers.Get(info.Producer)
+	if info.Transactional && p != nil && info.Epoch < max(p.epoch, s.fenceOf(info.Producer).epoch) {
+		return out, false // only the coordinator can tell a timeout from another holder of the id
+	}
 	return out, p != nil && p.hasPassed(info, &out)
 }
 
@@ -236,24 +285,39 @@ var ErrState = errors.New("malformed partition state")
 
 // Versions of saved states.
 const (
-	versionWithoutLevel = 2
-	stateVersion        = 3
+	versionWithoutLevel  = 2
+	versionWithoutLedger = 3
+	stateVersion         = 4
 )
+
+// versionAt returns the version of the states that are saved at a cluster level above 0.
+func versionAt(level api.Level) byte {
+	if level < api.TransactionLevel {
+		return versionWithoutLedger
+	}
+	return stateVersion
+}
 
 // Save encodes the state. Equal states give equal bytes.
 func (s *State) Save() []byte {
 	size := 128 + len(s.spans.list)*bytesPerSpan + s.producers.Len()*bytesPerProducer
 	b := append(make([]byte, 0, size), versionWithoutLevel)
 	if s.level > 0 {
-		b[0] = stateVersion
+		b[0] = versionAt(s.level)
 		b = codec.AppendUvarint(b, uint64(s.level))
 	}
 	b = s.settings.append(b)
 	b = codec.AppendUvarint(b, uint64(s.start))
 	b = codec.AppendUvarint(b, uint64(s.end))
+	if s.level >= api.TransactionLevel {
+		b = s.ledger.append(b)
+	}
 	b = s.clock.Append(b)
 	b = codec.AppendUvarint(b, uint64(s.age))
 	b = s.spans.append(b, s.start)
+	if s.level >= api.TransactionLevel {
+		b = s.appendFences(b)
+	}
 	return s.producers.append(b)
 }
 
@@ -261,14 +325,9 @@ func (s *State) Save() []byte {
 // command.ErrNewer, the state is unchanged.
 func (s *State) Restore(data []byte) error {
 	r := codec.NewReader(data)
-	level, err := readLevel(r)
+	n, err := readHead(r)
 	if err != nil {
 		return err
-	}
-	settings, ok := readSettings(r)
-	n := State{level: level, settings: settings, start: api.Offset(r.Uvarint()), end: api.Offset(r.Uvarint())}
-	if !ok || n.start < 0 || n.end < n.start {
-		return ErrState
 	}
 	clock, ok := logclock.ReadClock(r)
 	n.clock, n.age = clock, api.Milliseconds(r.Uvarint())
@@ -276,6 +335,9 @@ func (s *State) Restore(data []byte) error {
 		return ErrState
 	}
 	if n.spans, ok = readSpans(r, &n); !ok {
+		return ErrState
+	}
+	if n.level >= api.TransactionLevel && !n.readFences(r) {
 		return ErrState
 	}
 	n.producers, ok = readProducers(r, n.end, clock.Elapsed())
@@ -286,19 +348,36 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
+// readHead decodes a saved state up to the end of its ledger.
+func readHead(r *codec.Reader) (State, error) {
+	level, err := readLevel(r)
+	if err != nil {
+		return State{}, err
+	}
+	settings, ok := readSettings(r)
+	n := State{level: level, settings: settings, start: api.Offset(r.Uvarint()), end: api.Offset(r.Uvarint()), fences: newFences()}
+	n.ledger.committedEnd = n.end
+	if ok && level >= api.TransactionLevel {
+		n.ledger, ok = readLedger(r, n.end)
+	}
+	if !ok || r.Err() != nil || n.start < 0 || n.end < n.start {
+		return State{}, ErrState
+	}
+	return n, nil
+}
+
 // readLevel reads the format version at the start of a saved state, and returns the state's cluster
 // level.
 func readLevel(r *codec.Reader) (api.Level, error) {
-	switch version := r.Byte(); {
+	version := r.Byte()
+	switch {
 	case version == versionWithoutLevel:
 		return 0, nil
 	case version > stateVersion:
 		return 0, command.ErrNewer
-	case version != stateVersion:
-		return 0, ErrState
 	}
 	level := api.Level(r.Uvarint())
-	if r.Err() != nil || level == 0 {
+	if r.Err() != nil || level == 0 || version != versionAt(level) {
 		return 0, ErrState
 	}
 	return level, nil

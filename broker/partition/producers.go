@@ -56,23 +56,39 @@ type Producer struct {
 	LastOffset   api.Offset
 	// Idle is the time since the producer was last used.
 	Idle api.Milliseconds
+	// TransactionStart is the first offset of its open transaction, or nil.
+	TransactionStart *int64
 }
 
-// Producers lists up to limit producers, the latest used first. now is the leader's wall clock.
+// Producers lists up to limit producers. Those with an open transaction come first, from the oldest
+// transaction on. The others follow, the latest used first. now is the leader's wall clock.
 func (s *State) Producers(limit int, now api.Milliseconds) []Producer {
 	clock := s.clock
 	clock.Advance(now)
 	var list []Producer
+	listed := make(map[api.ProducerID]int)
+	for i, t := range s.ledger.open[:min(limit, len(s.ledger.open))] {
+		listed[t.producer] = i
+		// This much is known even if the table has forgotten the producer.
+		list = append(list, Producer{ID: t.producer, Epoch: t.epoch, LastSequence: -1, LastOffset: t.end() - 1, TransactionStart: new(int64(t.first))})
+	}
 	for e := range s.producers.Latest() {
-		if len(list) >= limit {
-			break
-		}
 		last := e.Value.batches[len(e.Value.batches)-1]
-		list = append(list, Producer{
-			ID: e.Key, Epoch: e.Value.epoch,
+		p := Producer{
+			ID: e.Key, Epoch: max(e.Value.epoch, s.fenceOf(e.Key).epoch),
 			LastSequence: (last.next() - 1) & math.MaxInt32, LastOffset: last.base + api.Offset(last.count) - 1,
 			Idle: clock.Elapsed() - e.Used,
-		})
+		}
+		switch i, open := listed[e.Key]; {
+		case open:
+			p.TransactionStart = list[i].TransactionStart
+			list[i] = p
+			delete(listed, e.Key)
+		case len(list) < limit:
+			list = append(list, p)
+		case len(listed) == 0:
+			return list
+		}
 	}
 	return list
 }

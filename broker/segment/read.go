@@ -58,8 +58,7 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 		r.done(r.frames, nil)
 		return
 	}
-	n := sort.Search(len(s.segments), func(i int) bool { return s.segments[i].base > from })
-	r.start(s.segments[n-1], func(p place) int { return cmp.Compare(p.offset, from) })
+	r.start(s.segments[s.firstAbove(from)-1], func(p place) int { return cmp.Compare(p.offset, from) })
 }
 
 // Recent reports whether the record at an offset is in memory, so that Read needs no disk. If it is

@@ -86,6 +86,8 @@ var thresholds = []threshold{
 	{"node.PointSpacingBytes", 1, 4 * kibi},
 	{"node.Points", 2, 16},
 	{"node.IndexedSegments", 1, 4},
+	{"node.RecentAborts", 1, 8},
+	{"node.CachedOutcomes", 1, 4},
 	{"node.CacheTicks", 2, 100},
 	{"node.MinLoadBytes", 64, 16 * kibi},
 	{"node.MaxLoadBytes", 512, 32 * kibi},
