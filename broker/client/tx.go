@@ -46,6 +46,9 @@ func (tx *Tx) Poll(ctx context.Context, s *Subscription) ([]GroupRecord, error) 
 	if s == nil || s.client != tx.client {
 		return nil, &Error{Op: "poll", Code: api.Code_INVALID_REQUEST, Definite: true, Message: "the subscription must come from the transactor's client"}
 	}
+	if tx.ending.Load() {
+		return nil, endedError("poll")
+	}
 	return s.poll(ctx, func(max int, wait env.Time, done func([]GroupRecord, *api.Error)) {
 		tx.record.polls(s)
 		tx.core.Poll(s.consumer, max, wait, done)
@@ -77,12 +80,16 @@ func (tx *Tx) expect(topic string) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.returned || tx.ending.Load() {
-		return &Error{Op: "produce to " + topic, Code: api.Code_INVALID_TRANSACTION_STATE, Definite: true, Message: "the transaction has ended; begin another"}
+		return endedError("produce to " + topic)
 	}
 	if tx.failure == nil {
 		tx.arriving++
 	}
 	return tx.failure
+}
+
+func endedError(op string) error {
+	return &Error{Op: op, Code: api.Code_INVALID_REQUEST, Definite: true, Message: "the transaction has ended; use a Tx only inside its function"}
 }
 
 // arrive notes that a produce has reached the core, or has failed before that.

@@ -297,7 +297,7 @@ func (r *run) requested(p *process, from env.Endpoint, q *api.Request) {
 		r.busyAt = r.World.Agenda.Now()
 	case commit != nil && commit.Transactor == nil, q.GetEndTransaction().GetCommit():
 		r.commits[testbed.RequestKey{Client: from, ID: q.Id}] = true
-		if p.current != nil && from == p.host.Name { // a Kafka request has arrived by now
+		if p.current != nil && commit.GetKafka() == nil { // a Kafka request has arrived by now
 			p.current.reached(KillBeforeCommit)
 		}
 	}

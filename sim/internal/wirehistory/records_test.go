@@ -36,7 +36,7 @@ func TestValuesOfEqualBatches(t *testing.T) {
 			batch.SetBaseOffset(data, offset)
 			log = append(log, data...)
 		}
-		fetched := r.fetched(&operation{}, log)
+		fetched, _ := r.fetched(&operation{}, &api.FetchResponse{Batches: log})
 		if last != nil {
 			r.place(last, 0)
 		}
