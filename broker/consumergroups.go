@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/coordinator"
@@ -40,6 +42,21 @@ func (l *shardLog) Lost() *api.Error {
 	return nil
 }
 
+func (l *shardLog) Term() api.Term { return l.group.replica.Role().Term }
+
+// shardPeers implements coordinator.Peers.
+type shardPeers struct{ group *group }
+
+func (p shardPeers) Call(id api.GroupID, q *api.Request, done func(*api.Response)) {
+	p.group.host.callLeader(id, q, done)
+}
+
+func (p shardPeers) Deleted(id api.GroupID) bool { return p.group.host.directory.isDeleted(id) }
+
+func (p shardPeers) Enlist(q *api.CommitOffsetsRequest, done func(api.TransactionNumber, *api.Error)) {
+	p.group.enlist(q.GetTransactor(), proto.Size(q), func(number uint64, e *api.Error) { done(api.TransactionNumber(number), e) })
+}
+
 // clusterView implements coordinator.Cluster: it tells coordinators what this node knows of the
 // cluster.
 type clusterView struct{ host *groupHost }
@@ -49,7 +66,7 @@ func (s clusterView) Meta() *meta.State                 { return s.host.meta.sta
 func (s clusterView) MetaIndex() api.Index              { return s.host.meta.group.replica.Applied() }
 func (s clusterView) ConfirmMeta(done func(*api.Error)) { s.host.meta.group.confirm(done) }
 
-// consumerGroups handles a request about consumer groups: if this node leads the group's shard, the
+// consumerGroups handles a request about consumer groups or transactions: if this node leads its shard, the
 // shard answers. It returns false if the request is about something else.
 func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 	r, ok := coordinator.Parse(q)

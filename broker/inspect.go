@@ -170,6 +170,18 @@ func (n *Node) ConsumerGroups() []ConsumerGroupView {
 	return views
 }
 
+// OpenTransactions returns how many of the transactions that this node coordinates are not complete,
+// and the age of the oldest. It changes nothing.
+func (n *Node) OpenTransactions() (count int, oldest api.Milliseconds) {
+	for _, g := range n.local.order {
+		if m, isShard := g.machine.(*shardMachine); isShard && g.replica != nil && g.replica.Serves() {
+			open, age := m.shard.OpenTransactions()
+			count, oldest = count+open, max(oldest, age)
+		}
+	}
+	return count, oldest
+}
+
 // Meta returns what this node knows of the meta group. The result led is true if the node has
 // opened its replica of the group, and knows a leader. The result level is the cluster level: the
 // highest version of commands that the logs may contain.

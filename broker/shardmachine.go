@@ -2,11 +2,15 @@ package broker
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/coordinator"
+	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
-// shardMachine is the state machine of a shard, which holds some of the consumer groups.
+// shardMachine is the state machine of a shard, which holds some of the consumer groups and
+// transactional ids.
 type shardMachine struct {
 	group *group
 	shard *coordinator.Shard
@@ -14,7 +18,11 @@ type shardMachine struct {
 
 func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 	log := &shardLog{group: g}
-	log.shard = coordinator.New(state, log, clusterView{g.host}, g.host.cfg.MaxBatchBytes)
+	log.shard = coordinator.New(state, coordinator.Config{
+		Log: log, Cluster: clusterView{g.host}, Peers: shardPeers{g},
+		MaxCommand: g.host.cfg.MaxBatchBytes, Epochs: api.Epoch(g.host.limits.TransactionEpochs),
+		Mark: func(name string) { g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id}) },
+	})
 	return &shardMachine{group: g, shard: log.shard}
 }
 
@@ -47,6 +55,16 @@ func (m *shardMachine) SegmentBytes() uint64 { return m.shard.State().SegmentByt
 // LogStart implements replica.Machine.
 func (m *shardMachine) LogStart() api.Offset {
 	return m.shard.State().LogStart(m.group.host.limits.ShardCommands)
+}
+
+func (m *shardMachine) openTransaction(id api.ProducerID, epoch api.Epoch) uint64 {
+	return uint64(m.shard.State().OpenTransaction(transaction.Producer{ID: id, Epoch: epoch}))
+}
+
+func (m *shardMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
+	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return consumergroup.EncodeMarker(tag, now, q), nil
+	}, done)
 }
 
 func (m *shardMachine) logEnd() api.Offset             { return m.shard.State().End() }

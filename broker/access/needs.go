@@ -28,6 +28,8 @@ func (n Need) Error(principal string) *api.Error {
 		code, what = api.Code_TOPIC_AUTHORIZATION_FAILED, fmt.Sprintf("topic %+q", n.Name)
 	case api.Acl_GROUP:
 		code, what = api.Code_GROUP_AUTHORIZATION_FAILED, fmt.Sprintf("group %+q", n.Name)
+	case api.Acl_TRANSACTIONAL_ID:
+		code, what = api.Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, fmt.Sprintf("transactional id %+q", n.Name)
 	}
 	switch {
 	case n.Some:
@@ -50,6 +52,13 @@ func group(o api.Acl_Operation, name string) Need {
 	return Need{Operation: o, Resource: api.Acl_GROUP, Name: name}
 }
 
+func transactionalID(o api.Acl_Operation, name string) Need {
+	return Need{Operation: o, Resource: api.Acl_TRANSACTIONAL_ID, Name: name}
+}
+
+// transact is the permission that every request of a transactional producer needs.
+func transact(t *api.Transactor) Need { return transactionalID(api.Acl_WRITE, t.GetTransactionalId()) }
+
 // Check asks may() for each permission that a request needs. It returns the first missing one; ok
 // is true if none is missing. Anybody may ask for a list of all topics or groups, because Filter
 // removes what the sender may not see. Anybody may send a request without a body, too: it opens a
@@ -62,6 +71,9 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_Authorize:
 		return checkAuthorize(body.Authorize, may)
 	case *api.Request_Produce:
+		if t := body.Produce.GetTransactor(); t != nil && !may(transact(t)) {
+			return transact(t), false
+		}
 		return checkNeed(topic(api.Acl_WRITE, body.Produce.GetTopic().GetName()), may)
 	case *api.Request_Fetch:
 		return checkNeed(topic(api.Acl_READ, body.Fetch.GetTopic().GetName()), may)
@@ -100,7 +112,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	return checkGroup(q, may)
 }
 
-// checkGroup is the part of Check for requests about consumer groups, and for unknown requests.
+// checkGroup is the part of Check for requests about consumer groups.
 func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_JoinGroup:
@@ -121,6 +133,9 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_LeaveGroup:
 		return checkNeed(group(api.Acl_READ, body.LeaveGroup.GetGroup()), may)
 	case *api.Request_CommitOffsets:
+		if t := body.CommitOffsets.GetTransactor(); t != nil && !may(transact(t)) {
+			return transact(t), false
+		}
 		return checkOffsets(body.CommitOffsets.GetGroup(), body.CommitOffsets.GetOffsets(), may)
 	case *api.Request_ResetOffsets:
 		return checkOffsets(body.ResetOffsets.GetGroup(), body.ResetOffsets.GetOffsets(), may)
@@ -137,7 +152,30 @@ func checkGroup(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_ListGroups:
 		return Need{}, true
 	}
-	// Join, UpdateNode, ReplicaChanged and CopySegment are requests between nodes.
+	return checkTransaction(q, may)
+}
+
+// checkTransaction is the part of Check for requests about transactions, and for unknown requests.
+func checkTransaction(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
+	switch body := q.GetBody().(type) {
+	case *api.Request_InitTransactor:
+		return checkNeed(transact(body.InitTransactor.GetTransactor()), may)
+	case *api.Request_AddToTransaction:
+		r := body.AddToTransaction
+		if n, ok := checkPartitions(transact(r.GetTransactor()), api.Acl_WRITE, r.GetPartitions(), may); !ok || r.GetGroup() == "" {
+			return n, ok
+		}
+		return checkNeed(group(api.Acl_READ, r.GetGroup()), may)
+	case *api.Request_EndTransaction:
+		return checkNeed(transact(body.EndTransaction.GetTransactor()), may)
+	case *api.Request_DescribeTransaction:
+		return checkNeed(transactionalID(api.Acl_DESCRIBE, body.DescribeTransaction.GetTransactionalId()), may)
+	case *api.Request_AbortTransaction:
+		return checkNeed(cluster(api.Acl_ALTER), may)
+	case *api.Request_ListTransactions:
+		return Need{}, true
+	}
+	// Join, UpdateNode, ReplicaChanged, CopySegment, Enlist and WriteMarker are requests between nodes.
 	return checkNeed(cluster(api.Acl_CLUSTER_ACTION), may)
 }
 
@@ -196,10 +234,10 @@ func checkSubscription(name string, topics []string, may func(Need) bool) (Need,
 	return Need{}, true
 }
 
-// checkPartitions checks a permission on a group, and an operation on the topics of partitions.
-func checkPartitions(onGroup Need, o api.Acl_Operation, list []*api.GroupPartition, may func(Need) bool) (Need, bool) {
-	if !may(onGroup) {
-		return onGroup, false
+// checkPartitions checks one permission, and then an operation on the topics of partitions.
+func checkPartitions(first Need, o api.Acl_Operation, list []*api.GroupPartition, may func(Need) bool) (Need, bool) {
+	if !may(first) {
+		return first, false
 	}
 	for _, p := range list {
 		if n := topic(o, p.GetTopic()); !may(n) {
@@ -224,8 +262,8 @@ func checkOffsets(name string, list []*api.GroupOffset, may func(Need) bool) (Ne
 	return Need{}, true
 }
 
-// Filter returns the answer r without the topics and groups that the client may not see, and without
-// the operations that it may not perform. It does not change r.
+// Filter returns the answer r without the topics, groups and transactional ids that the client may not
+// see, and without the operations that it may not perform. It does not change r.
 func Filter(r *api.Response, may func(Need) bool) *api.Response {
 	switch {
 	case r.GetMetadata() != nil && !may(cluster(api.Acl_ALTER)):
@@ -250,8 +288,20 @@ func Filter(r *api.Response, may func(Need) bool) *api.Response {
 		m.Offsets = without(m.Offsets, func(o *api.GroupOffset) bool {
 			return !may(topic(api.Acl_DESCRIBE, o.GetPartition().GetTopic()))
 		})
+		m.Staged = without(m.Staged, func(p *api.GroupPartition) bool { return !may(topic(api.Acl_DESCRIBE, p.GetTopic())) })
 		r = shallowCopy(r)
 		r.Body = &api.Response_FetchOffsets{FetchOffsets: m}
+	case r.GetListTransactions() != nil:
+		m := shallowCopy(r.GetListTransactions())
+		m.Transactions = without(m.Transactions, func(t *api.TransactionInfo) bool {
+			return !may(transactionalID(api.Acl_DESCRIBE, t.GetTransactionalId()))
+		})
+		r = shallowCopy(r)
+		r.Body = &api.Response_ListTransactions{ListTransactions: m}
+	case r.GetDescribeTransaction().GetTransaction() != nil:
+		r = proto.CloneOf(r)
+		t := r.GetDescribeTransaction().GetTransaction()
+		t.Partitions = without(t.Partitions, func(p *api.GroupPartition) bool { return !canSeeTopic(p.GetTopic(), may) })
 	}
 	return r
 }

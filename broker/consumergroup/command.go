@@ -19,7 +19,7 @@ const (
 	kindReset
 	kindDelete
 	kindCatalogue // replaces kindTopics from cluster level 1 on
-	// The other kinds need api.KafkaLevel.
+	// These kinds need api.KafkaLevel.
 	kindClassicJoin
 	kindClassicSync
 	kindTimeout
@@ -27,6 +27,10 @@ const (
 	kindKafkaCommit
 	kindDeleteOffsets
 	kindConsumerBeat
+	// These kinds need api.TransactionLevel.
+	kindStage
+	kindMarker
+	kindTransaction
 )
 
 // MemberID names a member of a group. A coordinator never uses an id for two members. 0 means no
@@ -311,8 +315,21 @@ type decoded struct {
 	commit    Commit
 	offsets   []Offset
 	level     api.Level
-	// kafka applies a command that needs api.KafkaLevel. It is nil for the others.
-	kafka func(*State, *Outcome)
+	// apply applies a command that needs api.KafkaLevel or more. It is nil for the others.
+	apply func(*State, *Outcome)
+}
+
+// isValidAt reports whether the command exists at a cluster level, and names a group if it must.
+func (c *decoded) isValidAt(level api.Level) bool {
+	switch c.head.Kind {
+	case kindMarker, kindTransaction:
+		return c.group == "" && level >= api.TransactionLevel
+	case kindStage:
+		return validName(c.group) && level >= api.TransactionLevel
+	case kindCatalogue:
+		return validName(c.group) && level > 0
+	}
+	return validName(c.group) && (c.apply == nil || level >= api.KafkaLevel)
 }
 
 // decode reads a command. It returns the head even if the rest is malformed, so that the proposer
@@ -350,9 +367,11 @@ func decode(data []byte) (decoded, bool) {
 			c.offsets = append(c.offsets, Offset{Partition: readPartition(r), Offset: api.Offset(r.Uvarint()) - 1})
 		}
 	case kindDelete:
+	case kindStage, kindMarker, kindTransaction:
+		c.apply = decodeTransactional(r, head, c.group)
 	default:
-		c.kafka = decodeKafka(r, head.Kind, c.group)
-		ok = ok && c.kafka != nil
+		c.apply = decodeKafka(r, head.Kind, c.group)
+		ok = ok && c.apply != nil
 	}
 	return c, ok && r.Close() == nil
 }

@@ -75,6 +75,12 @@
 // Every join, sync and timeout is a command, so a rebalance goes on under the next coordinator. A
 // group is classic or not from its first member until it is empty. Its offsets outlive both.
 //
+// # Transactions
+//
+// A shard has two parts in transactions. It coordinates some transactional ids, whose state is that of
+// package transaction. And it is a participant of each transaction that stages offsets in one of its
+// groups (staged.go).
+//
 // # Formats
 //
 // A command is the common header (command.Head), the group's name in bytes, then by kind
@@ -119,13 +125,21 @@
 //	                   1 if it is there: int32 assignor; list of bytes topic; bytes pattern with a
 //	                   list of bytes topic; list of owned partition, bytes topic
 //
+// These need api.TransactionLevel. In the last two, the group's name is empty.
+//
+//	17 stage        uvarint producer id, epoch, transaction number; offsets as in 14;
+//	                byte 1 and a sender, or byte 0 and uvarint member, epoch, sequence
+//	18 marker       uvarint producer id, transaction number; byte 1 for a commit
+//	19 transaction  a command of package transaction
+//
 // A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
 // member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
 //
 // A saved state is as follows. Everything in it is in ascending order.
 //
 //	byte     'G'; the saved state of a partition never begins with it
-//	byte     format version: 3 at cluster level 0, 4 above it, and 5 from api.KafkaLevel on
+//	byte     format version: 3 at cluster level 0, 4 above it, 5 at api.KafkaLevel, and 6 from
+//	         api.TransactionLevel on
 //	uvarint  level, from version 4 on
 //	uvarint  segment bytes
 //	uvarint  number of commands so far
@@ -161,7 +175,7 @@
 //	  uvarint  from version 4 on, the newest raft group that there was when the group began, 0 if
 //	           that is not known; then of each topic the uvarint number of its partitions
 //	           that came later
-//	  and in version 5
+//	  and from version 5 on
 //	  uvarint  of each offset its leader epoch + 1
 //	  byte     kind: 0 our own, 1 with members by KIP-848, 2 classic
 //	  in a classic group
@@ -173,6 +187,11 @@
 //	                        bytes assignment; byte 1 if it has joined or synced in this phase
 //	    in others           list of bytes named topic; list of bytes matched topic; bytes pattern;
 //	                        uvarint newest epoch that it has used; byte 1 if it is away
+//	and in version 6
+//	state    of package transaction
+//	list     of fences, the oldest first: uvarint producer id, time, transaction number
+//	list     of transactions with staged offsets: uvarint producer id, epoch, transaction number;
+//	         list of bytes group, offsets as in command 14
 //
 // Package codec has the encoding of uvarint and bytes. Equal states give equal bytes.
 package consumergroup

@@ -193,6 +193,10 @@ func (s *State) deleteOffsets(name string, list []*api.GroupPartition, out *Outc
 		out.refused(unknownGroup(name))
 		return
 	}
+	if len(g.staged) > 0 {
+		out.refuseStaged(name)
+		return
+	}
 	wants, known := g.subscriptions()
 	if !known {
 		out.refuse(api.Code_GROUP_NOT_EMPTY, "group %q has members whose subscriptions are unknown; stop them first", name)

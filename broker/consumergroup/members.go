@@ -307,7 +307,7 @@ func (s *State) afterLeave(name string, out *Outcome) {
 	}
 	g.due = len(g.members) > 0
 	out.Topics, out.Due = true, g.due
-	if len(g.members) == 0 && len(g.offsets) == 0 && g.kind == ownGroup {
+	if len(g.members) == 0 && len(g.offsets) == 0 && len(g.staged) == 0 && g.kind == ownGroup {
 		s.drop(name) // nothing is left to keep
 		return
 	}

@@ -12,12 +12,16 @@ func (s *State) commit(name string, c *Commit, out *Outcome) {
 		return
 	}
 	g := s.create(name)
-	if c.Member != 0 && c.Sequence != 0 {
-		g.members[c.Member].sequence = c.Sequence
-	}
+	g.noteSequence(c)
 	out.Topics = g.setOffsets(c.Offsets)
 	if c.Member == 0 {
 		g.emptied = s.clock.Elapsed()
+	}
+}
+
+func (g *group) noteSequence(c *Commit) {
+	if c.Member != 0 && c.Sequence != 0 {
+		g.members[c.Member].sequence = c.Sequence
 	}
 }
 
@@ -73,7 +77,7 @@ func (s *State) checkOffsets(name string, offsets []Offset, least api.Offset, ou
 	}
 	all := len(more)
 	if g != nil {
-		all += len(g.offsets)
+		all += len(g.offsets) + g.stagedOffsets
 		//detvet:allow maporder they are counted
 		for p := range more {
 			if old, known := g.offsets[p]; known {
@@ -135,7 +139,7 @@ func (s *State) remove(name string, out *Outcome) {
 	}
 }
 
-// emptyGroup returns a group that has no members. If there is no such group, it returns nil and
+// emptyGroup returns a group that has no members and no staged offsets. Otherwise it returns nil and
 // puts the reason into out.
 func (s *State) emptyGroup(name string, out *Outcome) *group {
 	g := s.groups[name]
@@ -144,6 +148,8 @@ func (s *State) emptyGroup(name string, out *Outcome) *group {
 		out.refused(unknownGroup(name))
 	case len(g.members) > 0:
 		out.refuse(api.Code_GROUP_NOT_EMPTY, "group %q has %d members; stop them first", name, len(g.members))
+	case len(g.staged) > 0:
+		out.refuseStaged(name)
 	default:
 		return g
 	}

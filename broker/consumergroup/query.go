@@ -223,10 +223,12 @@ func (s *State) Offsets(name string) []Offset {
 	return nil
 }
 
-func (g *group) committed() []Offset {
+func (g *group) committed() []Offset { return sortedOffsets(g.offsets) }
+
+func sortedOffsets(offsets map[Partition]Offset) []Offset {
 	var list []Offset
-	for _, p := range slices.SortedFunc(maps.Keys(g.offsets), comparePartitions) {
-		list = append(list, g.offsets[p])
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), comparePartitions) {
+		list = append(list, offsets[p])
 	}
 	return list
 }

@@ -15,10 +15,11 @@ import (
 const (
 	// stateMark is the first byte of a coordinator's saved state. It distinguishes that state from
 	// an ordinary partition's, which begins with a small version number.
-	stateMark           = 'G'
-	versionWithoutLevel = 3
-	versionWithoutKafka = 4
-	stateVersion        = 5
+	stateMark                  = 'G'
+	versionWithoutLevel        = 3
+	versionWithoutKafka        = 4
+	versionWithoutTransactions = 5
+	stateVersion               = 6
 )
 
 // ErrState means that some bytes are not a saved state of this version. The log that holds them is
@@ -37,7 +38,7 @@ func (s *State) Save() []byte {
 		b = codec.AppendUvarint(b, uint64(s.level))
 	}
 	if s.level >= api.KafkaLevel {
-		b[1] = stateVersion
+		b[1] = versionWithoutTransactions
 	}
 	b = codec.AppendUvarint(b, s.segmentBytes)
 	b = codec.AppendUvarint(b, uint64(s.commands))
@@ -58,6 +59,10 @@ func (s *State) Save() []byte {
 		if s.level >= api.KafkaLevel {
 			b = s.groups[name].appendKafka(b)
 		}
+	}
+	if s.level >= api.TransactionLevel {
+		b[1] = stateVersion
+		b = s.appendTransactions(b)
 	}
 	return b
 }
@@ -131,6 +136,9 @@ func (s *State) Restore(data []byte) error {
 		}
 		in.groups[name] = g
 		in.updateSize(name, true)
+	}
+	if level >= api.TransactionLevel && !in.readTransactions(r) {
+		return ErrState
 	}
 	// Each state has exactly one encoding, so data that does not re-encode to the same bytes is
 	// invalid.

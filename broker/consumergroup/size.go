@@ -13,6 +13,7 @@ const (
 	topicBytes     = 64
 	partitionBytes = 64 // per entry in group.targets and in group.owners
 	offsetBytes    = 96
+	stagingBytes   = 2 * groupBytes // per transaction and group
 	namedBytes     = 96
 )
 

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/logclock"
+	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
 // Bounds of a coordinator. Commands that exceed them are refused.
@@ -56,12 +57,20 @@ type State struct {
 	// lastMember is the newest member id given out.
 	lastMember MemberID
 	epochs     *epochs
+	// transactions has the transactional ids that this shard coordinates.
+	transactions *transaction.State
+	// staging and fences are the shard's state as a participant. A fence is the highest number of a
+	// producer's markers. Fences expire by the clock of transactions, which does not jump.
+	staging map[api.ProducerID]*staging
+	fences  logclock.Table[api.ProducerID, api.TransactionNumber]
 }
 
 // New returns a state without groups. level is the cluster level (format version) of its log. The
 // log begins a new segment after segmentBytes.
 func New(level api.Level, segmentBytes uint64) *State {
 	s := &State{level: level, segmentBytes: segmentBytes, groups: make(map[string]*group), epochs: &epochs{}}
+	s.transactions, s.staging = transaction.New(), make(map[api.ProducerID]*staging)
+	s.fences = logclock.NewTable[api.ProducerID, api.TransactionNumber](maxFences)
 	if level > 0 {
 		s.epochs.last = api.FencingEpochs
 	}
@@ -110,9 +119,12 @@ type group struct {
 	// may name another member, which waits until the owner has given up the partition.
 	owners  map[Partition]owner
 	offsets map[Partition]Offset
+	// staged has the offsets of open transactions, and stagedOffsets counts them.
+	staged        map[api.ProducerID]map[Partition]Offset
+	stagedOffsets int
 	// emptied is the reading of State.clock when the last member left.
 	emptied api.Milliseconds
-	// committedBytes is the estimated memory of the group's offsets.
+	// committedBytes is the estimated memory of the group's offsets, staged ones included.
 	// otherBytes is the estimated memory of the rest of the group.
 	// counted is the group's share of State.bytes: the sum of the two at the last updateSize.
 	committedBytes, otherBytes, counted int
@@ -123,6 +135,7 @@ func newGroup(e *epochs) *group {
 	return &group{
 		epochs: e, members: map[MemberID]*member{}, wants: map[string]int{}, targets: map[Partition]*member{},
 		owners: map[Partition]owner{}, offsets: map[Partition]Offset{}, tokens: map[string]*member{},
+		staged: map[api.ProducerID]map[Partition]Offset{},
 	}
 }
 
@@ -179,7 +192,7 @@ type Outcome struct {
 	Message string
 	// Member is the answer to a join or a sync.
 	Member MemberView
-	// Response is the answer to a Kafka client, if the command has one at once.
+	// Response is the answer to a Kafka client or a transactional producer, if the command has one at once.
 	Response *api.Response
 	// Topics is set if the command may have changed which topics the group uses: those that it
 	// subscribes to, owns partitions of, or has committed offsets in.
@@ -187,6 +200,11 @@ type Outcome struct {
 	// Due is set if the group needs a rebalance. The leader starts it by proposing a command with
 	// the group's current topic list.
 	Due bool
+	// Decided is the transaction that the command has committed or aborted, if any.
+	Decided *transaction.Status
+	// Marker is set for a marker, and Settled has the groups whose staged offsets it has ended.
+	Marker  *api.WriteMarkerRequest
+	Settled []string
 }
 
 // MemberView is a member as its client sees it.
@@ -219,7 +237,7 @@ func (s *State) Apply(data []byte) Outcome {
 		s.raise(c.level)
 		return out
 	}
-	if !ok || !validName(c.group) || c.head.Kind == kindCatalogue && s.level == 0 || c.kafka != nil && s.level < api.KafkaLevel {
+	if !ok || !c.isValidAt(s.level) {
 		out.refuse(api.Code_INVALID_REQUEST, "the entry is no command of this version")
 		return out
 	}
@@ -245,9 +263,9 @@ func (s *State) Apply(data []byte) Outcome {
 	case kindDelete:
 		s.remove(c.group, &out)
 	default:
-		c.kafka(s, &out)
+		c.apply(s, &out)
 	}
-	s.updateSize(c.group, c.head.Kind != kindCommit && c.head.Kind != kindKafkaCommit)
+	s.updateSize(c.group, c.head.Kind != kindCommit && c.head.Kind != kindKafkaCommit && c.head.Kind != kindStage)
 	return out
 }
 
@@ -267,7 +285,7 @@ func validName(name string) bool { return name != "" && len(name) <= MaxName }
 func (s *State) expireGroups() {
 	//detvet:allow maporder each is looked at by itself
 	for name, g := range s.groups {
-		if len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention() {
+		if len(g.staged) == 0 && len(g.members) == 0 && s.clock.Elapsed()-g.emptied >= g.retention() {
 			s.drop(name)
 		}
 	}

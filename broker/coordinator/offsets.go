@@ -10,20 +10,28 @@ import (
 )
 
 func (s *Shard) commit(c client, q *api.CommitOffsetsRequest) {
+	if q.GetTransactor() != nil {
+		s.withTransactions(c, func() { s.stage(c, q) })
+		return
+	}
 	if q.GetKafka() != nil {
 		s.kafkaCommit(c, q)
 		return
 	}
 	s.withOffsets(c, q.GetOffsets(), 0, func(offsets []consumergroup.Offset) {
-		commit := consumergroup.Commit{
-			Member: consumergroup.MemberID(q.GetMember()), Epoch: consumergroup.Epoch(q.GetEpoch()), Sequence: q.GetSequence(), Offsets: offsets,
-		}
+		commit := commitOf(q, offsets)
 		s.propose(asker{c, q.GetGroup(), commit.Member, q.GetInstance()}, func(tag command.Tag, now api.Milliseconds) []byte {
 			return consumergroup.EncodeCommit(tag, now, q.GetGroup(), commit)
 		}, func(r *api.Response) {
 			r.Body = &api.Response_CommitOffsets{CommitOffsets: &api.CommitOffsetsResponse{}}
 		})
 	})
+}
+
+func commitOf(q *api.CommitOffsetsRequest, offsets []consumergroup.Offset) consumergroup.Commit {
+	return consumergroup.Commit{
+		Member: consumergroup.MemberID(q.GetMember()), Epoch: consumergroup.Epoch(q.GetEpoch()), Sequence: q.GetSequence(), Offsets: offsets,
+	}
 }
 
 func (s *Shard) resetOffsets(c client, q *api.ResetOffsetsRequest) {
@@ -65,26 +73,9 @@ func (s *Shard) withOffsets(c client, list []*api.GroupOffset, least api.Offset,
 		c.refuse(api.Errorf(api.Code_INVALID_REQUEST, "no offset is given; name a partition and its offset at least"))
 		return
 	}
-	missing := func() *api.Error {
+	s.withMeta(c, func() *api.Error {
 		return missingPartition(s.cluster.Meta(), offsets, list, least)
-	}
-	if missing() == nil {
-		then(offsets)
-		return
-	}
-	s.cluster.ConfirmMeta(func(e *api.Error) {
-		if e == nil {
-			e = missing()
-		}
-		if e == nil {
-			e = s.log.Lost()
-		}
-		if e != nil {
-			c.refuse(e)
-			return
-		}
-		then(offsets)
-	})
+	}, func() { then(offsets) })
 }
 
 // missingPartition returns an error for the first partition that does not exist, unless its offset
@@ -121,7 +112,7 @@ func (s *Shard) fetchOffsets(c client, q *api.FetchOffsetsRequest) {
 		c.refuse(e)
 		return
 	}
-	s.read(c.answer, func() *api.Response {
+	response := func(staged []consumergroup.Partition) *api.Response {
 		if e := s.state.CheckReader(q.GetGroup(), q.GetKafka()); e != nil {
 			return &api.Response{Error: e}
 		}
@@ -136,6 +127,14 @@ func (s *Shard) fetchOffsets(c client, q *api.FetchOffsetsRequest) {
 				offsets = append(offsets, o)
 			}
 		}
-		return api.NewResponse(&api.FetchOffsetsResponse{Offsets: s.offsets(offsets)})
+		return api.NewResponse(&api.FetchOffsetsResponse{Offsets: s.offsets(offsets), Staged: s.partitions(staged)})
+	}
+	s.afterBarrier(c, func() {
+		staged, producers := s.state.Staged(q.GetGroup(), asked)
+		if q.GetListStaged() {
+			c.answer(response(staged))
+			return
+		}
+		s.afterStaged(c, producers, func() { c.answer(response(nil)) })
 	})
 }

@@ -5,24 +5,26 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
-// Request is a request about consumer groups.
+// Request is a request about consumer groups or transactions.
 type Request struct {
 	// Topic is the client's reference to the topic __groups. The node resolves it like any other
 	// topic, to find the shard.
 	Topic *api.TopicRef
 	// Partition is the shard to ask, unless Named is true.
 	Partition int32
-	// Named is true if the request is about one consumer group. Group is then that group's name,
-	// from which the shard is computed.
-	Named  bool
-	Group  string
-	handle func(*Shard, client)
+	// Named is true if the request is about one consumer group or transactional id. Group is then its
+	// name, from which the shard is computed.
+	Named   bool
+	Group   string
+	invalid *api.Error
+	handle  func(*Shard, client)
 }
 
 // Parse finds the handler of a request. It returns false if the request is not about consumer
-// groups.
+// groups or transactions.
 func Parse(q *api.Request) (Request, bool) {
 	switch body := q.GetBody().(type) {
 	case *api.Request_JoinGroup:
@@ -56,7 +58,39 @@ func Parse(q *api.Request) (Request, bool) {
 	case *api.Request_ListGroups:
 		return Request{Topic: body.ListGroups.GetShard(), Partition: body.ListGroups.GetPartition(), handle: (*Shard).listGroups}, true
 	}
+	return parseTransactional(q)
+}
+
+func parseTransactional(request *api.Request) (Request, bool) {
+	switch body := request.GetBody().(type) {
+	case *api.Request_InitTransactor:
+		q := body.InitTransactor
+		return aboutID(q.GetShard(), q.GetTransactor().GetTransactionalId(), q, (*Shard).initTransactor), true
+	case *api.Request_AddToTransaction:
+		q := body.AddToTransaction
+		return aboutID(q.GetShard(), q.GetTransactor().GetTransactionalId(), q, (*Shard).addToTransaction), true
+	case *api.Request_Enlist:
+		q := body.Enlist
+		return aboutID(&api.TopicRef{Name: api.GroupsTopic}, q.GetTransactor().GetTransactionalId(), q, (*Shard).enlist), true
+	case *api.Request_EndTransaction:
+		q := body.EndTransaction
+		return aboutID(q.GetShard(), q.GetTransactor().GetTransactionalId(), q, (*Shard).endTransaction), true
+	case *api.Request_DescribeTransaction:
+		q := body.DescribeTransaction
+		return aboutID(q.GetShard(), q.GetTransactionalId(), q, (*Shard).describeTransaction), true
+	case *api.Request_AbortTransaction:
+		q := body.AbortTransaction
+		return aboutID(q.GetShard(), q.GetTransactionalId(), q, (*Shard).abortTransaction), true
+	case *api.Request_ListTransactions:
+		q := body.ListTransactions
+		return Request{Topic: q.GetShard(), Partition: q.GetPartition(), handle: (*Shard).listTransactions}, true
+	}
 	return Request{}, false
+}
+
+// aboutID turns a message that concerns one transactional id into a Request.
+func aboutID[Q any](shard *api.TopicRef, id string, q Q, handle func(*Shard, client, Q)) Request {
+	return Request{Topic: shard, Named: true, Group: id, invalid: transaction.CheckName(id), handle: func(s *Shard, c client) { handle(s, c, q) }}
 }
 
 // about turns a message that concerns one group into a Request.
@@ -64,13 +98,15 @@ func about[Q interface {
 	GetShard() *api.TopicRef
 	GetGroup() string
 }](q Q, handle func(*Shard, client, Q)) Request {
-	return Request{Topic: q.GetShard(), Named: true, Group: q.GetGroup(), handle: func(s *Shard, c client) { handle(s, c, q) }}
+	return Request{Topic: q.GetShard(), Named: true, Group: q.GetGroup(), invalid: checkGroupName(q.GetGroup()), handle: func(s *Shard, c client) { handle(s, c, q) }}
 }
 
-// Check returns an error for an invalid name of a group.
-func (r Request) Check() *api.Error {
-	if r.Named && (r.Group == "" || len(r.Group) > consumergroup.MaxName) {
-		return api.Errorf(api.Code_INVALID_REQUEST, "a group's name has 1 to %d bytes, not %d", consumergroup.MaxName, len(r.Group))
+// Check returns an error for an invalid name of a group or a transactional id.
+func (r Request) Check() *api.Error { return r.invalid }
+
+func checkGroupName(name string) *api.Error {
+	if name == "" || len(name) > consumergroup.MaxName {
+		return api.Errorf(api.Code_INVALID_REQUEST, "a group's name has 1 to %d bytes, not %d", consumergroup.MaxName, len(name))
 	}
 	return nil
 }

@@ -15,6 +15,9 @@
 //   - The coordinator counts the session from the request or later.
 //   - While the removal of a member is in the log and not applied yet, the member's heartbeats go
 //     into the log, too, after the removal.
+//
+// The leader also coordinates the shard's transactional ids. Package transaction decides, and the
+// leader delivers the markers (markers.go) and watches the timeouts (timeouts.go).
 package coordinator
 
 import (
@@ -39,6 +42,31 @@ type Log interface {
 	// Lost returns nil if this node still leads the shard, otherwise NOT_LEADER with the address of
 	// the leader.
 	Lost() *api.Error
+	// Term is the replica's raft term.
+	Term() api.Term
+}
+
+// Peers are the other raft groups of a transaction.
+type Peers interface {
+	// Call sends a request to the leader of a raft group. It calls done once, and does not retry.
+	Call(group api.GroupID, q *api.Request, done func(*api.Response))
+	// Deleted reports whether the topic of a raft group is deleted for certain.
+	Deleted(group api.GroupID) bool
+	// Enlist makes this shard a participant of the transaction of a commit, and gets its number.
+	Enlist(q *api.CommitOffsetsRequest, done func(api.TransactionNumber, *api.Error))
+}
+
+// Config is what a coordinator needs from its node.
+type Config struct {
+	Log     Log
+	Cluster Cluster
+	Peers   Peers
+	// Mark reports a trace event of the shard.
+	Mark func(name string)
+	// MaxCommand limits the size of a command, in bytes.
+	MaxCommand int
+	// Epochs is how many epochs of one producer id are given out.
+	Epochs api.Epoch
 }
 
 // Cluster is the cluster as the coordinator's node knows it.
@@ -57,9 +85,12 @@ type Cluster interface {
 type Shard struct {
 	log     Log
 	cluster Cluster
+	peers   Peers
+	mark    func(name string)
 	state   *consumergroup.State
 	// maxCommand limits the size of a command, in bytes.
 	maxCommand int
+	epochs     api.Epoch
 
 	leads    bool
 	sessions map[memberKey]*memberSession
@@ -68,21 +99,38 @@ type Shard struct {
 	// waiters and timers are kept by group, and only for groups that have one.
 	waiters map[string][]waiter
 	timers  map[string]*waitTimer
+
+	// clockAhead is the shard's clock less the node's uptime.
+	clockAhead api.Milliseconds
+	deliveries map[string]*delivery
+	// checking has the transactional ids for which checkTransactions has a proposal under way.
+	checking map[string]bool
+	// ending has the requests that wait for the markers of a transactional id, and fetching those that
+	// wait for the staged offsets of a producer.
+	ending   held[string]
+	fetching held[api.ProducerID]
+	// holders has the connections of requests about transactional ids, and stagers those of offsets.
+	holders, stagers connections
 }
 
-// New returns the coordinator of the groups in a state. maxCommand limits the size of a command, in
-// bytes.
-func New(state *consumergroup.State, log Log, cluster Cluster, maxCommand int) *Shard {
-	s := &Shard{log: log, cluster: cluster, state: state, maxCommand: maxCommand, waiters: make(map[string][]waiter)}
+// New returns the coordinator of a state.
+func New(state *consumergroup.State, c Config) *Shard {
+	s := &Shard{
+		log: c.Log, cluster: c.Cluster, peers: c.Peers, mark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
+		waiters: make(map[string][]waiter), ending: held[string]{}, fetching: held[api.ProducerID]{},
+	}
+	s.followClock()
 	s.reset()
 	return s
 }
 
-// reset clears the sessions and pending topic updates from this node's previous term as leader.
+// reset clears what this node knew in its previous term as leader.
 func (s *Shard) reset() {
 	s.sessions = make(map[memberKey]*memberSession)
 	s.timers = make(map[string]*waitTimer)
 	s.topics.forget()
+	s.deliveries, s.checking = make(map[string]*delivery), make(map[string]bool)
+	s.holders, s.stagers = connections{}, connections{}
 }
 
 // State is the shard's replicated state.
@@ -98,13 +146,26 @@ func (s *Shard) Lead() {
 func (s *Shard) StepDown() {
 	s.leads = false
 	s.dismissWaiters()
+	s.ending.dismiss()
+	s.fetching.dismiss()
+	clear(s.deliveries)
 }
 
 // Apply applies a command. It returns the command's tag, the response to the request that caused
 // the command, and the number of offsets that the command takes in the log.
 func (s *Shard) Apply(data []byte) (tag command.Tag, answer func() *api.Response, count int32) {
+	clock := s.state.Transactions().Clock()
 	out := s.state.Apply(data)
-	if s.leads && out.Topics {
+	if s.state.Transactions().Clock() != clock && (!s.leads || !s.log.Serves()) {
+		s.followClock()
+	}
+	switch {
+	case !s.leads:
+	case out.Decided != nil:
+		s.mark("transaction decided")
+	case out.Marker != nil:
+		s.settle(&out)
+	case out.Topics:
 		s.topics.noteChange(out.Group, out.Due)
 	}
 	s.wake(out.Group)
@@ -140,6 +201,7 @@ const sessionTicks = 5
 func (s *Shard) Tick() {
 	s.refreshTopics()
 	s.checkWaits()
+	s.checkTransactions()
 	if s.ticks++; s.ticks%sessionTicks == 0 {
 		s.checkSessions()
 		s.retryTopics()
@@ -151,12 +213,39 @@ func (s *Shard) Tick() {
 // It fails if the term has changed since the request arrived. An answer would renew the member's
 // lease, but a new leader has not seen the request and could end the session during that lease.
 func (s *Shard) read(answer func(*api.Response), response func() *api.Response) {
+	s.afterBarrier(client{answer: answer}, func() { answer(response()) })
+}
+
+// afterBarrier calls then once a quorum has confirmed this node's leadership, or refuses the request.
+func (s *Shard) afterBarrier(c client, then func()) {
 	s.log.Barrier(func(e *api.Error) {
 		if e != nil {
-			answer(&api.Response{Error: e})
+			c.refuse(e)
 			return
 		}
-		answer(response())
+		then()
+	})
+}
+
+// withMeta calls then if a check against the cluster's metadata passes. Before it refuses the request,
+// it confirms that this node's metadata is up to date.
+func (s *Shard) withMeta(c client, check func() *api.Error, then func()) {
+	if check() == nil {
+		then()
+		return
+	}
+	s.cluster.ConfirmMeta(func(e *api.Error) {
+		if e == nil {
+			e = check()
+		}
+		if e == nil {
+			e = s.log.Lost()
+		}
+		if e != nil {
+			c.refuse(e)
+			return
+		}
+		then()
 	})
 }
 
@@ -167,3 +256,13 @@ type client struct {
 }
 
 func (c client) refuse(e *api.Error) { c.answer(&api.Response{Error: e}) }
+
+// onSuccess returns a client that passes a response without an error to a function before it answers.
+func (c client) onSuccess(do func(*api.Response)) client {
+	return client{c.at, func(r *api.Response) {
+		if r.GetError() == nil {
+			do(r)
+		}
+		c.answer(r)
+	}}
+}

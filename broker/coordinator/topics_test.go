@@ -38,7 +38,7 @@ func TestWhatIsNotKnownIsNotGone(t *testing.T) {
 		}
 	}
 	gone, unknown := state.LastTopic(), state.LastTopic()+1
-	s := New(consumergroup.New(0, 1<<20), nil, around{state}, 1<<20)
+	s := New(consumergroup.New(0, 1<<20), Config{Cluster: around{state}})
 	s.state.Apply(consumergroup.EncodeCommit(command.Tag{}, 0, "g", consumergroup.Commit{Offsets: []consumergroup.Offset{
 		{Partition: consumergroup.Partition{Topic: gone - 1}, Offset: 3},
 		{Partition: consumergroup.Partition{Topic: gone}, Offset: 3},

@@ -44,6 +44,9 @@ type Node struct {
 	// ShardCommands is how many commands the log of a shard of consumer groups keeps, only for debugging.
 	// It must be equal on all nodes, because a replica asks others for the segments that it should have.
 	ShardCommands int
+	// TransactionEpochs is how many epochs a transactional id uses of one producer id, from 1 to 32767.
+	// Commands carry it, so nodes may differ.
+	TransactionEpochs int
 
 	// The journal writes updates that no caller waits for after IdleFlushes calls of Flush, or when they
 	// have IdleBytes.
@@ -118,6 +121,8 @@ func DefaultNode() *Node {
 		Tombstones:    64,
 		RollTicks:     100,
 		ShardCommands: 4096,
+
+		TransactionEpochs: 32767,
 
 		IdleFlushes:     16,
 		IdleBytes:       256 << 10,

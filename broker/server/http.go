@@ -99,6 +99,7 @@ func (s *Server) view() (v view) {
 		v.serves, v.cluster, v.node = s.node.Node.Serves(), cluster, strconv.FormatUint(uint64(id), 10)
 		if v.serves {
 			v.partitions, v.groups = s.node.Partitions(), s.node.ConsumerGroups()
+			v.transactions, v.oldestTransaction = s.node.OpenTransactions()
 			v.metaLed, v.level = s.node.Meta()
 		}
 	})

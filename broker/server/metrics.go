@@ -89,6 +89,9 @@ var (
 	kafkaConnectionsDesc = prometheus.NewDesc("reprise_kafka_connections", "Open connections of Kafka clients.", nil, nil)
 	kafkaHeldDesc        = prometheus.NewDesc("reprise_kafka_held_bytes", "Memory that large requests and answers of Kafka clients hold.", nil, nil)
 
+	transactionsDesc = prometheus.NewDesc("reprise_transactions_open", "Transactions that this node coordinates and that are not complete.", nil, nil)
+	oldestDesc       = prometheus.NewDesc("reprise_transaction_oldest_age_seconds", "Age of the oldest open transaction that this node coordinates; 0 without one.", nil, nil)
+
 	perPartition  = []string{"topic", "partition"}
 	leaderDesc    = prometheus.NewDesc("reprise_partition_leader", "1 where this node leads the partition, 0 where it follows.", perPartition, nil)
 	restoringDesc = prometheus.NewDesc("reprise_partition_restoring", "1 while the partition's log does not open, and is restored from other replicas.", perPartition, nil)
@@ -117,6 +120,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
+		transactionsDesc, oldestDesc,
 	} {
 		out <- d
 	}
@@ -136,6 +140,8 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 	if v.serves {
 		gauge(metaDesc, boolValue(v.metaLed))
 		gauge(levelDesc, float64(v.level))
+		gauge(transactionsDesc, float64(v.transactions))
+		gauge(oldestDesc, float64(v.oldestTransaction)/1000)
 	}
 	for _, p := range v.partitions {
 		at := []string{p.Topic, strconv.Itoa(int(p.Partition))}
@@ -233,4 +239,7 @@ type view struct {
 	level         api.Level
 	partitions    []broker.PartitionView
 	groups        []broker.ConsumerGroupView
+
+	transactions      int
+	oldestTransaction api.Milliseconds
 }

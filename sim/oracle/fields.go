@@ -217,6 +217,51 @@ func (r *fieldReader) shard() {
 	for range r.count("consumer groups") {
 		r.consumerGroup(fmt.Sprintf(" of group %q", r.in.String()))
 	}
+	if r.stateLevel >= api.TransactionLevel {
+		r.transactionalIDs()
+		r.stagedOffsets()
+	}
+}
+
+func (r *fieldReader) transactionalIDs() {
+	r.millis("", "clock of transactions")
+	r.numbers("", "last transaction number")
+	for range r.count("transactional ids") {
+		of := fmt.Sprintf(" of transactional id %q", r.in.String())
+		r.numbers(of, "producer id", "epoch", "previous producer id", "previous epoch", "markers' producer id", "markers' epoch")
+		r.numbers(of, "phase", "cause of the epoch", "transaction number", "token")
+		r.millis(of, "timeout", "start by the wall clock", "start", "last use")
+		for i := range r.count("participants" + of) {
+			r.numbers(of, fmt.Sprint("participant ", i+1))
+		}
+	}
+}
+
+func (r *fieldReader) stagedOffsets() {
+	for range r.count("fences") {
+		of := fmt.Sprintf(" of producer %d", r.in.Uvarint())
+		r.millis(of, "time of the fence")
+		r.numbers(of, "fence")
+	}
+	for range r.count("transactions with staged offsets") {
+		of := fmt.Sprintf(" of producer %d", r.in.Uvarint())
+		r.numbers(of, "epoch", "open transaction")
+		for range r.count("groups" + of) {
+			r.stagedInGroup(fmt.Sprintf("%s for group %q", of, r.in.String()))
+		}
+	}
+}
+
+func (r *fieldReader) stagedInGroup(of string) {
+	offsets := make([]string, r.count("staged offsets"+of))
+	for i := range offsets {
+		offsets[i] = of + " in " + r.partitionName()
+		r.numbers(offsets[i], "staged offset")
+		r.texts(offsets[i], "staged metadata")
+	}
+	for _, offset := range offsets {
+		r.numbers(offset, "staged leader epoch")
+	}
 }
 
 func (r *fieldReader) consumerGroup(of string) {

@@ -51,10 +51,11 @@ var plan = map[string]int{
 	"sim/eventqueue":       2,
 	"sim/tracehash":        2,
 
-	"broker/journal": 3,
-	"broker/segment": 3,
-	"sim/disk":       3,
-	"sim/plan":       3,
+	"broker/journal":     3,
+	"broker/segment":     3,
+	"broker/transaction": 3,
+	"sim/disk":           3,
+	"sim/plan":           3,
 
 	"broker/replica":       4,
 	"broker/meta":          4,
