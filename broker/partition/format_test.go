@@ -51,6 +51,9 @@ func TestGolden(t *testing.T) {
 		{"age", EncodeAge(Tag{Origin: 1, Number: 2}, 1000, 300), "01030102e807ac02"},
 		{"settings", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, 5, 6}), "01040102e80703040607"},
 		{"no limits", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, NoLimit, NoLimit}), "01040102e80703040000"},
+		{"transactional", EncodeTransactional(Tag{Origin: 1, Number: 2}, 1000, 200, Write{9, []byte("batch")}), "01060102e80709c801056261746368"},
+		{"ledger", apply(transactionExample()...).ledger.append(nil), "010100" + "01" + "07010216010118" + "01" + "071514" + "01" + "0116"},
+		{"fences", apply(transactionExample()...).appendFences(nil), "01" + "07000101"},
 		{"new state", New(0, 1<<20).Save(), "02" + "00808040" + "0000" + "0000" + "0000" + "00" + "00" + "00"},
 		{"state", apply(example()...).Save(),
 			"02" + "05c8010000" + // settings version 5: 200-byte segments, unlimited retention
@@ -185,7 +188,7 @@ func TestFullTable(t *testing.T) {
 // the other restarts after each entry. Both must have the same state.
 func FuzzApply(f *testing.F) {
 	var history []byte
-	for _, c := range example() {
+	for _, c := range append(example(), transactionExample()...) {
 		history = codec.AppendBytes(history, c)
 	}
 	f.Add(history)
@@ -220,6 +223,7 @@ func FuzzApply(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 0).Save())
 	f.Add(apply(example()...).Save())
+	f.Add(apply(transactionExample()...).Save())
 	f.Add([]byte{versionWithoutLevel, 0, 9, 0, 0, 0, 10, 0, 5, 3, 1, 10, 1, 2, 5, 0, 1, 1, 5, 0, 0, 1, 1, 9})
 	f.Add([]byte{versionWithoutLevel, 1, 9, 3, 9, 0, 10, 0, 5, 3, 2, 7, 1, 2, 5, 0, 3, 2, 3, 1, 9, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -230,7 +234,7 @@ func FuzzRestore(f *testing.F) {
 		if again := s.Save(); !bytes.Equal(again, data) {
 			t.Fatalf("%x is saved again as %x", data, again)
 		}
-		for _, c := range example() {
+		for _, c := range append(example(), transactionExample()...) {
 			s.Apply(c)
 		}
 		if err := New(0, 0).Restore(s.Save()); err != nil {

@@ -19,14 +19,14 @@ func TestLevel(t *testing.T) {
 	}
 	s.Apply(command.EncodeLevel(command.Tag{Origin: 1, Number: 2}, 3, 1))
 	saved := s.Save()
-	if s.Level() != 1 || saved[0] != stateVersion {
+	if s.Level() != 1 || saved[0] != versionWithoutLedger {
 		t.Errorf("level %d, saved as version %d", s.Level(), saved[0])
 	}
 	back := New(0, 0)
 	if err := back.Restore(saved); err != nil || back.Level() != 1 {
 		t.Errorf("level %d is back, %v", back.Level(), err)
 	}
-	saved[0]++
+	saved[0] = stateVersion + 1
 	if err := back.Restore(saved); !errors.Is(err, command.ErrNewer) {
 		t.Error(err)
 	}

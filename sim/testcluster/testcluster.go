@@ -6,6 +6,7 @@ package testcluster
 import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
@@ -32,6 +33,8 @@ type Cluster struct {
 	// Listening has the addresses that accept connections, whether or not messages get through. The
 	// simulated network has no connections between nodes, so a test sets them.
 	Listening map[env.Endpoint]bool
+	// Limits are for the nodes that start from now on; nil for the defaults.
+	Limits *limits.Node
 }
 
 // calm is a network without faults.
@@ -69,7 +72,7 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	change(&cfg)
 	h.Start(func(p world.Place) env.Process {
 		n := broker.New(cfg, broker.World{
-			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: c.sinkOf(name),
+			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
 			Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
 		})
 		c.Nodes[name] = n
