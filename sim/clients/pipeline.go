@@ -2,6 +2,8 @@ package clients
 
 import (
 	"slices"
+
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 )
 
 // addPipeline gives each worker and reader of the pipeline a machine.
@@ -13,6 +15,9 @@ func (c *Clients) addPipeline() {
 		one := &Client{clients: c, Host: c.run.ClientHost(p.Name), attempt: shortAttempt, piped: p.Application}
 		if i%2 == 1 {
 			one.attempt = longAttempt
+		}
+		if p.Kafka {
+			one.kafka = kafkaclient.NewLibrary(one.kafkaConfig(), p.Application)
 		}
 		c.All = append(c.All, one)
 	}

@@ -107,6 +107,9 @@ func (r *fieldReader) partition() {
 	end := r.in.Uvarint()
 	r.add("log start", end)
 	r.numbers("", "next offset")
+	if r.stateLevel >= api.TransactionLevel {
+		r.ledger()
+	}
 	r.clock()
 	r.millis("", "log's age")
 	for i := range r.count("retention spans") {
@@ -117,6 +120,13 @@ func (r *fieldReader) partition() {
 		r.numbers(of, "size")
 		r.millis(of, "latest timestamp")
 	}
+	if r.stateLevel >= api.TransactionLevel {
+		for range r.count("fences") {
+			of := fmt.Sprintf(" in the fence of producer %d", r.in.Uvarint())
+			r.millis(of, "last use")
+			r.numbers(of, "last ended transaction", "lowest epoch")
+		}
+	}
 	for range r.count("producers") {
 		of := fmt.Sprintf(" of producer %d", r.in.Uvarint())
 		r.millis(of, "last use")
@@ -124,6 +134,24 @@ func (r *fieldReader) partition() {
 		for i := range r.count("remembered batches" + of) {
 			r.numbers(fmt.Sprintf(" of remembered batch %d%s", i+1, of), "record count", "offset")
 		}
+	}
+}
+
+func (r *fieldReader) ledger() {
+	r.flags("", `"the last command was a roll"`)
+	r.numbers("", "end of the committed records", "end of the archived markers")
+	for range r.count("open transactions") {
+		of := fmt.Sprintf(" of the open transaction of producer %d", r.in.Uvarint())
+		r.numbers(of, "epoch", "number", "first offset", "preceding committed end")
+		for i := range r.count("batch ends" + of) {
+			r.numbers(of, fmt.Sprint("batch end ", i+1))
+		}
+	}
+	for i := range r.count("aborted transactions") {
+		r.numbers(fmt.Sprintf(" of aborted transaction %d", i+1), "producer id", "distance from the previous marker", "length")
+	}
+	for i := range r.count("gaps") {
+		r.numbers(fmt.Sprintf(" of gap %d", i+1), "first offset", "end")
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 // logs are the committed logs of all groups. They are the reference for every replica.
 type logs struct {
 	*findings
+	transactions
 	groups map[api.GroupID]*group
 	topics []Topic // all topics ever created, in order of creation
 	// changes has the groups whose voters are changing.
@@ -274,10 +275,9 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	kept.Data = bytes.Clone(f.Data)
 	_, base := g.machine.bounds(l.ShardCommands)
 	conf := g.conf(g.last())
-	count := int32(0)
+	var did effect
 	if f.Type == raftpb.EntryNormal {
-		var above bool
-		if count, above = g.machine.apply(kept.Data); above {
+		if did = g.machine.apply(kept.Data); did.above {
 			l.fail(AboveLevel, h.about(g.id, Levels).At(f.Index),
 				"%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.Level())
 		}
@@ -291,6 +291,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		l.checkMembers(g, f.Index, conf, next)
 		conf = next
 	}
+	count := did.count
 	if f.Base != base || f.Count != count || (f.Kind == segment.KindRecords) != (count > 0) {
 		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
 			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
@@ -301,6 +302,7 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.Save()), conf: conf})
 	l.checkRetention(g, &kept)
+	l.checkTransactions(g, &kept, did)
 	// Batch sizes are normally checked in append messages, but a group with one replica sends none.
 	if len(g.leaderships) == 0 {
 		l.checkBound(h, g, f.Index, kept.Data)

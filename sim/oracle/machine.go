@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
 // machine is the oracle's own copy of a group's state machine. The replicas are compared with it.
@@ -32,10 +33,21 @@ type reference interface {
 	Save() []byte
 	Restore([]byte) error
 	Level() api.Level
-	// apply applies an entry, and returns the number of records that it appended. above is set if
-	// the command requires a higher cluster level than the group's log has reached.
-	apply(data []byte) (count int32, above bool)
+	apply(data []byte) effect
 	offsets(shardCommands int) (start, next api.Offset)
+}
+
+// effect is what an entry has done.
+type effect struct {
+	// count is the number of offsets that it took.
+	count int32
+	// above: the command requires a higher cluster level than the group's log has reached.
+	above bool
+	// transaction is set for a transactional batch and for a marker.
+	transaction    transactionID
+	marker, commit bool
+	// decided is the transaction whose decision the entry logs, or nil.
+	decided *transaction.Status
 }
 
 func (m *machine) isNew() bool { return m.reference == nil }
@@ -90,22 +102,34 @@ func (m *machine) groups() *consumergroup.State {
 
 type metaReference struct{ *meta.State }
 
-func (r metaReference) apply(data []byte) (int32, bool)      { return 0, r.Apply(data).Above }
+func (r metaReference) apply(data []byte) effect             { return effect{above: r.Apply(data).Above} }
 func (r metaReference) offsets(int) (start, next api.Offset) { return 0, 0 }
 
 type partitionReference struct{ *partition.State }
 
-func (r partitionReference) apply(data []byte) (int32, bool) {
+func (r partitionReference) apply(data []byte) effect {
 	out := r.Apply(data)
 	records, _ := partition.Batch(data)
-	return out.Count, out.Above || batch.CompressionOf(records).Level() > r.Level()
+	e := effect{count: out.Count, above: out.Above || batch.CompressionOf(records).Level() > r.Level()}
+	if number := partition.TransactionNumber(data); number != 0 {
+		marker, ok := batch.ParseMarker(records)
+		e.transaction, e.marker, e.commit = transactionID{batch.TransactorOf(records), api.TransactionNumber(number)}, ok, marker.Commit
+	}
+	return e
 }
 
 func (r partitionReference) offsets(int) (start, next api.Offset) { return r.LogStart(), r.End() }
 
 type shardReference struct{ *consumergroup.State }
 
-func (r shardReference) apply(data []byte) (int32, bool) { return r.Apply(data).Count, false }
+func (r shardReference) apply(data []byte) effect {
+	out := r.Apply(data)
+	e := effect{count: out.Count, decided: out.Decided}
+	if m := out.Marker; m != nil {
+		e.transaction, e.marker, e.commit = transactionID{api.ProducerID(m.ProducerId), api.TransactionNumber(m.Number)}, true, m.Commit
+	}
+	return e
+}
 
 func (r shardReference) offsets(commands int) (start, next api.Offset) {
 	return r.LogStart(commands), r.End()

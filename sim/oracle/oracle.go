@@ -19,6 +19,8 @@
 //   - retention: records go neither too early nor too late by the configs that clients have set, and
 //     a partition's retention clock does not run ahead of the true time;
 //   - topics: their configs, partitions and replicas are as clients have asked;
+//   - transactions: a marker follows the logged decision, no batch follows its marker, and an
+//     acknowledged end has all its markers;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -90,6 +92,12 @@ const (
 	AboveLevel Name = "above-level"
 	// ReplicaMismatch: two replicas have the whole log, but their files differ.
 	ReplicaMismatch Name = "replica-mismatch"
+	// WrongMarker: a marker has no decision in the coordinator's log, or the opposite one.
+	WrongMarker Name = "wrong-marker"
+	// MarkerMissing: the end of a transaction was acknowledged before all its markers were applied.
+	MarkerMissing Name = "marker-missing"
+	// WriteAfterMarker: a partition appends a batch of a transaction that a marker has ended there.
+	WriteAfterMarker Name = "write-after-marker"
 )
 
 // Violation is a broken invariant of the cluster.
@@ -202,7 +210,7 @@ func New(w World) *Oracle {
 	l := &logs{
 		findings: &findings{world: w}, groups: make(map[api.GroupID]*group),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
-		orders: newOrders(), produced: make(map[uint32]env.Time),
+		orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
@@ -327,22 +335,29 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		if o.hosts.byName[from] == nil {
 			o.noteCommand(body.Request.GetMoveReplica())
 			o.noteOrder(from, body.Request)
+			o.noteEnd(from, body.Request)
 			o.noteRead(from, body.Request)
 			o.noteProduce(body.Request.GetProduce().GetBatch())
 		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)
 		o.noteOutcome(to, body.Response)
+		o.noteEnded(from, to, body.Response)
 		o.checkRead(from, to, body.Response)
 	}
 }
 
 // Returned implements world.Watcher.
-func (o *Oracle) Returned() { o.acks.returned() }
+func (o *Oracle) Returned() {
+	o.acks.returned()
+	o.checkClaims(false)
+}
 
 // Ended is called once every replica has the whole log.
 func (o *Oracle) Ended() {
 	o.acks.ended()
+	o.due, o.postponed = o.postponed, nil
+	o.checkClaims(true)
 	o.checkTopics()
 }
 

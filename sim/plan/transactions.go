@@ -26,6 +26,9 @@ func (g *generator) transactions() *Plan {
 	g.setLength([]Milliseconds{15_000, 15_000, 20_000, 30_000}[s.Below(4)])
 	g.shards = s.Between(1, 3)
 	p.Pipeline = Pipeline{Partitions: int(s.Between(1, 3)), Readers: 1, Bystander: s.Chance(1, 2)}
+	if s.Split("readers").Chance(1, 2) {
+		p.Pipeline.Readers, p.Pipeline.KafkaReaders = 0, 1
+	}
 	for i := range 2 + s.Below(3)/2 {
 		p.Pipeline.Steps = append(p.Pipeline.Steps, drawStep(s.Split(StepName(int(i)))))
 	}
@@ -39,10 +42,14 @@ func (g *generator) transactions() *Plan {
 }
 
 func drawStep(s *prng.Stream) Step {
-	return Step{
+	step := Step{
 		Workers: int(1 + min(s.Below(4), 1)), Rivals: int(s.Below(3) / 2),
 		Aborts: s.Below(4) * 10, Stalls: s.Below(3) * 3, Quits: s.Below(3) * 3,
 	}
+	if step.Kafka = []int{0, 0, 1, 1, 2}[s.Below(5)]; step.Kafka > 0 {
+		step.Protocol = protocols[s.Below(int64(len(protocols)))]
+	}
+	return step
 }
 
 // participant chooses a partition of the pipeline, or a shard.

@@ -73,11 +73,20 @@ func (c *conn) negotiate() {
 	q := kmsg.NewPtrApiVersionsRequest()
 	q.Version, q.ClientSoftwareName, q.ClientSoftwareVersion = int16(c.random.Below(5)), "simulated", "1"
 	c.write(call{request: q, done: func(r kmsg.Response) {
-		if answer, ok := r.(*kmsg.ApiVersionsResponse); ok {
+		switch answer, ok := r.(*kmsg.ApiVersionsResponse); {
+		case ok && c.awaitsUpgrade(answer):
+			c.hangUp()
+		case ok:
 			c.served = append([]kmsg.ApiVersionsResponseApiKey{}, answer.ApiKeys...)
 			c.writeQueued()
 		}
 	}})
+}
+
+// awaitsUpgrade reports whether the client needs transactions, of which the node may not have heard yet.
+func (c *conn) awaitsUpgrade(a *kmsg.ApiVersionsResponse) bool {
+	return c.Run.Plan.Config.Older && c.floors[kmsg.TxnOffsetCommit] > 0 &&
+		!slices.ContainsFunc(a.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.EndTxn.Int16() })
 }
 
 func (c *conn) writeQueued() {

@@ -1,0 +1,178 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/transaction"
+)
+
+// transactions is what the committed logs say of all transactions.
+type transactions struct {
+	decisions map[transactionID]decision
+	// markers has the first marker of a transaction in each participant's log.
+	markers map[participation]api.Index
+	// ending has the last transaction that each producer has asked to end, and ends the requests without an answer.
+	ending map[transaction.Producer]transactionID
+	ends   map[callKey]transactionID
+	// due are checked when the node has handled its event, and so has written what it applied. postponed
+	// are checked at the end of the run, because a faulty disk may have hidden entries from the oracle.
+	due, postponed []claim
+}
+
+// claim returns a violation unless the logs bear it out.
+type claim func() *Violation
+
+type transactionID struct {
+	producer api.ProducerID
+	number   api.TransactionNumber
+}
+
+func (t transactionID) String() string {
+	return fmt.Sprintf("transaction %d of producer %d", t.number, t.producer)
+}
+
+type participation struct {
+	transactionID
+	group api.GroupID
+}
+
+type decision struct {
+	name         string
+	commit       bool
+	participants []api.GroupID
+	shard        api.GroupID
+	index        api.Index
+}
+
+func newTransactions() transactions {
+	return transactions{
+		decisions: make(map[transactionID]decision), markers: make(map[participation]api.Index),
+		ending: make(map[transaction.Producer]transactionID), ends: make(map[callKey]transactionID),
+	}
+}
+
+// checkTransactions checks a group's newest entry.
+func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
+	if s := e.decided; s != nil {
+		commit := s.Phase == transaction.PrepareCommit || s.Phase == transaction.CompleteCommit
+		l.decisions[transactionID{s.Marker.ID, s.Number}] = decision{s.Name, commit, slices.Clone(s.Participants), g.id, f.Index}
+	}
+	p := participation{e.transaction, g.id}
+	switch marker, ended := l.markers[p]; {
+	case e.marker:
+		l.due = append(l.due, func() *Violation { return l.checkMarker(p, f.Index, e.commit) })
+		if !ended {
+			l.markers[p] = f.Index
+			l.checkFenceIsSaved(g, f, e.transaction)
+		}
+	case ended && e.count > 0:
+		l.fail(WriteAfterMarker, About().In(g.id).At(f.Index),
+			"entry %d of group %d appends a batch of %v at offset %d, although the marker in entry %d has ended that transaction",
+			f.Index, g.id, e.transaction, f.Base, marker)
+	}
+}
+
+// checkMarker holds a marker against the decision in the coordinator's log.
+func (l *logs) checkMarker(p participation, index api.Index, commit bool) *Violation {
+	about, verb := About().In(p.group).At(index), map[bool]string{true: "commits", false: "aborts"}
+	switch d, decided := l.decisions[p.transactionID]; {
+	case !decided:
+		return about.Violation(WrongMarker, l.world.Now(), "the marker in entry %d of group %d %s %v, but no coordinator has logged a decision on it",
+			index, p.group, verb[commit], p.transactionID)
+	case d.commit != commit:
+		return about.In(d.shard).Violation(WrongMarker, l.world.Now(), "the marker in entry %d of group %d %s %v (%q), but the decision in entry %d of group %d %s it",
+			index, p.group, verb[commit], p.transactionID, d.name, d.index, d.shard, verb[d.commit])
+	}
+	return nil
+}
+
+// checkFenceIsSaved offers a late batch to a partition's saved state, after a marker without records.
+// Hardly any run has a replica restore its state just between the two. And a comparison of saved states
+// cannot show a fence that all of them lack.
+func (l *logs) checkFenceIsSaved(g *group, f *segment.Frame, t transactionID) {
+	p, restored := g.machine.partition(), partition.New(0, 0)
+	if p == nil || f.Count > 0 || restored.Restore(p.Save()) != nil {
+		return
+	}
+	head, _ := command.Read(codec.NewReader(f.Data)) // the entry has been applied as a marker
+	control, _ := partition.Batch(f.Data)
+	marker, _ := batch.ParseMarker(control)
+	late, err := batch.Encode([]batch.Record{{}}, batch.Producer{ID: t.producer, Epoch: marker.Epoch, Transactional: true}, batch.Plain{})
+	if err == nil && restored.Apply(partition.EncodeTransactional(head.Tag, head.Now, p.Age(), partition.Write{Number: uint64(t.number), Batch: late})).Count > 0 {
+		l.fail(WriteAfterMarker, About(SavedState).In(g.id).At(f.Index),
+			"the marker in entry %d of group %d ends %v, but a replica that restores the state after it appends a late batch of that transaction",
+			f.Index, g.id, t)
+	}
+}
+
+// noteEnd remembers which transaction a request is to end: its sender's open one, or else the same as before.
+func (l *logs) noteEnd(from env.Endpoint, q *api.Request) {
+	t := q.GetEndTransaction().GetTransactor()
+	if t == nil {
+		return
+	}
+	sender := transaction.Producer{ID: api.ProducerID(t.ProducerId), Epoch: api.Epoch(t.Epoch)}
+	if s := l.status(t.TransactionalId); s.Phase == transaction.Ongoing && s.Holder == sender {
+		l.ending[sender] = transactionID{sender.ID, s.Number}
+	}
+	if id, ok := l.ending[sender]; ok {
+		l.ends[callKey{from, q.GetId()}] = id
+	}
+}
+
+// status returns the state of a transactional id, or the zero value.
+func (l *logs) status(name string) transaction.Status {
+	for _, id := range l.Groups() {
+		if shard := l.groups[id].machine.groups(); shard != nil {
+			if s, ok := shard.Transactions().Get(name); ok {
+				return s
+			}
+		}
+	}
+	return transaction.Status{}
+}
+
+func (l *logs) noteEnded(from, to env.Endpoint, r *api.Response) {
+	key := callKey{to, r.GetId()}
+	if id, ok := l.ends[key]; ok && r.GetError() == nil {
+		l.due = append(l.due, func() *Violation { return l.checkEnded(from, id) })
+	}
+	delete(l.ends, key)
+}
+
+// checkEnded checks that a transaction whose end a node has acknowledged has all its markers.
+func (l *logs) checkEnded(node env.Endpoint, id transactionID) *Violation {
+	d, decided := l.decisions[id]
+	if !decided {
+		return About().On(node).Violation(MarkerMissing, l.world.Now(), "%s acknowledges the end of %v, but no coordinator has logged a decision on it", node, id)
+	}
+	for _, group := range d.participants {
+		if l.markers[participation{id, group}] == 0 && !l.deleted(group) {
+			return About().On(node).In(group, d.shard).Violation(MarkerMissing, l.world.Now(),
+				"%s acknowledges the end of %v (%q), but no replica of group %d has applied its marker", node, id, d.name, group)
+		}
+	}
+	return nil
+}
+
+// checkClaims checks the claims that are due. final says that the oracle has seen all entries.
+func (o *Oracle) checkClaims(final bool) {
+	for _, c := range o.due {
+		switch v := c(); {
+		case v == nil || o.first != nil:
+		case !final && slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.HadFault() }):
+			o.postponed = append(o.postponed, c)
+		default:
+			o.first = v
+		}
+	}
+	o.due = nil
+}
