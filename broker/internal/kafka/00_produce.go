@@ -32,7 +32,7 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			if answer.ErrorCode == codeNone {
 				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true}
 				request.Transactor = x.senderOf(q.TransactionID, p.Records)
-				x.ask(request, func(r *api.Response) { x.produced(r, topic, answer) })
+				x.ask(request, func(r *api.Response) { x.produced(r, request, answer) })
 			}
 		}
 	}
@@ -57,16 +57,20 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 	return checkBatch(records, q.Version)
 }
 
-func (x *exchange) produced(r *api.Response, topic *api.TopicRef, out *kmsg.ProduceResponseTopicPartition) {
+func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, out *kmsg.ProduceResponseTopicPartition) {
 	e := r.GetError()
-	out.ErrorCode, out.ErrorMessage = transactionCode(x.request, e, produceCode(e, x.request.GetVersion())), errorMessage(e)
+	out.ErrorCode, out.ErrorMessage = produceCode(e, x.request.GetVersion()), errorMessage(e)
+	if q.Transactor != nil && (out.ErrorCode == codeInvalidProducerEpoch || out.ErrorCode == codeInvalidTxnState || out.ErrorCode == codePolicyViolation) {
+		out.ErrorCode = transactionCode(x.request, e, out.ErrorCode)
+		return // the transaction is over, whatever the log holds
+	}
 	switch out.ErrorCode {
 	case codeNone:
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
-	case codeUnknownProducerID, codeOutOfOrderSequenceNumber, codeInvalidProducerEpoch, codeInvalidRecord, codeInvalidTimestamp:
+	case codeUnknownProducerID, codeOutOfOrderSequenceNumber, codeInvalidProducerEpoch, codeInvalidTxnState, codeInvalidRecord, codeInvalidTimestamp:
 		// The log start tells a producer whether retention has taken its records. It is 0 if the node
 		// cannot say, because with -1 Java's client repeats the batch until it times out.
-		x.ask(&api.ListOffsetsRequest{Topic: topic, Partition: out.Partition, Spec: api.OffsetSpec_EARLIEST}, func(r *api.Response) {
+		x.ask(&api.ListOffsetsRequest{Topic: q.Topic, Partition: out.Partition, Spec: api.OffsetSpec_EARLIEST}, func(r *api.Response) {
 			out.LogStartOffset = r.GetListOffsets().GetOffset()
 		})
 	}

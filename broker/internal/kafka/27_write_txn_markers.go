@@ -11,19 +11,34 @@ import (
 // writeTxnMarkers serves an operator's abort (KIP-664). A marker in the named partitions alone would
 // tear the transaction, so its coordinator aborts all of it.
 func writeTxnMarkers(x *exchange, q *kmsg.WriteTxnMarkersRequest, out *kmsg.WriteTxnMarkersResponse) {
-	codes := make([]int16, len(q.Markers))
+	out.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(q.Markers))
+	var v *view
+	x.allTopics(func(all *view) { v = all })
 	x.transactionsByProducer(func(transactions map[int64]*api.TransactionInfo, e *api.Error) {
 		for i, m := range q.Markers {
-			if codes[i] = errorCodeOr(e, codeNotLeaderOrFollower); e == nil {
-				x.abortTransaction(m, transactions[m.ProducerID], &codes[i])
+			answer := func(code int16) { out.Markers[i] = markerAnswer(m, code) }
+			if code := cmp.Or(errorCodeOr(e, codeNotLeaderOrFollower), checkMarker(v, m)); code != codeNone {
+				answer(code)
+				continue
 			}
+			x.abortTransaction(transactions[m.ProducerID], int32(m.ProducerEpoch), answer)
 		}
-		x.then(func() {
-			for i, m := range q.Markers {
-				out.Markers = append(out.Markers, markerAnswer(m, codes[i]))
-			}
-		})
 	})
+}
+
+// checkMarker refuses a commit, and a marker with an unknown partition or with none.
+func checkMarker(v *view, m kmsg.WriteTxnMarkersRequestMarker) (code int16) {
+	partitions := 0
+	for _, t := range m.Topics {
+		for _, number := range t.Partitions {
+			_, unknown := v.groupPartition(t.Topic, number)
+			code, partitions = cmp.Or(code, unknown), partitions+1
+		}
+	}
+	if m.Committed || partitions == 0 {
+		return codeInvalidRequest
+	}
+	return code
 }
 
 // transactionsByProducer asks all coordinators, because a marker names no transactional id.
@@ -49,20 +64,18 @@ func (x *exchange) transactionsByProducer(done func(map[int64]*api.TransactionIn
 	x.then(func() { done(found, failed) })
 }
 
-// abortTransaction aborts the transaction of the marker's producer. t is nil if there is no such producer.
-func (x *exchange) abortTransaction(m kmsg.WriteTxnMarkersRequestMarker, t *api.TransactionInfo, code *int16) {
+// abortTransaction aborts a producer's transaction of the given epoch. t is nil for an unknown producer.
+func (x *exchange) abortTransaction(t *api.TransactionInfo, epoch int32, done func(code int16)) {
+	// An abort raises the epoch, so a repeated request names the one before.
+	aborted := t.GetState() == "PrepareAbort" || t.GetState() == "CompleteAbort"
 	switch {
-	case m.Committed:
-		*code = codeInvalidRequest
 	case t == nil:
-		*code = codeInvalidProducerIDMapping
-	case t.Epoch == int32(m.ProducerEpoch)+1 && (t.State == "PrepareAbort" || t.State == "CompleteAbort"):
-		// The request is a repeat, and the abort has raised the epoch.
-	case t.Epoch != int32(m.ProducerEpoch):
-		*code = codeInvalidProducerEpoch
-	default:
+		done(codeInvalidProducerIDMapping)
+	case t.Epoch == epoch, aborted && t.Epoch == epoch+1:
 		abort := &api.AbortTransactionRequest{Shard: groupsRef, TransactionalId: t.TransactionalId, Number: t.Number}
-		x.relay(abort, func(r *api.Response) { *code = errorCodeOr(r.GetError(), codeNotLeaderOrFollower) })
+		x.relay(abort, func(r *api.Response) { done(errorCodeOr(r.GetError(), codeNotLeaderOrFollower)) })
+	default:
+		done(codeInvalidProducerEpoch)
 	}
 }
 

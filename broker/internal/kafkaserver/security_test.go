@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/rpc"
 	"github.com/reprise-mq/reprise/broker/rpc/tlstest"
@@ -18,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// needs has the ACLs that Kafka asks for, about topic t and group g.
+// needs has the ACLs that Kafka asks for, about topic t, group g and transactional id x.
 var needs = map[kmsg.Key][]string{
 	kmsg.ApiVersions:                  {},
 	kmsg.SASLHandshake:                {},
@@ -51,6 +52,13 @@ var needs = map[kmsg.Key][]string{
 	kmsg.OffsetCommit:                 {"read group", "read topic"},
 	kmsg.OffsetDelete:                 {"delete group", "read topic"},
 	kmsg.DeleteGroups:                 {"delete group"},
+	kmsg.AddPartitionsToTxn:           {"write transactional-id", "write topic"},
+	kmsg.AddOffsetsToTxn:              {"write transactional-id", "read group"},
+	kmsg.TxnOffsetCommit:              {"write transactional-id", "read group", "read topic"},
+	kmsg.EndTxn:                       {"write transactional-id"},
+	kmsg.DescribeTransactions:         {"describe transactional-id"},
+	kmsg.ListTransactions:             {},
+	kmsg.WriteTxnMarkers:              {"alter cluster"},
 	kmsg.DescribeLogDirs:              {"describe cluster"},
 	kmsg.DescribeClientQuotas:         {"describe-configs cluster"},
 	kmsg.ListPartitionReassignments:   {"describe cluster"},
@@ -66,12 +74,12 @@ var needs = map[kmsg.Key][]string{
 // alternatives has the ACLs that allow a request in place of those above.
 var alternatives = map[kmsg.Key][]string{kmsg.InitProducerID: {"write topic"}, kmsg.CreateTopics: {"create cluster"}}
 
-const topicDenied, groupDenied, clusterDenied = 29, 30, 31
+const topicDenied, groupDenied, clusterDenied, idDenied = 29, 30, 31, 53
 
 var resources = map[string]struct {
 	name   string
 	denied int16
-}{"topic": {"t", topicDenied}, "group": {"g", groupDenied}, "cluster": {"kafka-cluster", clusterDenied}}
+}{"topic": {"t", topicDenied}, "group": {"g", groupDenied}, "cluster": {"kafka-cluster", clusterDenied}, "transactional-id": {"x", idDenied}}
 
 // guarded is a real node with TLS, ACLs and topic t. admin is a super user by its certificate, and
 // ann has logged in by PLAIN.
@@ -155,6 +163,8 @@ func (g *guarded) sample(key kmsg.Key, version int16) kmsg.Request {
 	switch q := q.(type) {
 	case *kmsg.ProduceRequest:
 		q.Acks, q.Topics[0].Partitions[0].Records = -1, batchOf(g.t, nil, batch.Plain{})
+	case *kmsg.InitProducerIDRequest:
+		q.TransactionalID = nil
 	case *kmsg.CreateTopicsRequest:
 		q.Topics[0] = kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}
 	case *kmsg.OffsetCommitRequest:
@@ -169,6 +179,7 @@ func (g *guarded) sample(key kmsg.Key, version int16) kmsg.Request {
 var sampleFields = map[string]string{
 	"Topic": "t", "TopicNames": "t", "SubscribedTopicNames": "t", "ResourceName": "t", "MemberID": "m",
 	"Group": "g", "Groups": "g", "CoordinatorKey": "g", "CoordinatorKeys": "g", "ProtocolType": "consumer", "Protocol": "range",
+	"TransactionalID": "x", "TransactionalIDs": "x",
 }
 
 func fill(v reflect.Value, name string) {
@@ -251,14 +262,14 @@ func TestEveryRequestIsHeldToItsACLs(t *testing.T) {
 		}
 		g.admin.createTopic().ask(g.sample(kmsg.OffsetCommit, 2)) // an earlier request may have deleted t or g
 		for _, need := range needs[key] {
-			g.permit([]string{"all topic", "all group", "all cluster"}, append(alternatives[key], need)...)
+			g.permit([]string{"all topic", "all group", "all cluster", "all transactional-id"}, append(alternatives[key], need)...)
 			_, resource, _ := strings.Cut(need, " ")
 			if codes := codesOf(g.ann.ask(q)); !slices.Equal(codes, []int16{resources[resource].denied}) {
 				t.Errorf("%s without %q: codes %v", key.Name(), need, codes)
 			}
 		}
 		g.permit(needs[key])
-		if codes := codesOf(g.ann.ask(q)); slices.ContainsFunc(codes, func(c int16) bool { return topicDenied <= c && c <= clusterDenied }) {
+		if codes := codesOf(g.ann.ask(q)); slices.ContainsFunc(codes, func(c int16) bool { return topicDenied <= c && c <= clusterDenied || c == idDenied }) {
 			t.Errorf("%s with %q: codes %v", key.Name(), needs[key], codes)
 		}
 	}
@@ -288,6 +299,45 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 	if len(fetched(g.ann.ask(fetch(1, 0)))) == 0 {
 		t.Error("the consumer does not get the producer's record")
+	}
+}
+
+// These requests need no permission on a transactional id unless they name one.
+func TestTransactionalIDIsGuarded(t *testing.T) {
+	g := startGuarded(t)
+	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "x"}
+	take := &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 60_000}
+	g.permit([]string{"write topic", "write transactional-id"})
+	succeed[kmsg.Response](g.ann, find)
+	var held *kmsg.InitProducerIDResponse
+	await(t, "the transactional id", func() bool {
+		held = g.ann.ask(take).(*kmsg.InitProducerIDResponse)
+		return held.ErrorCode == 0
+	})
+	from := batch.Producer{ID: api.ProducerID(held.ProducerID), Epoch: api.Epoch(held.ProducerEpoch), Transactional: true}
+	records, err := batch.Encode([]batch.Record{{}}, from, batch.Plain{})
+	check(t, err)
+	write := g.sample(kmsg.Produce, 12).(*kmsg.ProduceRequest)
+	write.TransactionID, write.Topics[0].Partitions[0].Records = new("x"), records
+	await(t, "the append", func() bool { return codesOf(g.ann.ask(write)) == nil })
+
+	g.permit([]string{"write topic"})
+	for _, q := range []kmsg.Request{find, take, write} {
+		if codes := codesOf(g.ann.ask(q)); !slices.Equal(codes, []int16{idDenied}) {
+			t.Errorf("%T: codes %v", q, codes)
+		}
+	}
+	for want, w := range []wire{g.ann, g.admin} {
+		if got := succeed[*kmsg.ListTransactionsResponse](w, &kmsg.ListTransactionsRequest{}).TransactionStates; len(got) != want {
+			t.Errorf("listed %v, want %d", got, want)
+		}
+	}
+}
+
+func TestFeaturesAreToldBeforeALogin(t *testing.T) {
+	q := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+	if got := succeed[*kmsg.ApiVersionsResponse](startGuarded(t).dial(), q).FinalizedFeatures; len(got) != 1 {
+		t.Errorf("features: %v", got)
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// kgoTests are the tests of franz-go's package kgo that talk to a broker. Left out are those of
-// transactions, share groups and OAUTHBEARER, and TestIssueProduceBrokerTooOldFailsRecords, which
-// skips itself on a broker that advertises Produce v0, as Kafka does.
+// kgoTests are the tests of franz-go's package kgo that talk to a broker, without transactions. Left
+// out are those of share groups and OAUTHBEARER, and TestIssueProduceBrokerTooOldFailsRecords,
+// which skips itself on a broker that advertises Produce v0, as Kafka does.
 var kgoTests = strings.Fields(`
 	Test848RegexBrokerResolves TestAddRemovePartitions TestClient_Produce TestClient_ProduceLargeMessages
 	TestConsumeMaxDecompressBatchBytes TestConsumeRegex TestConsumeTopicRetrieval TestConsumeTopicRetrieval_Many
@@ -23,23 +23,28 @@ var kgoTests = strings.Fields(`
 	TestPauseIssue489 TestPauseIssueOct2023 TestPing TestPooling TestSCRAMAuth TestSCRAMAuthBadCredentials
 	TestUnknownGroupOffsetFetchPinned`)
 
-// kgoSkip matches a skipped test, and TestGroupETL's note that it has left out its checks.
+// kgoSkip matches a skipped test, and an ETL test's note that it has left out its checks.
 var kgoSkip = regexp.MustCompile(`--- SKIP.*|.*skipping validation`)
 
 // franz-go's own tests pass, and none of them skips. KGO_TEST_RECORDS makes them shorter.
-func TestFranzGoSuite(t *testing.T) {
+func TestFranzGoSuite(t *testing.T) { runKgoTests(t, kgoTests...) }
+
+// So does its chain of transactional steps, in six kinds of groups.
+func TestFranzGoSuiteOfTransactions(t *testing.T) { runKgoTests(t, "TestTxnEtl") }
+
+func runKgoTests(t *testing.T, names ...string) {
 	onlyByMakeClients(t)
 	binary := filepath.Join(t.TempDir(), "kgo.test")
 	processtest.Must(t, exec.Command("go", "test", "-c", "-vet=off", "-o", binary, "github.com/twmb/franz-go/pkg/kgo"), "")
 	open, guarded := newCluster(t, processtest.Setup{}), newCluster(t, processtest.PasswordSetup(t))
 
-	suite := exec.Command(binary, "-test.v", "-test.timeout=20m", "-test.run=^("+strings.Join(kgoTests, "|")+")$")
+	suite := exec.Command(binary, "-test.v", "-test.timeout=20m", "-test.run=^("+strings.Join(names, "|")+")$")
 	suite.Env = append(os.Environ(), "KGO_LOG_LEVEL=none", "KGO_SEEDS="+open.Bootstrap(),
 		"KGO_TEST_SCRAM_SEEDS="+guarded.Bootstrap(), "KGO_TEST_SCRAM="+guarded.Setup.User+":"+guarded.Setup.Password)
 	out, err := suite.CombinedOutput()
 	t.Logf("%s", out)
 	check(t, err)
-	for _, name := range kgoTests {
+	for _, name := range names {
 		if !strings.Contains(string(out), "--- PASS: "+name+" (") {
 			t.Errorf("%s did not run", name)
 		}

@@ -23,6 +23,9 @@ const (
 	afterHeader = 61
 )
 
+// controlBit is the attribute of a transaction's marker.
+const controlBit = 1 << 5
+
 // A batchSpec is what a script says about a batch. The header is right unless the script sets it.
 type batchSpec struct {
 	kmsg.RecordBatch
@@ -125,6 +128,11 @@ func (r *run) formatBatch(b kmsg.RecordBatch) string {
 		if v.CanInt() && v.Int() != usual.FieldByName(field.Name).Int() {
 			text += field.Name + "=" + r.format(field.Name, v) + " "
 		}
+	}
+	var marker kmsg.Record
+	if b.Attributes&controlBit != 0 && marker.ReadFrom(b.Records) == nil {
+		// The value ends with the coordinator's epoch, which depends on elections.
+		return text + fmt.Sprintf("Marker=%x ValueBytes=%d}", marker.Key, len(marker.Value))
 	}
 	return text + "Values=" + cmp.Or(r.payloads[string(b.Records)], fmt.Sprintf("%x", b.Records)) + "}"
 }

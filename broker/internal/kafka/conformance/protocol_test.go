@@ -10,6 +10,7 @@ const (
 	controller      // any node takes the request, and it changes the cluster's metadata
 	leader
 	coordinator
+	transactionCoordinator // or any node, without a transactional id
 )
 
 // requests has the versions in which Kafka's answers were recorded. It does not come from the
@@ -18,13 +19,13 @@ var requests = map[kmsg.Key]struct {
 	versions [2]int16 // by pass
 	servedBy role
 }{
-	kmsg.Produce:                      {[2]int16{3, 9}, leader},
+	kmsg.Produce:                      {[2]int16{3, 12}, leader},
 	kmsg.Fetch:                        {[2]int16{4, 12}, leader},
 	kmsg.ListOffsets:                  {[2]int16{1, 7}, leader},
 	kmsg.Metadata:                     {[2]int16{0, 12}, anyNode},
 	kmsg.OffsetCommit:                 {[2]int16{2, 9}, coordinator},
 	kmsg.OffsetFetch:                  {[2]int16{1, 9}, coordinator},
-	kmsg.FindCoordinator:              {[2]int16{0, 4}, anyNode},
+	kmsg.FindCoordinator:              {[2]int16{0, 5}, anyNode},
 	kmsg.JoinGroup:                    {[2]int16{0, 9}, coordinator},
 	kmsg.Heartbeat:                    {[2]int16{0, 4}, coordinator},
 	kmsg.LeaveGroup:                   {[2]int16{0, 5}, coordinator},
@@ -36,8 +37,13 @@ var requests = map[kmsg.Key]struct {
 	kmsg.CreateTopics:                 {[2]int16{2, 7}, controller},
 	kmsg.DeleteTopics:                 {[2]int16{1, 6}, controller},
 	kmsg.DeleteRecords:                {[2]int16{0, 2}, leader},
-	kmsg.InitProducerID:               {[2]int16{0, 4}, anyNode},
+	kmsg.InitProducerID:               {[2]int16{0, 5}, transactionCoordinator},
 	kmsg.OffsetForLeaderEpoch:         {[2]int16{2, 4}, leader},
+	kmsg.AddPartitionsToTxn:           {[2]int16{0, 3}, transactionCoordinator},
+	kmsg.AddOffsetsToTxn:              {[2]int16{0, 4}, transactionCoordinator},
+	kmsg.EndTxn:                       {[2]int16{0, 5}, transactionCoordinator},
+	kmsg.WriteTxnMarkers:              {[2]int16{1, 2}, leader},
+	kmsg.TxnOffsetCommit:              {[2]int16{0, 5}, coordinator},
 	kmsg.DescribeACLs:                 {[2]int16{1, 3}, anyNode},
 	kmsg.CreateACLs:                   {[2]int16{1, 3}, controller},
 	kmsg.DeleteACLs:                   {[2]int16{1, 3}, controller},
@@ -57,6 +63,8 @@ var requests = map[kmsg.Key]struct {
 	kmsg.AlterUserSCRAMCredentials:    {[2]int16{0, 0}, controller},
 	kmsg.DescribeCluster:              {[2]int16{0, 1}, anyNode},
 	kmsg.DescribeProducers:            {[2]int16{0, 0}, leader},
+	kmsg.DescribeTransactions:         {[2]int16{0, 0}, transactionCoordinator},
+	kmsg.ListTransactions:             {[2]int16{0, 2}, anyNode},
 	kmsg.ConsumerGroupHeartbeat:       {[2]int16{0, 1}, coordinator},
 	kmsg.ConsumerGroupDescribe:        {[2]int16{0, 1}, coordinator},
 }
@@ -109,8 +117,13 @@ var errorNames = map[int64]string{
 	44:  "POLICY_VIOLATION",
 	45:  "OUT_OF_ORDER_SEQUENCE_NUMBER",
 	47:  "INVALID_PRODUCER_EPOCH",
+	48:  "INVALID_TXN_STATE",
+	49:  "INVALID_PRODUCER_ID_MAPPING",
+	50:  "INVALID_TRANSACTION_TIMEOUT",
+	51:  "CONCURRENT_TRANSACTIONS",
 	53:  "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
 	54:  "SECURITY_DISABLED",
+	55:  "OPERATION_NOT_ATTEMPTED",
 	58:  "SASL_AUTHENTICATION_FAILED",
 	59:  "UNKNOWN_PRODUCER_ID",
 	68:  "NON_EMPTY_GROUP",
@@ -126,16 +139,20 @@ var errorNames = map[int64]string{
 	85:  "NO_REASSIGNMENT_IN_PROGRESS",
 	86:  "GROUP_SUBSCRIBED_TO_TOPIC",
 	87:  "INVALID_RECORD",
+	88:  "UNSTABLE_OFFSET_COMMIT",
+	90:  "PRODUCER_FENCED",
 	91:  "RESOURCE_NOT_FOUND",
 	92:  "DUPLICATE_RESOURCE",
 	93:  "UNACCEPTABLE_CREDENTIAL",
 	100: "UNKNOWN_TOPIC_ID",
+	105: "TRANSACTIONAL_ID_NOT_FOUND",
 	110: "FENCED_MEMBER_EPOCH",
 	111: "UNRELEASED_INSTANCE_ID",
 	112: "UNSUPPORTED_ASSIGNOR",
 	113: "STALE_MEMBER_EPOCH",
 	114: "MISMATCHED_ENDPOINT_TYPE",
 	115: "UNSUPPORTED_ENDPOINT_TYPE",
+	120: "TRANSACTION_ABORTABLE",
 	128: "INVALID_REGULAR_EXPRESSION",
 	129: "REBOOTSTRAP_REQUIRED",
 }

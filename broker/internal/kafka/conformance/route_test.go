@@ -15,15 +15,20 @@ import (
 func (r *run) route(request kmsg.Request) string {
 	fields, to := reflect.ValueOf(request).Elem(), r.step.options["to"]
 	node := int32(1)
+	id := cmp.Or(firstValue(fields, "TransactionalID"), firstValue(fields, "TransactionalIDs"))
 	switch servedBy := requests[kmsg.Key(request.Key())].servedBy; {
 	case r.step.number("to") > 0:
 		node = int32(r.step.number("to"))
+	case request.Key() == kmsg.ListTransactions.Int16():
+		node = r.coordinator(transactionKey, r.expand(to))
 	case strings.HasPrefix(to, "@"):
-		node = r.coordinator(r.expand(to))
+		node = r.coordinator(groupKey, r.expand(to))
 	case servedBy == leader:
 		node = r.leader(firstValue(fields, "Topic"), cmp.Or(firstValue(fields, "Partition"), "0"))
 	case servedBy == coordinator:
-		node = r.coordinator(cmp.Or(firstValue(fields, "Group"), firstValue(fields, "Groups")))
+		node = r.coordinator(groupKey, cmp.Or(firstValue(fields, "Group"), firstValue(fields, "Groups")))
+	case servedBy == transactionCoordinator && id != "":
+		node = r.coordinator(transactionKey, id)
 	}
 	for _, b := range r.metadata([]kmsg.MetadataRequestTopic{}).Brokers {
 		if (b.NodeID == node) != (to == "other") {
@@ -47,9 +52,12 @@ func (r *run) leader(topic, partition string) int32 {
 	return node
 }
 
-func (r *run) coordinator(group string) (node int32) {
+// The types of a coordinator's key.
+const groupKey, transactionKey = 0, 1
+
+func (r *run) coordinator(keyType int8, key string) (node int32) {
 	repeat(func() bool {
-		found := r.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)
+		found := r.ask(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorType: keyType, CoordinatorKey: key}).(*kmsg.FindCoordinatorResponse)
 		node = found.NodeID
 		return errorNames[int64(found.ErrorCode)] != "COORDINATOR_NOT_AVAILABLE"
 	})

@@ -20,10 +20,12 @@ const (
 	pause = 50 * time.Millisecond
 	// settling is the time that Kafka gets to tell all its brokers of a change.
 	settling = 5 * time.Second
+	// markerTime is the time that Kafka gets for the markers, which it writes after its answer.
+	markerTime = time.Second
 )
 
 // transient matches the errors after which any client looks for the right node and asks again.
-var transient = regexp.MustCompile(`NOT_LEADER|NOT_COORDINATOR|=(LEADER|COORDINATOR|OFFSET)_NOT_AVAILABLE|LOAD_IN_PROGRESS`)
+var transient = regexp.MustCompile(`NOT_LEADER|NOT_COORDINATOR|=(LEADER|COORDINATOR|OFFSET)_NOT_AVAILABLE|LOAD_IN_PROGRESS|CONCURRENT_TRANSACTIONS`)
 
 // A target is a cluster that scripts are sent to.
 type target struct {
@@ -74,6 +76,9 @@ func (r *run) record() {
 	r.step.kafka[r.pass] = r.attempt()
 	if key, _ := requestKey(r.step.verb); requests[key].servedBy == controller {
 		time.Sleep(settling)
+	}
+	if r.step.verb == "EndTxn" {
+		time.Sleep(markerTime)
 	}
 }
 

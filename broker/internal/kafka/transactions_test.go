@@ -1,0 +1,119 @@
+package kafka
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+var takeID = &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 60_000}
+
+// holder has the transactional id "x", and a connection to its coordinator.
+type holder struct {
+	*testClient
+	id    int64
+	epoch int16
+}
+
+// beginTransaction takes the id, and adds partition 0 of "orders" as version 1 of the protocol does.
+func (c *testCluster) beginTransaction() holder {
+	c.t.Helper()
+	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "x"}
+	k := c.connect(roundTrip[*kmsg.FindCoordinatorResponse](c.connect(1, Config{}), find).NodeID, Config{})
+	c.Run(env.Second)
+	got := roundTrip[*kmsg.InitProducerIDResponse](k, takeID)
+	added := roundTrip[*kmsg.AddPartitionsToTxnResponse](k, &kmsg.AddPartitionsToTxnRequest{
+		TransactionalID: "x", ProducerID: got.ProducerID, ProducerEpoch: got.ProducerEpoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
+	})
+	if added.Topics[0].Partitions[0].ErrorCode != codeNone {
+		c.t.Fatalf("%+v, %+v", got, added)
+	}
+	return holder{k, got.ProducerID, got.ProducerEpoch}
+}
+
+func (h holder) produce() *kmsg.ProduceRequest {
+	q := produceRecord(0, batch.Producer{ID: api.ProducerID(h.id), Epoch: api.Epoch(h.epoch), Transactional: true}, batch.Record{})
+	q.TransactionID = new("x")
+	return q
+}
+
+func (h holder) end(on *testClient, commit bool) int16 {
+	return roundTrip[*kmsg.EndTxnResponse](on, &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: h.id, ProducerEpoch: h.epoch, Commit: commit}).ErrorCode
+}
+
+func TestLateEndOnAnAbandonedConnectionEndsNothing(t *testing.T) {
+	c := newTestCluster(t)
+	c.createTopic("orders", 1)
+	h := c.beginTransaction()
+	got := []int16{h.end(c.connect(h.node, Config{}), false), h.end(h.testClient, true), h.end(h.testClient, true)}
+	if got[0] != codeCoordinatorLoadInProgress || got[2] != codeNone {
+		t.Errorf("a late abort and two commits got %v", got)
+	}
+}
+
+func TestAnyNodeAbortsThroughTheCoordinator(t *testing.T) {
+	c := newTestCluster(t)
+	c.createTopic("orders", 1)
+	for node := range int32(3) {
+		h := c.beginTransaction()
+		abort := func(epoch int16) int16 {
+			topics := []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "orders", Partitions: []int32{0}}}
+			q := &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: h.id, ProducerEpoch: epoch, Topics: topics}}}
+			return roundTrip[*kmsg.WriteTxnMarkersResponse](c.connect(node+1, Config{}), q).Markers[0].Topics[0].Partitions[0].ErrorCode
+		}
+		got := []int16{abort(h.epoch - 1), abort(h.epoch), h.end(h.testClient, true)}
+		if want := []int16{codeInvalidProducerEpoch, codeNone, codeInvalidProducerEpoch}; !slices.Equal(got, want) {
+			t.Errorf("node %d: got %v, want %v", node+1, got, want)
+		}
+	}
+}
+
+func TestFetchOfSeveralRoundsListsItsAborts(t *testing.T) {
+	c := newTestCluster(t)
+	writer := c.createTopic("orders", 1)
+	reader, q := c.connect(writer.node, Config{}), fetchFrom(0, 0)
+	q.MinBytes, q.IsolationLevel = 2000, 1
+	reader.send(q)
+	for _, commit := range []bool{true, false} {
+		h := c.beginTransaction()
+		roundTrip[*kmsg.ProduceResponse](writer, h.produce())
+		h.end(h.testClient, commit)
+	}
+	roundTrip[*kmsg.ProduceResponse](writer, produceBytes(0, 2000))
+	if got := receive[*kmsg.FetchResponse](reader).Topics[0].Partitions[0].AbortedTransactions; len(got) != 1 || got[0].FirstOffset != 2 {
+		t.Errorf("aborted: %+v", got)
+	}
+}
+
+func TestConnectionFromBeforeTheUpgradeEndsAtItsFirstTransaction(t *testing.T) {
+	c := newTestCluster(t)
+	node, level := c.createTopic("orders", 1).node, api.KafkaLevel
+	connect := func(produceVersion int16, features int) *testClient {
+		k := c.connect(node, Config{Level: func() api.Level { return level }})
+		got := roundTrip[*kmsg.ApiVersionsResponse](k, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"})
+		if got.ApiKeys[kmsg.Produce].MaxVersion != produceVersion || len(got.FinalizedFeatures) != features {
+			t.Errorf("level %d: %+v", level, got)
+		}
+		return k
+	}
+	for _, q := range []kmsg.Request{takeID, holder{id: 1}.produce()} {
+		level = api.KafkaLevel
+		k := connect(9, 0)
+		if code := roundTrip[*kmsg.InitProducerIDResponse](k, takeID).ErrorCode; code != codeTransactionalIDAuthorizationFailed {
+			t.Errorf("before the upgrade: code %d", code)
+		}
+		level = api.TransactionLevel
+		roundTrip[*kmsg.ProduceResponse](k, produceBytes(0, 1))
+		if k.send(q); !errors.Is(k.err, errOldVersions) {
+			t.Errorf("%T: closed by %v", q, k.err)
+		}
+	}
+	connect(12, 1)
+}
