@@ -51,7 +51,7 @@ type Producer struct {
 	ID    api.ProducerID
 	Epoch api.Epoch
 	// LastSequence and LastOffset are the sequence number and the offset of the producer's last
-	// record.
+	// record. LastSequence is -1 if Epoch has no record yet.
 	LastSequence api.Sequence
 	LastOffset   api.Offset
 	// Idle is the time since the producer was last used.
@@ -78,6 +78,9 @@ func (s *State) Producers(limit int, now api.Milliseconds) []Producer {
 			ID: e.Key, Epoch: max(e.Value.epoch, s.fenceOf(e.Key).epoch),
 			LastSequence: (last.next() - 1) & math.MaxInt32, LastOffset: last.base + api.Offset(last.count) - 1,
 			Idle: clock.Elapsed() - e.Used,
+		}
+		if p.Epoch > e.Value.epoch {
+			p.LastSequence = -1
 		}
 		switch i, open := listed[e.Key]; {
 		case open:
