@@ -34,7 +34,7 @@ func (p *partition) readBounds() []bound {
 			case histories.Fetch:
 				p.fetchBound(&b)
 			case histories.ListOffsets:
-				listBound(&b)
+				p.listBound(&b)
 			case histories.DeleteRecords:
 				if o.Outcome == histories.Ok {
 					b.least = max(b.least, o.Call.Offset)
@@ -55,13 +55,16 @@ func (p *partition) readBounds() []bound {
 // listBound narrows the bounds of the log's end by the answer to a ListOffsets:
 //   - An answer to EARLIEST adds no bound.
 //   - If a search by time stamp found a record, the end lies above that record.
+//   - A committed read may stop below the end, at an open transaction.
 //   - Any other answer is the end itself.
-func listBound(b *bound) {
+func (p *partition) listBound(b *bound) {
 	o := b.Operation
 	switch {
 	case o.Outcome != histories.Ok || o.Call.Spec == api.OffsetSpec_EARLIEST:
 	case o.Answer.Found:
 		b.least = max(b.least, o.Answer.Offset+1)
+	case p.stopsAtStable(o):
+		b.least = max(b.least, o.Answer.Offset)
 	default:
 		b.least, b.most = o.Answer.Offset, o.Answer.Offset
 	}
@@ -76,6 +79,9 @@ func (p *partition) fetchBound(b *bound) {
 	o := b.Operation
 	if o.Answer != nil {
 		b.least = max(b.least, o.Answer.HighWatermark)
+		if next := o.Answer.Next; next > o.Call.Offset {
+			b.least = max(b.least, next)
+		}
 		for _, r := range o.Answer.Records {
 			if !p.broken || r.Offset <= mostOffset && !p.isDisputed(r.Offset) {
 				b.least = max(b.least, r.Offset+1)
@@ -83,7 +89,7 @@ func (p *partition) fetchBound(b *bound) {
 		}
 	}
 	switch {
-	case o.Outcome == histories.Ok && len(o.Answer.Records) == 0:
+	case foundNothing(o) && !p.stopsAtStable(o):
 		b.most = o.Call.Offset
 	case o.Outcome == histories.Fail && o.Code == api.Code_OFFSET_OUT_OF_RANGE:
 		switch p.outOfRange(o) {
@@ -175,4 +181,40 @@ func startSeen(o *histories.Operation) (api.Offset, bool) {
 		return min(o.Answer.Offset, mostOffset), o.Call.Spec == api.OffsetSpec_EARLIEST
 	}
 	return 0, false
+}
+
+// mayBeTrimmed returns an upper bound on the log start offset, by assuming that every DeleteRecords
+// of unknown outcome took effect. If one of them asked to delete all records, there is no bound,
+// and the result is the maximum offset.
+func (p *partition) mayBeTrimmed() api.Offset {
+	start := p.highestLogStart()
+	for _, o := range p.deletes {
+		switch {
+		case o.Outcome != histories.Info:
+		case o.Call.Offset < 0:
+			return noMost
+		default:
+			start = max(start, o.Call.Offset)
+		}
+	}
+	return start
+}
+
+// highestLogStart returns the highest log start that any answer shows.
+func (p *partition) highestLogStart() api.Offset {
+	start := api.Offset(0)
+	see := func(o *histories.Operation) {
+		if s, ok := startSeen(o); ok {
+			start = max(start, s)
+		}
+	}
+	for i := range p.sends {
+		see(p.sends[i].Operation)
+	}
+	for _, list := range [][]*histories.Operation{p.fetches, p.lists, p.deletes} {
+		for _, o := range list {
+			see(o)
+		}
+	}
+	return start
 }

@@ -28,6 +28,11 @@
 //     committed offset only grows, and never exceeds what is processed. Every record below the
 //     committed offset was handed to a member that processed the record.
 //
+// A partition with transactions is sparse: markers and aborted batches leave gaps, so step 2 does not
+// apply. The outcomes of transactions are settled first, and one of unknown outcome has committed if
+// a part of it was read. Committed reads must return exactly the committed records, as soon as the
+// transactions before them have ended. Each input of a pipeline must have one committed output.
+//
 // The checker names anomalies as jepsen.tests.kafka does: duplicate, lost-write, unseen, G1a and so
 // on (see the constants). With each anomaly, it reports the operations that prove it.
 //
@@ -55,8 +60,11 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	}
 	report.Counts = run.counts(len(h.Events))
 	report.Partitions = run.judgePartitions(options.Each)
+	run.checkPipelines()
+	final := run.finalBegan()
 	for _, p := range run.groups {
 		p.judge()
+		p.checkStaged(final)
 		report.Groups = append(report.Groups, p.summary())
 	}
 	for i := range run.operations {
@@ -82,8 +90,8 @@ func (r *run) judgePartitions(each histories.Each) []PartitionReport {
 		p.findings = newFindings()
 		p.judge()
 		reports[i] = p.report
-		if len(r.groups) == 0 {
-			p.contents, p.sends = contents{}, nil // free memory: only consumer groups need these
+		if len(r.groups) == 0 && !p.sparse {
+			p.contents, p.sends = contents{}, nil // free memory: only groups and transactions need these
 		}
 	})
 	for _, p := range r.partitions {
@@ -121,6 +129,9 @@ type run struct {
 	partitions []*partition
 	groups     []*progress
 	findings   *findings
+	// transactions are in the order of their first operations.
+	transactions []*transaction
+	byTxn        map[histories.Txn]*transaction
 }
 
 // origin is the produce that sent a value.
@@ -135,13 +146,19 @@ type origin struct {
 // sendOfValue returns the produce that sent the value.
 func (o origin) sendOfValue() *send { return &o.partition.sends[o.send] }
 
+// record returns the value with its offset. The base of its produce must be known.
+func (o origin) record() histories.Record {
+	s := o.sendOfValue()
+	return histories.Record{Offset: s.base + api.Offset(o.position), Value: s.Call.Values[o.position]}
+}
+
 // prepare pairs each invocation with its completion, and sorts the operations by partition.
 func prepare(h *histories.History, facts *Facts, options Options) (*run, error) {
 	operations, err := h.Operations()
 	if err != nil {
 		return nil, err
 	}
-	r := &run{operations: operations, findings: newFindings()}
+	r := &run{operations: operations, findings: newFindings(), byTxn: make(map[histories.Txn]*transaction)}
 	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
 	retained := retainedTopics(h)
@@ -164,10 +181,11 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 		if o.Call.Op == histories.Produce && o.Call.Acks == api.Acks_NONE && o.Outcome == histories.Ok {
 			o.Outcome, o.Answer = histories.Info, nil // with acks=none no broker acknowledged it
 		}
+		txn := r.transactionOf(o)
 		switch o.Call.Op {
 		case histories.Produce, histories.Fetch, histories.ListOffsets, histories.DeleteRecords:
 			p := at(Key{o.Call.Topic, o.Call.Partition})
-			if err := p.take(o); err != nil {
+			if err := p.take(o, txn); err != nil {
 				return nil, err
 			}
 		}
@@ -181,6 +199,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	r.markDeleted()
 	for _, p := range r.partitions {
 		p.gatherAsked()
+		p.eachTransactionalRead(func(r sighting, s *send) { s.txn.see(r.by) })
 	}
 	slices.SortFunc(r.partitions, func(a, b *partition) int { return a.key.compare(b.key) })
 	return r, nil
@@ -243,7 +262,12 @@ func (r *run) markDeleted() {
 
 // counts returns how many events, operations and records the history has.
 func (r *run) counts(events int) Counts {
-	c := Counts{Events: events, Operations: len(r.operations)}
+	c := Counts{Events: events, Operations: len(r.operations), Transactions: len(r.transactions)}
+	for _, t := range r.transactions {
+		if t.committedBy() != nil {
+			c.Committed++
+		}
+	}
 	for i := range r.operations {
 		o := &r.operations[i]
 		switch o.Outcome {
@@ -350,6 +374,8 @@ type partition struct {
 	origins   map[histories.Value]origin
 	findings  *findings
 	retention bool
+	// sparse: the offsets may have gaps.
+	sparse bool
 	// deleted: the topic may have been deleted during the run, so the history need not end with a
 	// read of the whole log.
 	deleted bool
@@ -370,13 +396,18 @@ type partition struct {
 	disputed []api.Offset
 	// values is the number of values sent to the partition, an upper bound on the log's length.
 	values int
+	// readWholeAt is the event at which a final read from offset 0 asked for the end, or 0.
+	readWholeAt histories.Index
 
 	contents
+	gaps
 }
 
 // A send is one produce to the partition.
 type send struct {
 	*histories.Operation
+	// txn is nil outside a transaction.
+	txn *transaction
 	// base is the offset of the first value, or histories.NoOffset if it is unknown.
 	base api.Offset
 	// first is the index of this produce's first value among all values sent to the partition.
@@ -394,7 +425,7 @@ func (s *send) size() int { return int(s.count) }
 func (s *send) end() api.Offset { return s.base + api.Offset(s.size()) }
 
 // take adds an operation to the lists of its partition.
-func (p *partition) take(o *histories.Operation) error {
+func (p *partition) take(o *histories.Operation, txn *transaction) error {
 	switch o.Call.Op {
 	case histories.Fetch:
 		p.fetches = append(p.fetches, o)
@@ -409,8 +440,9 @@ func (p *partition) take(o *histories.Operation) error {
 			}
 			p.origins[v] = origin{p, int32(len(p.sends)), int32(i)}
 		}
-		p.sends = append(p.sends, send{Operation: o, base: histories.NoOffset, first: p.values, count: int32(len(o.Call.Values))})
+		p.sends = append(p.sends, send{Operation: o, txn: txn, base: histories.NoOffset, first: p.values, count: int32(len(o.Call.Values))})
 		p.values += len(o.Call.Values)
+		p.sparse = p.sparse || txn != nil
 	}
 	return nil
 }
@@ -419,11 +451,18 @@ func (p *partition) take(o *histories.Operation) error {
 func (p *partition) judge() {
 	p.readContents()
 	p.placeSends()
+	if p.sparse {
+		p.findGaps()
+		p.checkIsolation()
+		reads := slices.Concat(p.fetches, p.lists)
+		stableCheck{p}.checkStale(reads)
+		stableCheck{p}.checkStuck(reads)
+	}
 	pollCheck{p}.checkPolls()
 	pollCheck{p}.checkSends()
 	finalCheck{p}.checkFinalRead()
 	timeCheck{p}.checkTimes()
-	p.judgeOrder()
+	p.judgeOrder(p.readBounds())
 	p.judgeLogStart()
 }
 

@@ -10,7 +10,7 @@ import (
 // contents maps offsets to values, and values to offsets.
 type contents struct {
 	// slots[o] is the state of offset o. There are as many slots as values were sent, because a
-	// legal log cannot be longer.
+	// legal log cannot be longer. A sparse partition has a slot for each of gaps.offsets instead.
 	slots []slot
 	// beyond has the state of the offsets that a client saw outside the range of slots.
 	beyond map[api.Offset]*slot
@@ -49,7 +49,7 @@ type place struct {
 
 // mostOffset is the highest valid offset. The linearizability check doubles offsets (see the type
 // rank), and the result has to fit into an int64.
-const mostOffset api.Offset = 1 << 60
+const mostOffset api.Offset = 1<<62 - 1<<32
 
 // source says how a value at an offset became known: from the simulation's final log (Facts), an
 // acknowledgement or a fetch.
@@ -61,18 +61,29 @@ const (
 	fetched
 )
 
-// readContents collects which value was seen at which offset: first in the simulation's final log,
-// then in acknowledgements, then in fetches of any outcome.
+// readContents collects which value was seen at which offset.
 func (p *partition) readContents() {
-	p.slots = make([]slot, p.values)
+	n := p.values
+	if p.sparse {
+		p.gatherOffsets()
+		n = len(p.offsets)
+	}
+	p.slots = make([]slot, n)
 	for i := range p.slots {
 		p.slots[i].send = noSend
 	}
 	p.beyond = make(map[api.Offset]*slot)
 	p.places = make([]place, p.values)
+	p.eachSighting(p.noteRecord)
+	p.reportDisputes()
+}
+
+// eachSighting visits the records in the simulation's final log, then those in acknowledgements, then
+// those in fetches of any outcome.
+func (p *partition) eachSighting(visit func(histories.Record, *histories.Operation, source)) {
 	if p.log != nil {
 		for _, r := range p.log.Records {
-			p.noteRecord(r, nil, inFacts)
+			visit(r, nil, inFacts)
 		}
 	}
 	for i := range p.sends {
@@ -81,7 +92,7 @@ func (p *partition) readContents() {
 			continue
 		}
 		for k, v := range s.Call.Values {
-			p.noteRecord(histories.Record{Offset: s.Answer.Offset + api.Offset(k), Value: v}, s.Operation, acknowledged)
+			visit(histories.Record{Offset: s.Answer.Offset + api.Offset(k), Value: v}, s.Operation, acknowledged)
 		}
 	}
 	for _, o := range p.fetches {
@@ -89,16 +100,15 @@ func (p *partition) readContents() {
 			continue
 		}
 		for _, r := range o.Answer.Records {
-			p.noteRecord(r, o, fetched)
+			visit(r, o, fetched)
 		}
 	}
-	p.reportDisputes()
 }
 
 // at returns the slot of an offset. A slot outside p.slots is created on first use.
 func (p *partition) at(offset api.Offset) *slot {
-	if offset >= 0 && offset < api.Offset(len(p.slots)) {
-		return &p.slots[offset]
+	if i, ok := p.slotIndex(offset); ok {
+		return &p.slots[i]
 	}
 	if p.beyond[offset] == nil {
 		p.beyond[offset] = &slot{send: noSend}
@@ -108,8 +118,8 @@ func (p *partition) at(offset api.Offset) *slot {
 
 // isDisputed reports whether the history contradicts itself about the value at an offset.
 func (p *partition) isDisputed(offset api.Offset) bool {
-	if offset >= 0 && offset < api.Offset(len(p.slots)) {
-		return p.slots[offset].disputed
+	if i, ok := p.slotIndex(offset); ok {
+		return p.slots[i].disputed
 	}
 	slot := p.beyond[offset]
 	return slot != nil && slot.disputed

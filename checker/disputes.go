@@ -116,9 +116,9 @@ func (d *disputes) findLast() {
 	if d.log == nil {
 		return
 	}
-	for _, offset := range slices.Sorted(maps.Keys(d.at)) {
-		if offset < api.Offset(len(d.log.Records)) {
-			d.last[offset] = sighting{Record: d.log.Records[offset]}
+	for _, r := range d.log.Records {
+		if d.at[r.Offset] != nil {
+			d.last[r.Offset] = sighting{Record: r}
 		}
 	}
 }

@@ -58,6 +58,7 @@ type evidence struct {
 	notes      []histories.Index
 	members    []uint64
 	culprit    histories.Index
+	txn        histories.Txn
 }
 
 // shownBy returns the evidence that consists of some operations and the members that invoked them.
@@ -109,7 +110,7 @@ func (e evidence) after(known mark) evidence {
 func (p *progress) add(name Name, e evidence, offset api.Offset, message string) {
 	p.of.add(Anomaly{
 		Name: name, Offset: offset, Value: p.of.valueAt(offset), Message: message, Witness: witness(e.operations...),
-		Notes: slices.Compact(slices.Sorted(slices.Values(e.notes))), Culprit: e.culprit,
+		Notes: slices.Compact(slices.Sorted(slices.Values(e.notes))), Culprit: e.culprit, Txn: e.txn,
 		Group: p.group, Members: slices.Compact(slices.Sorted(slices.Values(e.members))),
 	})
 }

@@ -194,6 +194,9 @@ func (a *account) writeResults() {
 	c := &a.report.Counts
 	fmt.Fprintf(a, "\nOperations: %d (acknowledged %d, failed %d, of unknown outcome %d). Records: produced %d, read %d.\n",
 		c.Operations, c.Acknowledged, c.Failed, c.Unknown, c.Produced, c.ReadRecords)
+	if c.Transactions > 0 {
+		fmt.Fprintf(a, "Transactions: %d (committed %d).\n", c.Transactions, c.Committed)
+	}
 	wrong := make(map[Key]bool)
 	for i := range a.report.Anomalies {
 		wrong[a.report.Anomalies[i].finding().key] = true
@@ -352,6 +355,18 @@ func summarizeOperation(o *histories.Operation) string {
 
 // describeCall says in words what a call asks for.
 func describeCall(c *histories.Call) string {
+	switch {
+	case c.Op == histories.EndTxn && c.Commit:
+		return fmt.Sprintf("commit transaction %d", c.Txn)
+	case c.Op == histories.EndTxn:
+		return fmt.Sprintf("abort transaction %d", c.Txn)
+	case c.Txn != 0:
+		return fmt.Sprintf("%s in transaction %d", describeRequest(c), c.Txn)
+	}
+	return describeRequest(c)
+}
+
+func describeRequest(c *histories.Call) string {
 	switch c.Op {
 	case histories.Produce:
 		return "produce " + list(c.Values)
@@ -387,6 +402,9 @@ func describeAnswer(c *histories.Call, a *histories.Answer) string {
 	case histories.Produce:
 		return fmt.Sprintf(" -> offset %d", a.Offset)
 	case histories.Fetch:
+		if len(a.Records) == 0 && a.Next > 0 {
+			return fmt.Sprintf(" -> nothing below %d", a.Next)
+		}
 		if len(a.Records) == 0 {
 			return " -> nothing"
 		}

@@ -18,7 +18,7 @@ type finalRead struct {
 	end *histories.Operation
 	// steps has the fetches that advanced the read, each with the offset that it reached.
 	steps []mark
-	// got[o] says whether the final read returned offset o; any[o] says whether any fetch did.
+	// got[i] says whether the final read returned slot i; any[i] says whether any fetch did.
 	got, any []bool
 	// highest is one past the highest offset that any fetch returned.
 	highest api.Offset
@@ -36,16 +36,21 @@ func (p finalCheck) checkFinalRead() {
 	if p.deleted {
 		return
 	}
+	if f.end != nil && f.first == 0 {
+		p.readWholeAt = f.end.Invoked
+	}
 	for i := range p.slots {
-		slot, offset := &p.slots[i], api.Offset(i)
-		if !slot.seen || slot.by == nil && p.log == nil {
+		slot, offset := &p.slots[i], p.slotOffset(i)
+		if !p.isDue(slot) || slot.by == nil && p.log == nil {
 			continue
 		}
 		switch {
 		case f.got[i]:
+		case p.sparse && p.passedBy[i] != nil && !f.any[i]:
+			p.reportPassed(i, p.passedBy[i])
 		case offset >= f.first && offset < f.next:
 			p.reportMissing(offset, slot, &f)
-		case offset >= f.next && f.end != nil && slot.by != nil && slot.by.Deadline() < f.end.Invoked:
+		case offset >= f.next && f.end != nil && p.dueSince(slot) < f.end.Invoked:
 			p.reportMissing(offset, slot, &f)
 		case offset < f.first && p.log == nil && !f.any[i]:
 			p.report.Unjudged++
@@ -55,10 +60,35 @@ func (p finalCheck) checkFinalRead() {
 	}
 }
 
+// dueSince returns the event by which a client knew that a slot's record is committed, or Never.
+func (p finalCheck) dueSince(slot *slot) histories.Index {
+	since := histories.Never
+	if slot.by != nil {
+		since = slot.by.Deadline()
+	}
+	if !p.sparse || slot.send == noSend {
+		return since
+	}
+	s := &p.sends[slot.send]
+	if s.txn != nil {
+		return s.txn.committedBy().Completed
+	}
+	return min(since, s.deadline())
+}
+
+// reportPassed reports a committed record that nobody read, although a fetch got past it.
+func (p finalCheck) reportPassed(i int, read *histories.Operation) {
+	slot, offset := &p.slots[i], p.offsets[i]
+	p.addMissing(Anomaly{
+		Name: LostWrite, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, read), Culprit: blame(read),
+		Message: fmt.Sprintf("value %d stood at offset %d for %s, and nobody read it, though %s got past it", slot.value, offset, describe(slot.by), describe(read)),
+	}, slot, read)
+}
+
 // unread counts the acknowledged values that no fetch returned.
 func (p finalCheck) unread(f *finalRead) (n int) {
 	for i := range p.slots {
-		if send := p.slots[i].send; send != noSend && p.sends[send].Outcome == histories.Ok && !f.any[i] {
+		if send := p.slots[i].send; send != noSend && p.sends[send].Outcome == histories.Ok && p.sends[send].isCommitted() && !f.any[i] {
 			n++
 		}
 	}
@@ -77,7 +107,9 @@ func (p finalCheck) readFinal() finalRead {
 		if final {
 			finals = append(finals, o)
 		}
-		f.take(o.Answer.Records, final)
+		if final || !p.sparse || p.showsCommitted(o) {
+			p.markRead(&f, o, final)
+		}
 	}
 	slices.SortFunc(finals, func(a, b *histories.Operation) int {
 		return cmp.Or(cmp.Compare(a.Call.Offset, b.Call.Offset), cmp.Compare(a.Invoked, b.Invoked))
@@ -87,11 +119,11 @@ func (p finalCheck) readFinal() finalRead {
 		if i == 0 {
 			f.first, f.next = o.Call.Offset, o.Call.Offset
 		}
-		if o.Call.Offset > f.next && !o.Call.Continue {
+		if p.skips(f.next, o.Call.Offset) && !o.Call.Continue {
 			break
 		}
-		if records := o.Answer.Records; len(records) > 0 {
-			f.next = max(f.next, records[len(records)-1].Offset+1)
+		if !foundNothing(o) {
+			f.next = max(f.next, readTo(o))
 			f.end = nil
 		} else {
 			f.next, f.end = o.Call.Offset, o
@@ -100,7 +132,7 @@ func (p finalCheck) readFinal() finalRead {
 			f.steps = append(f.steps, mark{o.Completed, f.next, o})
 		}
 	}
-	if f.end == nil && listed != nil && listed.Answer.Offset <= f.next {
+	if f.end == nil && listed != nil && !p.skips(f.next, listed.Answer.Offset) {
 		f.end = listed
 	}
 	return f
@@ -137,13 +169,13 @@ func (f *finalRead) missedBy(offset api.Offset) (read, before *histories.Operati
 	return read, before
 }
 
-// take marks the offsets that a fetch returned.
-func (f *finalRead) take(records []histories.Record, final bool) {
-	for _, r := range records {
+// markRead marks the offsets that a fetch returned.
+func (p finalCheck) markRead(f *finalRead, o *histories.Operation, final bool) {
+	for _, r := range o.Answer.Records {
 		f.highest = max(f.highest, r.Offset+1)
-		if r.Offset >= 0 && r.Offset < api.Offset(len(f.any)) {
-			f.any[r.Offset] = true
-			f.got[r.Offset] = f.got[r.Offset] || final
+		if i, ok := p.slotIndex(r.Offset); ok {
+			f.any[i] = true
+			f.got[i] = f.got[i] || final
 		}
 	}
 }
@@ -167,40 +199,43 @@ func (p finalCheck) finalReadIsEnough(f *finalRead) bool {
 	for i := range p.sends {
 		happened = happened || p.sends[i].Outcome != histories.Fail
 	}
-	return !happened || f.end != nil && f.first <= start
+	return !happened || f.end != nil && !p.skips(start, f.first)
 }
 
 // reportMissing reports a value that the final read should have returned.
 func (p finalCheck) reportMissing(offset api.Offset, slot *slot, f *finalRead) {
 	read, before := f.missedBy(offset)
 	a := Anomaly{Name: Unseen, Offset: offset, Value: slot.value, Witness: witness(p.producerAt(offset), slot.by, before, read), Culprit: blame(read)}
-	if !f.any[offset] && offset < f.highest {
+	if !f.any[p.slotsBelow(offset)] && offset < f.highest {
 		a.Name = LostWrite
 	}
 	a.Message = fmt.Sprintf("value %d stood at offset %d for %s, and the final read from offset %d to %d did not have it",
 		slot.value, offset, describe(slot.by), f.first, f.next)
-	p.add(a)
+	p.addMissing(a, slot, read)
 }
 
-// checkFacts reports values that clients saw beyond the end of the actual log.
+// checkFacts reports values that clients saw, and that the actual log lacks.
 func (p finalCheck) checkFacts() {
 	if p.log == nil {
 		return
 	}
-	end := api.Offset(len(p.log.Records))
+	end := api.Offset(0)
+	if n := len(p.log.Records); n > 0 {
+		end = p.log.Records[n-1].Offset + 1
+	}
 	for i := range p.slots {
-		p.checkFact(api.Offset(i), &p.slots[i], end)
+		p.checkFact(p.slotOffset(i), &p.slots[i], end)
 	}
 }
 
 func (p finalCheck) checkFact(offset api.Offset, slot *slot, end api.Offset) {
-	if offset < end || !slot.seen || slot.by == nil {
+	if offset < end && !p.sparse || !slot.seen || slot.by == nil {
 		return
 	}
 	p.broken = true
 	p.add(Anomaly{
 		Name: LostWrite, Offset: offset, Value: slot.value, Witness: witness(slot.by),
-		Message: fmt.Sprintf("value %d stood at offset %d for %s, and the log at the end of the run ends at %d",
+		Message: fmt.Sprintf("value %d stood at offset %d for %s, and the log at the end of the run ends at %d without it",
 			slot.value, offset, describe(slot.by), end),
 	})
 }

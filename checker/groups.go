@@ -30,8 +30,10 @@ type progress struct {
 	tells bool
 	// known has the offsets that were certainly committed.
 	known marks
-	// asked[o] is the event that invoked the first commit of offset o; failed commits do not count.
-	asked map[api.Offset]histories.Index
+	// asked[o] has the commits of offset o that did not fail, by the event from which they may count.
+	asked map[api.Offset][]commit
+	// stages: the group commits offsets in transactions, so its members rewind after an abort.
+	stages bool
 	// The field unjudged counts records below the committed offset that no member processed. They
 	// are no anomaly, because a delete of unknown outcome may have deleted them.
 	unjudged int
@@ -40,6 +42,8 @@ type progress struct {
 type commit struct {
 	*histories.Operation
 	offset api.Offset
+	// txn is the transaction that staged the offset, or nil.
+	txn *transaction
 }
 
 // spell is a period in which a member owns the partition: from an Assigned event to the matching
@@ -68,7 +72,7 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 	find := func(group string, key Key) *progress {
 		p := byPlace[place{group, key}]
 		if p == nil {
-			p = &progress{group: group, of: at(key), spellsOf: make(map[uint64][]int), asked: make(map[api.Offset]histories.Index)}
+			p = &progress{group: group, of: at(key), spellsOf: make(map[uint64][]int), asked: make(map[api.Offset][]commit)}
 			byPlace[place{group, key}] = p
 			r.groups = append(r.groups, p)
 		}
@@ -79,10 +83,7 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 		case o.Call.Op == histories.Commit:
 			for _, to := range o.Call.Offsets {
 				p := find(o.Call.Group, Key{to.Topic, to.Partition})
-				p.commits = append(p.commits, commit{o, to.Offset})
-				if _, known := p.asked[to.Offset]; !known && o.Outcome != histories.Fail {
-					p.asked[to.Offset] = o.Invoked
-				}
+				p.commits = append(p.commits, commit{o, to.Offset, r.byTxn[o.Call.Txn]})
 			}
 		case o.Call.Op == histories.FetchOffset:
 			p := find(o.Call.Group, Key{o.Call.Topic, o.Call.Partition})
@@ -109,7 +110,8 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 		}
 	}
 	for _, p := range r.groups {
-		p.tells = telling[p.group]
+		p.gatherAsked()
+		p.tells = telling[p.group] && !p.stages
 		p.gatherKnown()
 	}
 	slices.SortFunc(r.groups, func(a, b *progress) int {
@@ -166,8 +168,12 @@ func (p *progress) holder(o *histories.Operation) *spell {
 func (p *progress) gatherKnown() {
 	var known []mark
 	for _, c := range p.commits {
-		if c.Outcome == histories.Ok {
+		switch t := c.txn; {
+		case c.Outcome != histories.Ok:
+		case t == nil:
 			known = append(known, mark{c.Completed, c.offset, c.Operation})
+		case t.ended != nil && !t.isAborted():
+			known = append(known, mark{t.ended.Completed, c.offset, t.ended})
 		}
 	}
 	for _, read := range p.reads {
@@ -282,7 +288,7 @@ func (p *progress) checkCommits() {
 	for _, c := range p.commits {
 		last := reached.lastBefore(c.Invoked)
 		most := max(trimmed, last.offset)
-		if c.Call.Member != 0 && c.offset > most && !p.setsFirstOffset(&c) {
+		if c.Call.Member != 0 && c.txn == nil && p.of.skips(most, c.offset) && !p.setsFirstOffset(&c) {
 			p.add(CommitAhead, shownBy(c.Operation).after(last), c.offset, fmt.Sprintf(
 				"%s commits offset %d for group %q, whose members have processed only the records before offset %d", describe(c.Operation), c.offset, p.group, most))
 		}
@@ -314,21 +320,24 @@ func (p *progress) checkReads() {
 				describe(read), found, explainMark(known)))
 		}
 		if found != histories.NoOffset && !p.askedFor(found, read.Completed) {
-			p.add(CommitPhantom, shownBy(read), found, fmt.Sprintf("%s was told %d, which nobody had committed for group %q", describe(read), found, p.group))
+			p.reportUnasked(read)
 		}
 	}
 }
 
-// askedFor reports whether a commit of an offset began before an event, and did not fail.
+// askedFor reports whether a commit of an offset may have taken effect before an event.
 func (p *progress) askedFor(offset api.Offset, before histories.Index) bool {
-	asked, ok := p.asked[offset]
-	return ok && asked < before
+	asked := p.asked[offset]
+	return len(asked) > 0 && asked[0].earliest() < before
 }
 
 // explainMark says in words how it is known that an offset was committed.
 func explainMark(known mark) string {
 	if known.by == nil {
 		return fmt.Sprintf("a member had begun at %d as committed at event %d", known.offset, known.at)
+	}
+	if known.by.Call.Op == histories.EndTxn {
+		return fmt.Sprintf("%s had committed offset %d", describe(known.by), known.offset)
 	}
 	return fmt.Sprintf("%s had told %d", describe(known.by), known.offset)
 }
@@ -352,9 +361,9 @@ func (p *progress) checkStarts() {
 			p.add(StartBehind, start.after(known), s.from, fmt.Sprintf("%s, though %s before", began, explainMark(known)))
 		case s.committed && !p.askedFor(s.from, s.began):
 			p.add(CommitPhantom, start, s.from, began+" as committed, which nobody had committed")
-		case !s.committed && known.offset >= 0 && s.from > known.offset && !p.of.startMayExceed(known.offset, s.began):
+		case !s.committed && known.offset >= 0 && p.of.skips(known.offset, s.from) && !p.of.startMayExceed(known.offset, s.began):
 			p.add(StartAhead, start.after(known), s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
-		case !s.committed && before >= 0 && s.from > before && !p.of.startMayExceed(before, s.began):
+		case !s.committed && before >= 0 && p.of.skips(before, s.from) && !p.of.startMayExceed(before, s.began):
 			p.add(StartAhead, start.began(&p.spells[i-1]), s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
 		}
 	}
@@ -377,9 +386,9 @@ func (p *progress) checkSteps() {
 		message := fmt.Sprintf("%s was handed to member %d of group %q, which had come to offset %d", describe(o), s.member, p.group, next)
 		switch {
 		case next == histories.NoOffset:
-		case first < next:
+		case first < next && !p.stages:
 			p.add(NonmonotonicPoll, shownBy(o).after(last), first, message)
-		case first > next && !p.of.startMayExceed(first-1, o.Deadline()):
+		case p.of.skips(next, first) && !p.of.startMayExceed(p.of.lastDue(first, api.Isolation_READ_COMMITTED), o.Deadline()):
 			p.add(PollSkip, shownBy(o).after(last), first, message+"; nothing between was deleted")
 		}
 		if stands[s] = (mark{o.Completed, records[len(records)-1].Offset + 1, o}); o.Outcome != histories.Ok {
@@ -419,10 +428,10 @@ func (p *progress) checkHanded() {
 func (p *progress) checkProcessed(first api.Offset, done map[api.Offset]bool) {
 	known := p.known.lastBefore(histories.Never)
 	mayBeTrimmed := p.of.mayBeTrimmed()
-	for offset := max(first, p.of.highestLogStart()); offset < known.offset; offset++ {
+	for offset := p.of.nextDue(max(first, p.of.highestLogStart())); offset < known.offset; offset = p.of.nextDue(offset + 1) {
 		switch {
 		case done[offset]:
-		case offset >= api.Offset(len(p.of.slots)) || offset >= mayBeTrimmed:
+		case p.of.slotsBelow(offset) == len(p.of.slots) || offset >= mayBeTrimmed:
 			p.add(Unprocessed, shownBy().after(known), offset, fmt.Sprintf("no member of group %q was handed offset %d and done with it, though %s", p.group, offset, explainMark(known)))
 			return
 		default:
@@ -437,42 +446,6 @@ func fetchedRecords(o *histories.Operation) []histories.Record {
 		return nil
 	}
 	return o.Answer.Records
-}
-
-// mayBeTrimmed returns an upper bound on the log start offset, by assuming that every DeleteRecords
-// of unknown outcome took effect. If one of them asked to delete all records, there is no bound,
-// and the result is the maximum offset.
-func (p *partition) mayBeTrimmed() api.Offset {
-	start := p.highestLogStart()
-	for _, o := range p.deletes {
-		switch {
-		case o.Outcome != histories.Info:
-		case o.Call.Offset < 0:
-			return noMost
-		default:
-			start = max(start, o.Call.Offset)
-		}
-	}
-	return start
-}
-
-// highestLogStart returns the highest log start that any answer shows.
-func (p *partition) highestLogStart() api.Offset {
-	start := api.Offset(0)
-	see := func(o *histories.Operation) {
-		if s, ok := startSeen(o); ok {
-			start = max(start, s)
-		}
-	}
-	for i := range p.sends {
-		see(p.sends[i].Operation)
-	}
-	for _, list := range [][]*histories.Operation{p.fetches, p.lists, p.deletes} {
-		for _, o := range list {
-			see(o)
-		}
-	}
-	return start
 }
 
 // summary gives the group's part of the report.

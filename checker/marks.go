@@ -36,6 +36,11 @@ func keepRising(list []mark) marks {
 	})
 }
 
+// firstAbove returns the first element of m that is above an offset. There must be one.
+func (m marks) firstAbove(offset api.Offset) mark {
+	return m[slices.IndexFunc(m, func(k mark) bool { return k.offset > offset })]
+}
+
 // lastBefore returns the last element of m before the given event, which has the highest offset
 // known by then. If there is none, the result's offset is NoOffset.
 func (m marks) lastBefore(event histories.Index) mark {

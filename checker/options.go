@@ -17,7 +17,8 @@ type Log struct {
 	Topic     string
 	Partition api.Partition
 	// Records has all records that were ever committed, even if they were trimmed later, by
-	// ascending offset from 0. The checker ignores their field Corrupt.
+	// ascending offset from 0. The checker ignores their field Corrupt. Records of open and aborted
+	// transactions are included, and markers are not.
 	Records []histories.Record
 }
 

@@ -12,13 +12,16 @@ import (
 // operations in pairs, and with the porcupine library, which searches for a legal order. If clients
 // disagree on which value is at which offset (p.broken), porcupine cannot run, because it needs the
 // whole log. The sweep still checks the undisputed operations.
-func (p *partition) judgeOrder() {
-	bounds := p.readBounds()
+func (p *partition) judgeOrder(bounds []bound) {
 	p.measure(bounds)
 	p.report.Reads = len(bounds)
 	if p.broken {
 		p.sweepEnds(bounds)
 		p.report.Sweep, p.report.Porcupine = NotJudged, NotJudged
+		return
+	}
+	if p.sparse {
+		p.judgeSparseOrder(bounds)
 		return
 	}
 	raw := p.rawSearch(bounds)
@@ -165,11 +168,12 @@ func (p *partition) lowerClaim(y *item) string {
 // the same batch. The log never ended at such an offset. low and high are the edges of the batch,
 // or both o if there is no such batch.
 func (p *partition) batchAt(o api.Offset) (low, high api.Offset, inside bool) {
-	if o <= 0 || o >= api.Offset(len(p.slots)) {
+	i, ok := p.slotIndex(o)
+	if !ok || i == 0 {
 		return o, o, false
 	}
-	number := p.slots[o].send
-	if number == noSend || p.slots[o-1].send != number {
+	number := p.slots[i].send
+	if number == noSend || p.slots[i-1].send != number {
 		return o, o, false
 	}
 	s := &p.sends[number]
@@ -200,7 +204,7 @@ func (p *partition) judgeLogStart() {
 			if start < above {
 				p.checkExplained(o, above)
 			}
-		case o.Call.Op == histories.Fetch && o.Outcome == histories.Ok && len(o.Answer.Records) == 0:
+		case o.Call.Op == histories.Fetch && foundNothing(o):
 			x.upper = rank(2 * min(max(o.Call.Offset, -1), mostOffset))
 		}
 		if o.Call.Op == histories.DeleteRecords && o.Outcome == histories.Ok {

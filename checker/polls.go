@@ -25,14 +25,15 @@ func (p pollCheck) checkPolls() {
 	}
 	positions := make(map[histories.Process]position)
 	for _, o := range p.fetches {
-		if before, known := positions[o.Process]; o.Call.Continue && known && o.Call.Offset != before.next {
+		if before, known := positions[o.Process]; o.Call.Continue && known && p.misses(o, before.next, o.Call.Offset) {
 			p.reportJump(o, before.by, o.Call.Offset, before.next)
 		}
+		p.checkNext(o)
 		if o.Answer == nil || len(o.Answer.Records) == 0 {
 			continue
 		}
 		records := o.Answer.Records
-		if records[0].Offset != o.Call.Offset {
+		if p.misses(o, o.Call.Offset, records[0].Offset) {
 			p.reportJump(o, nil, records[0].Offset, o.Call.Offset)
 		}
 		p.checkRecords(o)
@@ -41,6 +42,27 @@ func (p pollCheck) checkPolls() {
 			// A failed fetch may have returned records. The client may continue after them, or read
 			// them again.
 			delete(positions, o.Process)
+		}
+	}
+}
+
+// misses reports whether a fetch that should go on at one offset is wrong to go on at another.
+func (p pollCheck) misses(o *histories.Operation, want, got api.Offset) bool {
+	return got < want || got > want && p.lastDue(got, o.Call.Isolation) >= want
+}
+
+// checkNext checks that a fetch does not send its reader past a record.
+func (p pollCheck) checkNext(o *histories.Operation) {
+	if o.Answer == nil || o.Answer.Next == 0 {
+		return
+	}
+	for j := range jumpsOf(o) {
+		if j.to == o.Answer.Next && p.misses(o, j.from, j.to) {
+			missed := p.lastDue(j.to, o.Call.Isolation)
+			p.add(Anomaly{
+				Name: PollSkip, Offset: missed, Value: p.valueAt(missed), Witness: witness(o),
+				Message: fmt.Sprintf("%s was told to go on at offset %d, past the record at %d", describe(o), j.to, missed),
+			})
 		}
 	}
 }
@@ -59,21 +81,25 @@ func (p pollCheck) reportJump(o, before *histories.Operation, got, want api.Offs
 	p.add(a)
 }
 
-// checkRecords checks that the records of a fetch have consecutive offsets, and are all below the
-// high watermark in its answer.
+// checkRecords checks that the records of a fetch follow each other, and are all below the high
+// watermark in its answer. Those of a committed read must be below the stable offset.
 func (p pollCheck) checkRecords(o *histories.Operation) {
 	records := o.Answer.Records
-	if last, mark := records[len(records)-1], o.Answer.HighWatermark; mark != histories.NoOffset && last.Offset >= mark {
+	limit, mark := "high watermark", o.Answer.HighWatermark
+	if o.Answer.Stable != nil && p.stopsAtStable(o) {
+		limit, mark = "stable offset", *o.Answer.Stable
+	}
+	if last := records[len(records)-1]; mark != histories.NoOffset && last.Offset >= mark {
 		p.add(Anomaly{
 			Name: UncommittedRead, Offset: last.Offset, Value: last.Value, Witness: witness(o),
-			Message: fmt.Sprintf("%s was given offset %d, and its high watermark is %d", describe(o), last.Offset, mark),
+			Message: fmt.Sprintf("%s was given offset %d, and its %s is %d", describe(o), last.Offset, limit, mark),
 		})
 	}
 	for i := 1; i < len(records); i++ {
 		last, here := records[i-1], records[i]
 		a := Anomaly{Offset: here.Offset, Value: here.Value, Witness: witness(o)}
 		switch {
-		case here.Offset == last.Offset+1:
+		case !p.misses(o, last.Offset+1, here.Offset):
 			continue
 		case here.Offset > last.Offset:
 			a.Name = IntPollSkip

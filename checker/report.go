@@ -31,7 +31,7 @@ type Name string
 const (
 	// InconsistentOffsets: two values were seen at one offset.
 	InconsistentOffsets Name = "inconsistent-offsets"
-	// Duplicate: the log holds the same value at two offsets.
+	// Duplicate: the log holds the same value at two offsets, or an input has two committed outputs.
 	Duplicate Name = "duplicate"
 	// Swapped: two values were seen at each other's offset.
 	Swapped Name = "swapped"
@@ -42,8 +42,15 @@ const (
 	LostWrite Name = "lost-write"
 	// Unseen: an acknowledged value is missing from the final read.
 	Unseen Name = "unseen"
-	// G1a: a fetch returned a value whose produce had failed.
+	// G1a: a fetch returned a value whose produce had failed, or a committed read returned a value or
+	// an offset of an aborted transaction.
 	G1a Name = "G1a"
+	// PrecommittedRead: a committed read returned a part of a transaction before its writer asked to commit.
+	PrecommittedRead Name = "precommitted-read"
+	// TornTransaction: one part of a transaction was read, and readers got past another.
+	TornTransaction Name = "torn-transaction"
+	// Stuck: in the final read, the stable offset is still below the end of the log.
+	Stuck Name = "stuck"
 	// DefiniteError: a produce that failed is in the log all the same, or an operation was recorded
 	// as failed although its error code leaves the outcome open.
 	DefiniteError Name = "definite-error-violation"
@@ -159,6 +166,8 @@ type Anomaly struct {
 	// Group is the consumer group that the anomaly is about, or "". Members are the members involved.
 	Group   string   `json:"group,omitempty"`
 	Members []uint64 `json:"members,omitempty"`
+	// Txn is the transaction that the anomaly is about, or 0.
+	Txn histories.Txn `json:"txn,omitempty"`
 	// More is the number of further anomalies of this name in the partition, which the report does
 	// not list.
 	More int `json:"more,omitempty"`
@@ -177,6 +186,9 @@ type Counts struct {
 	// fetches returned.
 	Produced    int `json:"produced"`
 	ReadRecords int `json:"read_records"`
+	// Transactions counts all transactions, and Committed those that are known to have committed.
+	Transactions int `json:"transactions,omitempty"`
+	Committed    int `json:"committed,omitempty"`
 }
 
 // Judgement is the result of one linearizability check of a partition. There are two such checks:
@@ -303,7 +315,7 @@ func (a *Anomaly) finding() findingKey { return findingKey{a.Name, Key{a.Topic, 
 // telling lists the anomalies that a report shows first, the most important first. Other anomalies
 // in the same history are often consequences of these.
 var telling = []Name{
-	MalformedHistory, JudgesDisagree, Corrupted, LostWrite, Unseen, Swapped, Duplicate, Moved, FutureRead,
+	MalformedHistory, JudgesDisagree, Corrupted, PrecommittedRead, LostWrite, TornTransaction, Stuck, Unseen, Swapped, Duplicate, Moved, FutureRead,
 	InconsistentOffsets, Phantom, G1a, DefiniteError,
 }
 

@@ -159,7 +159,7 @@ func (p *partition) readItem(b *bound) (x item, ok bool) {
 
 // insideBatch adds an anomaly for a read that returned a log end offset in the middle of a batch.
 func (p *partition) insideBatch(b *bound) {
-	s := p.sends[p.slots[b.least].send]
+	s := p.sends[p.at(b.least).send]
 	p.add(Anomaly{
 		Name: EndInsideBatch, Offset: b.least, Value: -1, Witness: witness(b.Operation, s.Operation), Culprit: blame(b.Operation),
 		Message: fmt.Sprintf("%s was told the end %d, which is inside the batch of %s (offsets %d to %d)",

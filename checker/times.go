@@ -40,14 +40,15 @@ func (p timeCheck) checkTime(o *histories.Operation, all stamps) {
 			p.wrongTime(o, found, fmt.Sprintf("was told the time stamp %d, and the record there has %d", o.Answer.Time, stamp))
 		}
 	}
-	if first := all.first(max(o.Answer.LogStart, 0), o.Call.Time); first < min(found, api.Offset(len(p.slots))) {
+	if i := all.first(api.Offset(p.slotsBelow(o.Answer.LogStart)), o.Call.Time); i < api.Offset(p.slotsBelow(found)) {
+		first := p.slotOffset(int(i))
 		stamp, _ := p.timeAt(first)
 		p.wrongTime(o, first, fmt.Sprintf("was told offset %d, though the record at %d has the time stamp %d", found, first, stamp))
 	}
 }
 
 // stamps is a binary tree of the time stamps of a partition's records. The second half of the slice
-// has the time stamp of every offset, or noStamp if it is unknown. In the first half, entry i is
+// has the time stamp of every slot, or noStamp if it is unknown. In the first half, entry i is
 // the maximum of the entries 2i and 2i+1.
 type stamps []int64
 
@@ -61,7 +62,10 @@ func (p timeCheck) gatherStamps() stamps {
 	tree := make(stamps, 2*n)
 	for i := range n {
 		tree[n+i] = noStamp
-		if stamp, known := p.timeAt(api.Offset(i)); known {
+		if p.sparse && (i >= len(p.slots) || !p.isDue(&p.slots[i])) {
+			continue
+		}
+		if stamp, known := p.timeAt(p.slotOffset(i)); known {
 			tree[n+i] = stamp
 		}
 	}
@@ -72,7 +76,7 @@ func (p timeCheck) gatherStamps() stamps {
 }
 
 // first searches for a record that has the given time stamp or a later one. The search starts at a
-// given offset. It returns the offset of the first such record, or noMost if there is none.
+// given slot. It returns the slot of the first such record, or noMost if there is none.
 func (t stamps) first(from api.Offset, at int64) api.Offset {
 	n := len(t) / 2
 	if from >= api.Offset(n) {
@@ -99,10 +103,11 @@ func (t stamps) first(from api.Offset, at int64) api.Offset {
 
 // timeAt gives the time stamp of the record at an offset, if it is known.
 func (p timeCheck) timeAt(offset api.Offset) (int64, bool) {
-	if offset < 0 || offset >= api.Offset(len(p.slots)) || p.slots[offset].send == noSend {
+	i, ok := p.slotIndex(offset)
+	if !ok || p.slots[i].send == noSend {
 		return 0, false
 	}
-	s := &p.sends[p.slots[offset].send]
+	s := &p.sends[p.slots[i].send]
 	k := offset - s.base
 	if s.base == histories.NoOffset || k < 0 || k >= api.Offset(len(s.Call.Times)) {
 		return 0, false

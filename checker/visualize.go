@@ -61,8 +61,6 @@ func newView(p *partition, r *Report) *view {
 	p.readContents()
 	p.placeSends()
 	v := &view{p: p, bounds: p.readBounds(), witness: make(map[histories.Index]bool)}
-	p.measure(v.bounds)
-	p.fillHoles(v.bounds)
 	center := api.Offset(0)
 	for i := range r.Anomalies {
 		if a := &r.Anomalies[i]; (Key{a.Topic, a.Partition}) == p.key {
@@ -73,9 +71,14 @@ func newView(p *partition, r *Report) *view {
 			break
 		}
 	}
+	if p.sparse {
+		center, v.p = api.Offset(p.slotsBelow(center)), p.closeGaps(v.bounds)
+	}
+	v.p.measure(v.bounds)
+	v.p.fillHoles(v.bounds)
 	v.low = max(center-mostPicturedOffsets/2, 0)
 	if v.low > 0 {
-		v.low, _, _ = p.batchAt(v.low)
+		v.low, _, _ = v.p.batchAt(v.low)
 	}
 	v.high = v.low + mostPicturedOffsets
 	return v
