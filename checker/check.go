@@ -72,8 +72,10 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	}
 	run.checkProducerIDs()
 	run.checkTopics()
+	run.checkCycles()
+	unjudged := run.checkJepsen(&report)
 	report.Anomalies = run.findings.sorted()
-	report.Verdict, report.Reasons = conclude(&report, options)
+	report.Verdict, report.Reasons = conclude(&report, options, unjudged)
 	return report
 }
 
@@ -104,14 +106,14 @@ func (r *run) judgePartitions(each histories.Each) []PartitionReport {
 }
 
 // conclude derives the verdict from the anomalies and the other results, and gives reasons for it.
-func conclude(r *Report, options Options) (Verdict, []string) {
+func conclude(r *Report, options Options, unjudged []string) (Verdict, []string) {
 	var unknown []string
 	for _, p := range r.Partitions {
 		if p.Sweep == OutOfBudget || p.Porcupine == OutOfBudget {
 			unknown = append(unknown, fmt.Sprintf("%v: a judge ran out of its budget", Key{p.Topic, p.Partition}))
 		}
 	}
-	weak := options.Thresholds.shortfalls(r, options.Run)
+	weak := append(unjudged, options.Thresholds.shortfalls(r, options.Run)...)
 	switch {
 	case len(r.Anomalies) > 0:
 		return Fail, nil
@@ -129,6 +131,8 @@ type run struct {
 	partitions []*partition
 	groups     []*progress
 	findings   *findings
+	// jepsen is nil unless the history is Jepsen's.
+	jepsen *histories.Note
 	// transactions are in the order of their first operations.
 	transactions []*transaction
 	byTxn        map[histories.Txn]*transaction
@@ -158,14 +162,17 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &run{operations: operations, findings: newFindings(), byTxn: make(map[histories.Txn]*transaction)}
+	r := &run{operations: operations, findings: newFindings(), byTxn: make(map[histories.Txn]*transaction), jepsen: jepsenNote(h)}
 	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
 	retained := retainedTopics(h)
 	at := func(key Key) *partition {
 		if byKey[key] == nil {
+			if r.jepsen != nil {
+				origins = make(map[histories.Value]origin) // each key has its own values
+			}
 			byKey[key] = &partition{
-				key: key, origins: origins, findings: r.findings,
+				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil,
 				retention: options.Retention || retained[""] || retained[key.Topic],
 				report:    PartitionReport{Topic: key.Topic, Partition: key.Partition},
 			}
@@ -367,107 +374,6 @@ func (r *run) checkTopics() {
 		})
 	}
 }
-
-// partition is the state of one partition while it is judged.
-type partition struct {
-	key       Key
-	origins   map[histories.Value]origin
-	findings  *findings
-	retention bool
-	// sparse: the offsets may have gaps.
-	sparse bool
-	// deleted: the topic may have been deleted during the run, so the history need not end with a
-	// read of the whole log.
-	deleted bool
-	// log is the partition's actual log at the end of a simulation, or nil if the history does not
-	// come from a simulation.
-	log    *Log
-	report PartitionReport
-
-	// The operations on this partition, each list in order of invocation.
-	sends   []send
-	fetches []*histories.Operation
-	lists   []*histories.Operation
-	deletes []*histories.Operation
-	// asked[i] is the highest log start that one of the first i+1 deletes asked for.
-	asked []api.Offset
-	// disputed lists the offsets at which the end of the log appeared to move backwards, which
-	// violates linearizability.
-	disputed []api.Offset
-	// values is the number of values sent to the partition, an upper bound on the log's length.
-	values int
-	// readWholeAt is the event at which a final read from offset 0 asked for the end, or 0.
-	readWholeAt histories.Index
-
-	contents
-	gaps
-}
-
-// A send is one produce to the partition.
-type send struct {
-	*histories.Operation
-	// txn is nil outside a transaction.
-	txn *transaction
-	// base is the offset of the first value, or histories.NoOffset if it is unknown.
-	base api.Offset
-	// first is the index of this produce's first value among all values sent to the partition.
-	first int
-	// count caches the number of values in this produce.
-	count int32
-	// disputed: clients disagree about the offsets of this batch's values, so the linearizability
-	// check leaves the batch out.
-	disputed bool
-}
-
-func (s *send) size() int { return int(s.count) }
-
-// end returns the offset after the last value. The base must be known.
-func (s *send) end() api.Offset { return s.base + api.Offset(s.size()) }
-
-// take adds an operation to the lists of its partition.
-func (p *partition) take(o *histories.Operation, txn *transaction) error {
-	switch o.Call.Op {
-	case histories.Fetch:
-		p.fetches = append(p.fetches, o)
-	case histories.ListOffsets:
-		p.lists = append(p.lists, o)
-	case histories.DeleteRecords:
-		p.deletes = append(p.deletes, o)
-	case histories.Produce:
-		for i, v := range o.Call.Values {
-			if _, ok := p.origins[v]; ok {
-				return fmt.Errorf("value %d is sent twice, the second time by %s", v, describe(o))
-			}
-			p.origins[v] = origin{p, int32(len(p.sends)), int32(i)}
-		}
-		p.sends = append(p.sends, send{Operation: o, txn: txn, base: histories.NoOffset, first: p.values, count: int32(len(o.Call.Values))})
-		p.values += len(o.Call.Values)
-		p.sparse = p.sparse || txn != nil
-	}
-	return nil
-}
-
-// judge runs all checks of a partition.
-func (p *partition) judge() {
-	p.readContents()
-	p.placeSends()
-	if p.sparse {
-		p.findGaps()
-		p.checkIsolation()
-		reads := slices.Concat(p.fetches, p.lists)
-		stableCheck{p}.checkStale(reads)
-		stableCheck{p}.checkStuck(reads)
-	}
-	pollCheck{p}.checkPolls()
-	pollCheck{p}.checkSends()
-	finalCheck{p}.checkFinalRead()
-	timeCheck{p}.checkTimes()
-	p.judgeOrder(p.readBounds())
-	p.judgeLogStart()
-}
-
-// add reports an anomaly of this partition.
-func (p *partition) add(a Anomaly) { p.findings.add(p.key, a) }
 
 // witness builds Anomaly.Witness, the evidence for an anomaly: the index of the invocation of each
 // operation. Operations that are nil are left out.

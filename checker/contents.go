@@ -49,7 +49,7 @@ type place struct {
 
 // mostOffset is the highest valid offset. The linearizability check doubles offsets (see the type
 // rank), and the result has to fit into an int64.
-const mostOffset api.Offset = 1<<62 - 1<<32
+const mostOffset = histories.MaxOffset
 
 // source says how a value at an offset became known: from the simulation's final log (Facts), an
 // acknowledgement or a fetch.
@@ -63,6 +63,9 @@ const (
 
 // readContents collects which value was seen at which offset.
 func (p *partition) readContents() {
+	if p.jepsen != nil {
+		p.markPolled()
+	}
 	n := p.values
 	if p.sparse {
 		p.gatherOffsets()
@@ -88,7 +91,7 @@ func (p *partition) eachSighting(visit func(histories.Record, *histories.Operati
 	}
 	for i := range p.sends {
 		s := &p.sends[i]
-		if s.Outcome != histories.Ok {
+		if !p.holdsOffset(s) {
 			continue
 		}
 		for k, v := range s.Call.Values {

@@ -60,6 +60,9 @@ func (p *partition) reportDisputes() {
 	}
 	for _, offset := range offsets {
 		d.findLost(offset)
+		if at := d.at[offset]; p.jepsen != nil && displaced[offset] && len(at) > 1 {
+			p.reportContradiction(at[0], at[1])
+		}
 	}
 }
 
@@ -146,6 +149,10 @@ func (d *disputes) reportDisplaced(v histories.Value, told map[histories.Value]b
 		a.Name = Duplicate
 	}
 	d.add(a)
+	if d.jepsen != nil && a.Name != Duplicate { // Jepsen has this name for all three
+		a.Name, a.Witness = Duplicate, witness(first.by, second.by)
+		d.add(a)
+	}
 }
 
 // countStanding counts how many copies of a value remain in the log, given the places where it was

@@ -50,6 +50,7 @@ func explain(w io.Writer, h *histories.History, r *Report, most limits) error {
 	}
 	a.writeAnomalies()
 	a.writeReasons()
+	a.writeAllowed()
 	a.writeResults()
 	a.writeNotes()
 	return a.Flush()
@@ -188,6 +189,17 @@ func shorten(list []string, most int) []string {
 
 func (a *account) writeReasons() { a.writeLines("   ", shorten(a.report.Reasons, a.most.reasons)) }
 
+// writeAllowed gives an example of each kind of Report.Allowed.
+func (a *account) writeAllowed() {
+	shown := make(map[Name]int)
+	for i := range a.report.Allowed {
+		x := &a.report.Allowed[i]
+		if shown[x.Name]++; shown[x.Name] <= a.most.alike {
+			fmt.Fprintf(a, "Allowed, as in Kafka: %v: %s.\n", x.finding(), x.Message)
+		}
+	}
+}
+
 // writeResults tells how many operations and records were judged, and the result of each partition.
 // Partitions with an anomaly or without a result come first.
 func (a *account) writeResults() {
@@ -219,7 +231,7 @@ func (a *account) writeResults() {
 // writeNotes lists the faults and the changes of leader. If there are too many, it lists the last
 // ones before the first anomaly was seen.
 func (a *account) writeNotes() {
-	notes := a.history.Notes()
+	notes := slices.DeleteFunc(a.history.Notes(), func(e histories.Event) bool { return e.Op == histories.Jepsen })
 	if len(notes) == 0 {
 		return
 	}

@@ -16,7 +16,8 @@ type gaps struct {
 	offsets []api.Offset
 	// due has those of the offsets whose records a committed read must return.
 	due []api.Offset
-	// passedBy[i] is a committed fetch that went past slot i without returning it, or nil.
+	// passedBy[i] is a committed fetch that went past slot i without returning it, or nil. In
+	// Jepsen's histories it is any fetch that returned a later record.
 	passedBy []*histories.Operation
 }
 
@@ -131,7 +132,11 @@ func (p *partition) findGaps() {
 	}
 	var jumps []jump
 	for _, o := range p.fetches {
-		if p.showsCommitted(o) {
+		switch {
+		case !p.showsCommitted(o):
+		case p.hasAllPolls():
+			jumps = append(jumps, jump{0, readTo(o) - 1, o})
+		case p.jepsen == nil:
 			jumps = slices.AppendSeq(jumps, jumpsOf(o))
 		}
 	}

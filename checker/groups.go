@@ -88,7 +88,7 @@ func (r *run) gatherGroups(h *histories.History, at func(Key) *partition) {
 		case o.Call.Op == histories.FetchOffset:
 			p := find(o.Call.Group, Key{o.Call.Topic, o.Call.Partition})
 			p.reads = append(p.reads, o)
-		case o.Call.Op == histories.Fetch && o.Call.Group != "":
+		case o.Call.Op == histories.Fetch && o.Call.Group != "" && r.jepsen == nil:
 			p := find(o.Call.Group, Key{o.Call.Topic, o.Call.Partition})
 			p.handed = append(p.handed, o)
 		}

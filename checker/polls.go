@@ -26,15 +26,15 @@ func (p pollCheck) checkPolls() {
 	positions := make(map[histories.Process]position)
 	for _, o := range p.fetches {
 		if before, known := positions[o.Process]; o.Call.Continue && known && p.misses(o, before.next, o.Call.Offset) {
-			p.reportJump(o, before.by, o.Call.Offset, before.next)
+			p.add(wrongStart(o, before.by, o.Call.Offset, before.next))
 		}
 		p.checkNext(o)
 		if o.Answer == nil || len(o.Answer.Records) == 0 {
 			continue
 		}
 		records := o.Answer.Records
-		if p.misses(o, o.Call.Offset, records[0].Offset) {
-			p.reportJump(o, nil, records[0].Offset, o.Call.Offset)
+		if p.misses(o, o.Call.Offset, records[0].Offset) && !p.mayJump(o) {
+			p.add(wrongStart(o, nil, records[0].Offset, o.Call.Offset))
 		}
 		p.checkRecords(o)
 		positions[o.Process] = position{records[len(records)-1].Offset + 1, o}
@@ -67,8 +67,8 @@ func (p pollCheck) checkNext(o *histories.Operation) {
 	}
 }
 
-// reportJump reports a fetch that began at the wrong offset.
-func (p pollCheck) reportJump(o, before *histories.Operation, got, want api.Offset) {
+// wrongStart returns the anomaly of a fetch that began at the wrong offset.
+func wrongStart(o, before *histories.Operation, got, want api.Offset) Anomaly {
 	a := Anomaly{Name: PollSkip, Offset: got, Value: -1, Witness: witness(before, o)}
 	if got < want {
 		a.Name = NonmonotonicPoll
@@ -78,7 +78,7 @@ func (p pollCheck) reportJump(o, before *histories.Operation, got, want api.Offs
 	} else {
 		a.Message = fmt.Sprintf("%s began at offset %d, though %s had left process %d at %d", describe(o), got, describe(before), o.Process, want)
 	}
-	p.add(a)
+	return a
 }
 
 // checkRecords checks that the records of a fetch follow each other, and are all below the high
@@ -184,6 +184,8 @@ func (p pollCheck) checkProducers(sends []*send) {
 		switch {
 		case a.Call.Epoch != b.Call.Epoch:
 			p.reportDisorder(Unfenced, a, b, "are of one producer, the second of a newer epoch")
+		case a.txn != nil && a.txn == b.txn && b.Call.Sequence-a.Call.Sequence < far:
+			p.reportDisorder(IntNonmonotonicSend, a, b, "are of one transaction, by ascending sequence")
 		case b.Call.Sequence-a.Call.Sequence < far && a.Process != b.Process:
 			p.reportDisorder(NonmonotonicSend, a, b, "are of one producer, by ascending sequence")
 		}

@@ -45,6 +45,10 @@ const (
 	// G1a: a fetch returned a value whose produce had failed, or a committed read returned a value or
 	// an offset of an aborted transaction.
 	G1a Name = "G1a"
+	// G0: the writes of transactions interleave in a cycle. It appears only in Report.Allowed.
+	G0 Name = "G0"
+	// G1c: transactions read each other's records, in a cycle.
+	G1c Name = "G1c"
 	// PrecommittedRead: a committed read returned a part of a transaction before its writer asked to commit.
 	PrecommittedRead Name = "precommitted-read"
 	// TornTransaction: one part of a transaction was read, and readers got past another.
@@ -277,6 +281,9 @@ type Report struct {
 	Counts     Counts            `json:"counts"`
 	Partitions []PartitionReport `json:"partitions"`
 	Groups     []GroupReport     `json:"groups,omitempty"`
+	// Allowed has what Jepsen would name in one of its histories, but Kafka allows. It does not change
+	// the verdict.
+	Allowed []Anomaly `json:"allowed,omitempty"`
 }
 
 // mostOfAName is how many anomalies of the same name a report lists for each partition. The report

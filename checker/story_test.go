@@ -12,8 +12,6 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the stories' expected texts anew")
-
 // Each story in testdata is a history (.jsonl) with the checker's explanation (.txt).
 func TestStories(t *testing.T) {
 	stories, err := filepath.Glob("testdata/*.jsonl")
@@ -43,7 +41,7 @@ func TestStories(t *testing.T) {
 
 // compare compares a text with a file, or writes the file if -rewrite is set.
 func compare(t *testing.T, file string, got []byte) {
-	if *rewrite {
+	if flag.Lookup("rewrite").Value.String() == "true" { // datadriven defines the flag
 		if err := os.WriteFile(file, got, 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -87,21 +87,26 @@ func (p *partition) stopsAtStable(o *histories.Operation) bool {
 	return p.sparse && o.Call.Isolation != api.Isolation_READ_UNCOMMITTED
 }
 
-// showsCommitted reports whether the answer to a fetch tells which records are committed.
+// showsCommitted reports whether the answer to a fetch tells which records are committed. Jepsen
+// counts only the polls of operations that ended :ok.
 func (p *partition) showsCommitted(o *histories.Operation) bool {
-	return o.Answer != nil && p.stopsAtStable(o)
+	return o.Answer != nil && p.stopsAtStable(o) && (p.jepsen == nil || o.Outcome == histories.Ok)
 }
 
 // eachTransactionalRead visits each record of a transaction that a committed fetch returned.
 func (p *partition) eachTransactionalRead(visit func(sighting, *send)) {
 	for _, o := range p.fetches {
-		if !p.showsCommitted(o) {
-			continue
+		if p.showsCommitted(o) {
+			p.eachTransactional(o, visit)
 		}
-		for _, r := range o.Answer.Records {
-			if from := p.origins[r.Value]; !r.Corrupt && from.partition == p && from.sendOfValue().txn != nil {
-				visit(sighting{r, o}, from.sendOfValue())
-			}
+	}
+}
+
+// eachTransactional visits those records of a fetch that a transaction wrote.
+func (p *partition) eachTransactional(o *histories.Operation, visit func(sighting, *send)) {
+	for _, r := range fetchedRecords(o) {
+		if from := p.origins[r.Value]; !r.Corrupt && from.partition == p && from.sendOfValue().txn != nil {
+			visit(sighting{r, o}, from.sendOfValue())
 		}
 	}
 }
@@ -110,11 +115,13 @@ func (p *partition) eachTransactionalRead(visit func(sighting, *send)) {
 // if the read is right. The operation is the end of the transaction, if there is one.
 func (t *transaction) misread(read *histories.Operation) (name Name, end *histories.Operation, why string) {
 	switch end = cmp.Or(t.ended, t.refused); {
+	case read.Call.Txn == t.id:
+		return PrecommittedRead, nil, "its own, which was still open"
 	case t.isAborted() && end == nil:
 		return G1a, nil, "which nobody asked to commit"
 	case t.isAborted():
 		return G1a, end, "which did not commit: " + describe(end)
-	case read.Completed < t.asked.Invoked || read.Call.Txn == t.id:
+	case read.Completed < t.asked.Invoked:
 		return PrecommittedRead, t.asked, "before its writer asked to commit by " + describe(t.asked)
 	}
 	return "", nil, ""
@@ -124,17 +131,23 @@ func (t *transaction) misread(read *histories.Operation) (name Name, end *histor
 func (p *partition) checkIsolation() {
 	reported := make(map[*send]bool)
 	p.eachTransactionalRead(func(r sighting, s *send) {
-		if reported[s] || s.Outcome == histories.Fail { // checkFailed reports the latter
-			return
-		}
-		if name, end, why := s.txn.misread(r.by); name != "" {
+		// checkFailed reports the read of a failed produce, and readEarly a read before the produce.
+		if !reported[s] && s.Outcome != histories.Fail && s.Invoked < r.by.Completed && p.reportMisread(r, s) {
 			reported[s] = true
-			p.add(Anomaly{
-				Name: name, Offset: r.Offset, Value: r.Value, Txn: s.txn.id, Witness: witness(s.Operation, end, r.by), Culprit: blame(r.by),
-				Message: fmt.Sprintf("%s returned value %d at offset %d of transaction %d, %s", describe(r.by), r.Value, r.Offset, s.txn.id, why),
-			})
 		}
 	})
+}
+
+// reportMisread reports the read of a record if its transaction had not committed, and then returns true.
+func (p *partition) reportMisread(r sighting, s *send) bool {
+	name, end, why := s.txn.misread(r.by)
+	if name != "" {
+		p.add(Anomaly{
+			Name: name, Offset: r.Offset, Value: r.Value, Txn: s.txn.id, Witness: witness(s.Operation, end, r.by), Culprit: blame(r.by),
+			Message: fmt.Sprintf("%s returned value %d at offset %d of transaction %d, %s", describe(r.by), r.Value, r.Offset, s.txn.id, why),
+		})
+	}
+	return name != ""
 }
 
 // addMissing reports a committed record that no reader got. If readers got past it, but saw another

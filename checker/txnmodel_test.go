@@ -16,6 +16,8 @@ type txnModel struct {
 	bug string
 	// trims: records are deleted, by clients in "in" and by retention in "out".
 	trims bool
+	// onlyCommitted: nobody reads uncommitted records.
+	onlyCommitted bool
 
 	below    func(n int) int
 	history  histories.History
@@ -258,6 +260,9 @@ func (m *txnModel) fetch(l *txnLog, c histories.Call, then func(*histories.Answe
 // browse does one operation outside transactions.
 func (m *txnModel) browse(done func()) {
 	l, isolation, then := m.logs[m.below(2)], api.Isolation(m.below(3)), func(*histories.Answer) { done() }
+	if m.onlyCommitted {
+		isolation = api.Isolation_READ_COMMITTED
+	}
 	near := max(l.start, l.end()-api.Offset(m.below(8)))
 	switch luck := m.below(20); {
 	case luck == 0 && m.trims && l.topic == "out":

@@ -149,7 +149,10 @@
 //
 // The function Read also accepts histories in EDN, from WriteEDN or from Jepsen's kafka workload.
 // docs/simulator.md says how Jepsen's operations are converted, and testdata/jepsen.txt has an
-// example of each.
+// example of each. A translated history ends with this note. Its offsets may have gaps, its values
+// are unique only within a partition, and somebody must read every acknowledged record.
+//
+//	{"index":38,"time":10700,"process":-1,"kind":"note","op":"jepsen"}
 //
 // # Payload
 //

@@ -2,6 +2,7 @@ package histories
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -18,8 +19,11 @@ import (
 //
 // Fields that :value does not contain are written after it, under their names in JSON Lines. Jepsen
 // ignores these fields, and also operations that it does not know. Jepsen expects each process to
-// continue reading where its last poll ended. So if the workload chose another offset for a fetch,
-// Jepsen may report a poll-skip or nonmonotonic-poll.
+// continue reading where its last poll ended. So before a fetch at another offset, an :assign of no
+// keys resets the process. These lines shift the :index of later ones.
+//
+// A send of a transaction is :ok only if the commit was acknowledged. It is :fail if the transaction
+// cannot have committed, and otherwise :info. Its own outcome is then in :kind.
 //
 //	{:index 0, :time 1000, :type :invoke, :process 3, :f :send, :value [[:send 2 17]], :op "produce", :topic "t0", :partition 2, :acks "all"}
 //	{:index 1, :time 2500, :type :ok, :process 3, :f :send, :value [[:send 2 [34 17]]], :op "produce", :log_start 0}
@@ -30,7 +34,7 @@ func (h *History) WriteEDN(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := ednWriter{keys: ednKeys(operations), calls: make(map[Process]*Call)}
+	w := ednWriter{keys: ednKeys(operations), calls: make(map[Process]*Call), commits: commitOutcomes(operations), positions: make(map[Process]map[place]api.Offset)}
 	out := bufio.NewWriter(to)
 	for i := range h.Events {
 		if err := w.writeEvent(&h.Events[i]); err != nil {
@@ -49,6 +53,22 @@ type ednWriter struct {
 	// calls[p] is the last call of process p. It is kept because a completion in Jepsen's format
 	// repeats the key and the values of its invocation.
 	calls map[Process]*Call
+	// commits has Ok or Info for each transaction that may have committed.
+	commits map[Txn]Kind
+	// positions says where Jepsen expects each process to go on; NoOffset after a failed poll with records.
+	positions map[Process]map[place]api.Offset
+	// lines is the number of lines so far.
+	lines int
+}
+
+func commitOutcomes(operations []Operation) map[Txn]Kind {
+	commits := make(map[Txn]Kind)
+	for i := range operations {
+		if o := &operations[i]; o.Call.Commit && o.Outcome != Fail && commits[o.Call.Txn] != Ok {
+			commits[o.Call.Txn] = o.Outcome
+		}
+	}
+	return commits
 }
 
 // ednKeys gives a number to each partition that clients produced to or fetched from.
@@ -71,23 +91,62 @@ func (w *ednWriter) writeEvent(e *Event) error {
 	if err != nil {
 		return err
 	}
-	kind, process := e.Kind.String(), fmt.Sprint(e.Process)
-	if e.Kind == Noted {
-		kind, process = Info.String(), ":nemesis"
+	if w.line = w.line[:0]; e.Kind == Invoke {
+		w.calls[e.Process] = e.Call
 	}
-	w.line = fmt.Appendf(w.line[:0], "{:index %d, :time %d, :type :%s, :process %s, :f :%s", e.Index, e.Time, kind, process, ednFunction(e.Op))
+	shown := *e // as Jepsen sees it
+	if c := w.calls[e.Process]; e.Op == Fetch {
+		w.followReader(e)
+	} else if e.Op == Produce && e.Kind == Ok && c.Txn != 0 && w.commits[c.Txn] != Ok {
+		shown.Kind, shown.Answer = cmp.Or(w.commits[c.Txn], Fail), nil
+	}
+	w.appendHead(&shown, ednFunction(e.Op))
 	if e.Op == Produce || e.Op == Fetch {
 		w.line = append(w.line, ", :value "...)
-		w.appendValue(e)
+		w.appendValue(&shown)
+	}
+	if shown.Kind != e.Kind {
+		w.line = fmt.Appendf(w.line, ", :kind %q", e.Kind)
 	}
 	w.appendField(opField, e)
 	for _, f := range body {
-		if !inValue(e, f.name) && (!f.optional || !f.zero(e)) {
+		if !inValue(&shown, f.name) && (!f.optional || !f.zero(e)) {
 			w.appendField(f, e)
 		}
 	}
 	w.line = append(w.line, '}', '\n')
 	return nil
+}
+
+func (w *ednWriter) appendHead(e *Event, function string) {
+	kind, process := e.Kind.String(), fmt.Sprint(e.Process)
+	if e.Kind == Noted {
+		kind, process = Info.String(), ":nemesis"
+	}
+	w.line = fmt.Appendf(w.line, "{:index %d, :time %d, :type :%s, :process %s, :f :%s", w.lines, e.Time, kind, process, function)
+	w.lines++
+}
+
+// followReader tracks the position of a process that fetches, and appends an :assign if it seeks.
+func (w *ednWriter) followReader(e *Event) {
+	c := w.calls[e.Process]
+	here := place{c.Topic, c.Partition}
+	switch next, known := w.positions[e.Process][here]; {
+	case e.Kind == Invoke && known && c.Offset != next && (!c.Continue || next == NoOffset):
+		for _, kind := range []Kind{Invoke, Ok} {
+			w.appendHead(&Event{Time: e.Time, Process: e.Process, Kind: kind}, "assign")
+			w.line = append(w.line, ", :value []}\n"...)
+		}
+		delete(w.positions, e.Process)
+	case e.Answer != nil && len(e.Answer.Records) > 0:
+		if next = NoOffset; e.Kind == Ok {
+			next = e.Answer.Records[len(e.Answer.Records)-1].Offset + 1
+		}
+		if w.positions[e.Process] == nil {
+			w.positions[e.Process] = make(map[place]api.Offset)
+		}
+		w.positions[e.Process][here] = next
+	}
 }
 
 func (w *ednWriter) appendField(f field, e *Event) {
@@ -98,7 +157,7 @@ func (w *ednWriter) appendField(f field, e *Event) {
 // inValue reports whether WriteEDN puts the named field inside Jepsen's :value rather than under a
 // key of its own. That holds for a produce's values and offset, and for a fetch's records.
 func inValue(e *Event, field string) bool {
-	return field == values.name || field == records.name || field == found.name && e.Op == Produce
+	return field == values.name || field == records.name || field == found.name && e.Op == Produce && e.Kind == Ok
 }
 
 func ednFunction(op Op) string {
@@ -113,9 +172,6 @@ func ednFunction(op Op) string {
 
 // appendValue appends the :value of a produce or a fetch: a list of :send or :poll.
 func (w *ednWriter) appendValue(e *Event) {
-	if e.Kind == Invoke {
-		w.calls[e.Process] = e.Call
-	}
 	c := w.calls[e.Process]
 	key := w.keys[place{c.Topic, c.Partition}]
 	if c.Op == Fetch {

@@ -64,6 +64,8 @@ type written struct {
 	events  []Event
 	rules   rules
 	unknown map[string]bool
+	// assigns counts the lines so far that are only for Jepsen.
+	assigns Index
 }
 
 func (w *written) history() (*History, error) {
@@ -71,12 +73,17 @@ func (w *written) history() (*History, error) {
 }
 
 func (w *written) add(op edn.Form) error {
+	if op.Get("f").Is("assign") {
+		w.assigns++
+		return nil
+	}
 	raw, err := lineOf(op)
 	if err != nil {
 		return err
 	}
 	e, err := parseFields(raw, w.unknown)
 	if err == nil {
+		e.Index -= w.assigns
 		err = w.rules.step(&e)
 	}
 	w.events = append(w.events, e)
@@ -89,10 +96,8 @@ func lineOf(op edn.Form) (map[string]json.RawMessage, error) {
 	for key, value := range op.Pairs() {
 		name := string(key.Text())
 		switch name {
-		case "f", "value":
+		case "f", "value", "type":
 			continue
-		case "type":
-			name = "kind"
 		}
 		if raw[name] != nil {
 			return nil, fmt.Errorf("a field stands there twice: %s", name)
@@ -101,6 +106,9 @@ func lineOf(op edn.Form) (map[string]json.RawMessage, error) {
 		if err := textfile.Check(raw[name]); err != nil {
 			return nil, err
 		}
+	}
+	if kind := op.Get("type"); raw["kind"] == nil && kind.Kind() != edn.None {
+		raw["kind"] = kind.AppendJSON(nil)
 	}
 	if op.Get("process").Is("nemesis") {
 		raw["process"], raw["kind"] = strconv.AppendInt(nil, int64(Nemesis), 10), strconv.AppendQuote(nil, Noted.String())

@@ -37,6 +37,9 @@ const Unreadable Value = -1
 // NoOffset stands for an offset that the client was not told.
 const NoOffset api.Offset = -1
 
+// MaxOffset is the highest offset that the checker can judge.
+const MaxOffset api.Offset = 1<<62 - 1<<32
+
 // Kind says whether an event begins an operation, ends it, or is a standalone note, such as a fault
 // or a change of leader.
 type Kind uint8
@@ -64,7 +67,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention are for standalone events (Note).
+// Values of Op. Those from Fault to Retention, and Jepsen, are for standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -92,16 +95,18 @@ const (
 	Retention
 	// EndTxn commits or aborts a transaction.
 	EndTxn
+	// Jepsen: the history was translated from Jepsen's kafka workload, and is judged by its rules.
+	Jepsen
 )
 
-func (o Op) isNote() bool { return Fault <= o && o <= Retention }
+func (o Op) isNote() bool { return Fault <= o && o <= Retention || o == Jepsen }
 
 var opNames = [...]string{
 	Produce: "produce", Fetch: "fetch", ListOffsets: "list_offsets", DeleteRecords: "delete_records",
 	CreateTopic: "create_topic", DeleteTopic: "delete_topic", InitProducer: "init_producer",
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
-	Retention: "retention", EndTxn: "end_txn",
+	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -229,7 +234,8 @@ type Record struct {
 // Note is an event that no client saw, such as a fault.
 type Note struct {
 	Op Op
-	// Name, Target and Phase describe a Fault.
+	// Name, Target and Phase describe a Fault. The Target of a Jepsen note says what the translation
+	// had to leave out.
 	Name   string
 	Target string
 	Phase  Phase

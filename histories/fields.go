@@ -140,6 +140,7 @@ var (
 		Revoked:   {noteGroup, noteMember, noteTopic, notePartition},
 		Lost:      {noteGroup, noteMember, noteTopic, notePartition},
 		Retention: {ledTopic},
+		Jepsen:    {optional(target)},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)
 	failedAnother = []field{code}

@@ -4,24 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories/edn"
 )
-
-// Jepsen's histories have keys instead of partitions. Each key becomes a partition of jepsenTopic.
-const jepsenTopic = "key"
 
 // jepsen translates a history of Jepsen's kafka workload.
 //
 // An operation of Jepsen consists of several micro-operations, which are sends and polls. The
 // history says when the whole operation began and ended, but not when each micro-operation did. So
 // each micro-operation becomes an operation of its own, with the beginning and end of the whole
-// operation. As these operations overlap, each has its own process.
+// operation. As these operations overlap, each has its own process. Together they are a transaction.
 type jepsen struct {
 	// events are the translated events. Until history() sorts and renumbers them, an event's Index
 	// is the position of its source entry in Jepsen's history.
@@ -34,6 +29,14 @@ type jepsen struct {
 	spares Process
 	// last is the highest process number seen in the input so far.
 	last Process
+	txns Txn
+	// keywords has the number of each value that is a keyword, and legend a note for each.
+	keywords map[string]Value
+	legend   []Note
+	// integers: some value is an integer.
+	integers bool
+	// omitted says what could not be translated, or is "".
+	omitted string
 }
 
 // jepsenClient is a process of Jepsen, which has a producer and a consumer.
@@ -48,9 +51,18 @@ type jepsenClient struct {
 	since moment
 	// sends holds one Call for each record that the operation sends.
 	sends []*Call
+	// txn is the operation's transaction, or 0.
+	txn Txn
 	// sequences[p] is the number of records sent to partition p, without those that failed.
-	sequences map[api.Partition]api.Sequence
+	sequences map[place]api.Sequence
 	consumer
+}
+
+func newJepsenClient(process Process) *jepsenClient {
+	return &jepsenClient{
+		producer: max(api.ProducerID(process)+1, 0), lanes: []Process{process},
+		sequences: make(map[place]api.Sequence), consumer: consumer{positions: make(map[place]position)},
+	}
 }
 
 type moment struct {
@@ -60,7 +72,7 @@ type moment struct {
 
 // jepsenOp has the fields of an op map. An op map is one event in a history of Jepsen.
 type jepsenOp struct {
-	time, kind, process, function, value, rewind edn.Form
+	time, kind, process, function, value, rewind, rebalances edn.Form
 }
 
 func newJepsenOp(form edn.Form) (op jepsenOp) {
@@ -78,12 +90,16 @@ func newJepsenOp(form edn.Form) (op jepsenOp) {
 			op.value = value
 		case "seek-to-beginning?":
 			op.rewind = value
+		case "rebalance-log":
+			op.rebalances = value
 		}
 	}
 	return op
 }
 
-func newJepsen() *jepsen { return &jepsen{clients: make(map[Process]*jepsenClient)} }
+func newJepsen() *jepsen {
+	return &jepsen{clients: make(map[Process]*jepsenClient), keywords: make(map[string]Value)}
+}
 
 // add translates one event of Jepsen's history.
 func (j *jepsen) add(form edn.Form) error {
@@ -96,34 +112,38 @@ func (j *jepsen) add(form edn.Form) error {
 		j.now = max(j.now, Time(time)) // Jepsen's threads may log times slightly out of order
 	}
 	number, ok := op.process.Int()
+	kind := slices.IndexFunc(kindNames[:Noted], op.kind.Is)
 	switch {
 	case !ok && op.process.Kind() == edn.Keyword:
 		j.note(&op)
 		return nil
+	case op.process.Kind() == edn.None && kind > int(Invoke):
+		// A completion without a process stands alone, and may have begun at any time.
+		c := newJepsenClient(j.spareProcess())
+		if err := j.invoke(c, &op, moment{}); err != nil {
+			return err
+		}
+		return j.complete(c, &op, Kind(kind))
 	case !ok || number < 0 || number > math.MaxInt32:
 		return fmt.Errorf("field :process is %s and should be :nemesis or an integer from 0 to %d", shortText(op.process.AppendJSON(nil)), math.MaxInt32)
+	case kind < 0:
+		return fmt.Errorf("field :type is %s and should be :invoke, :ok, :fail or :info", shortText(op.kind.AppendJSON(nil)))
 	}
 	process := Process(number)
 	j.last = max(j.last, process)
-	c := j.clients[process]
-	if c == nil {
-		c = &jepsenClient{
-			producer: api.ProducerID(process) + 1, lanes: []Process{process}, sequences: make(map[api.Partition]api.Sequence),
-		}
-		j.clients[process] = c
+	if j.clients[process] == nil {
+		j.clients[process] = newJepsenClient(process)
 	}
 	var err error
-	switch kind := op.kind; {
-	case kind.Is("invoke") && c.busy:
+	switch c := j.clients[process]; {
+	case Kind(kind) == Invoke && c.busy:
 		err = errors.New("the operation before is still under way")
-	case kind.Is("invoke"):
-		err = j.invoke(c, &op)
-	case !kind.Is("ok") && !kind.Is("fail") && !kind.Is("info"):
-		return fmt.Errorf("field :type is %s and should be :invoke, :ok, :fail or :info", shortText(kind.AppendJSON(nil)))
+	case Kind(kind) == Invoke:
+		err = j.invoke(c, &op, j.moment)
 	case !c.busy:
 		err = errors.New("nothing was invoked")
 	default:
-		err = j.complete(c, &op)
+		err = j.complete(c, &op, Kind(kind))
 	}
 	if err != nil {
 		return fmt.Errorf("process %d, %s: %w", process, op.function.Text(), err)
@@ -164,103 +184,118 @@ func (j *jepsen) record(since moment, e Event) {
 
 // invoke adds an event for each send of an operation that begins. Its polls are added when it
 // completes, because only their answers say which partitions were read.
-func (j *jepsen) invoke(c *jepsenClient, op *jepsenOp) error {
-	c.busy, c.since, c.sends = true, j.moment, c.sends[:0]
-	for send := range op.value.Items() {
-		if !send.Item(0).Is("send") {
+func (j *jepsen) invoke(c *jepsenClient, op *jepsenOp, since moment) error {
+	c.busy, c.since, c.sends, c.txn = true, since, c.sends[:0], 0
+	for micro := range op.value.Items() {
+		if !micro.Item(0).Is("send") {
+			if op.function.Is("txn") && !micro.Item(0).Is("poll") {
+				j.omitted = "micro-operations other than :send and :poll"
+			}
 			continue
 		}
-		partition, err := partitionOf(send.Item(1))
-		if err != nil {
+		here, err := placeOf(micro.Item(1))
+		r, badValue := j.recordOf(micro.Item(2))
+		if err = cmp.Or(err, badValue); err != nil {
 			return err
 		}
-		value, ok := send.Item(2).Int()
-		if !ok || value < 0 {
-			return fmt.Errorf("the value %s should be an integer from 0", shortText(send.Item(2).AppendJSON(nil)))
-		}
 		call := &Call{
-			Op: Produce, Topic: jepsenTopic, Partition: partition, Values: []Value{Value(value)},
-			Producer: c.producer, Sequence: c.sequences[partition],
+			Op: Produce, Topic: here.topic, Partition: here.partition, Values: []Value{r.Value},
+			Producer: c.producer, Sequence: c.sequences[here],
 		}
-		c.sequences[partition]++
+		c.sequences[here]++
 		j.record(c.since, Event{Process: j.lane(c, len(c.sends)), Kind: Invoke, Op: Produce, Call: call})
 		c.sends = append(c.sends, call)
 	}
+	if len(c.sends) > 0 && op.value.Item(1).Kind() != edn.None {
+		j.beginTxn(c)
+	}
 	return nil
 }
 
-// complete adds the outcomes of an operation's sends, and the operation's polls.
-func (j *jepsen) complete(c *jepsenClient, op *jepsenOp) error {
+// beginTxn makes the client's operation a transaction, whose commit is under way from the start.
+func (j *jepsen) beginTxn(c *jepsenClient) {
+	j.txns++
+	c.txn = j.txns
+	for _, call := range c.sends {
+		call.Txn = c.txn
+	}
+	j.record(c.since, Event{Process: j.lane(c, len(c.sends)), Kind: Invoke, Op: EndTxn, Call: &Call{Op: EndTxn, Txn: c.txn, Commit: true}})
+}
+
+// complete adds the outcomes of an operation's sends and of its transaction, and its polls.
+func (j *jepsen) complete(c *jepsenClient, op *jepsenOp, outcome Kind) error {
 	c.busy = false
-	var polls []poll
-	sent := 0
-	for micro := range op.value.Items() {
-		switch {
-		case micro.Item(0).Is("send") && sent == len(c.sends):
-			return errors.New("there are more sends than were invoked")
-		case micro.Item(0).Is("send"):
-			if err := j.addSendOutcome(c, sent, op.kind, micro.Item(2)); err != nil {
-				return err
-			}
-			sent++
-		case micro.Item(0).Is("poll") && op.kind.Is("ok"):
-			var err error
-			if polls, err = c.take(polls, micro.Item(1)); err != nil {
-				return err
-			}
-		}
-	}
-	for ; sent < len(c.sends); sent++ {
-		if err := j.addSendOutcome(c, sent, op.kind, edn.Form{}); err != nil {
-			return err
-		}
-	}
-	for i, p := range polls {
-		process := j.lane(c, len(c.sends)+i)
-		j.record(c.since, Event{Process: process, Kind: Invoke, Op: Fetch, Call: &Call{
-			Op: Fetch, Topic: jepsenTopic, Partition: p.partition, Offset: c.advance(p), Final: c.rewound,
-		}})
-		j.record(j.moment, Event{Process: process, Kind: Ok, Op: Fetch, Answer: &Answer{
-			Records: p.records, HighWatermark: NoOffset, LogStart: NoOffset,
-		}})
-	}
-	if !op.kind.Is("fail") {
+	if (op.function.Is("assign") || op.function.Is("subscribe")) && outcome != Fail {
 		return c.assign(op)
 	}
+	if err := j.completeSends(c, op, outcome); err != nil {
+		return err
+	}
+	lane := len(c.sends)
+	if c.txn != 0 {
+		j.finish(c, lane, Event{Op: EndTxn, Kind: outcome})
+		lane++
+	}
+	polls, err := j.pollsOf(&c.consumer, op)
+	for i, p := range polls {
+		call := c.fetchOf(p)
+		call.Txn = c.txn
+		j.record(c.since, Event{Process: j.lane(c, lane+i), Kind: Invoke, Op: Fetch, Call: call})
+		j.finish(c, lane+i, Event{Op: Fetch, Kind: outcome, Answer: &Answer{Records: p.records, HighWatermark: NoOffset, LogStart: NoOffset}})
+		if outcome == Ok {
+			c.advance(p)
+		}
+	}
+	return err
+}
+
+// completeSends adds the outcome of each send: ok if it has an offset, and otherwise unknown. If the
+// operation's outcome is another one, even a single send needs a transaction to carry it.
+func (j *jepsen) completeSends(c *jepsenClient, op *jepsenOp, outcome Kind) error {
+	var offsets []api.Offset
+	for micro := range op.value.Items() {
+		if !micro.Item(0).Is("send") {
+			continue
+		}
+		r, err := j.recordOf(micro.Item(2))
+		switch i := len(offsets); {
+		case err != nil:
+			return err
+		case i == len(c.sends):
+			return errors.New("there are more sends than were invoked")
+		case r.Value != c.sends[i].Values[0]:
+			return fmt.Errorf("value %d was sent, and %d is in the answer", c.sends[i].Values[0], r.Value)
+		}
+		offsets = append(offsets, r.Offset)
+	}
+	for i, call := range c.sends {
+		e := Event{Op: Produce, Kind: Info}
+		if i < len(offsets) && offsets[i] != NoOffset {
+			e.Kind, e.Answer = Ok, &Answer{Offset: offsets[i], LogStart: NoOffset}
+		}
+		if e.Kind != outcome && c.txn == 0 {
+			j.beginTxn(c)
+		}
+		if outcome == Fail {
+			call.Producer, call.Sequence = 0, 0
+			c.sequences[place{call.Topic, call.Partition}]--
+		}
+		j.finish(c, i, e)
+	}
 	return nil
 }
 
-// addSendOutcome adds the outcome of an operation's i-th send. The answer is [offset value], or the
-// value alone. If a record was acknowledged without an offset, its outcome counts as unknown.
-func (j *jepsen) addSendOutcome(c *jepsenClient, i int, kind, answer edn.Form) error {
-	call := c.sends[i]
-	e := Event{Process: c.lanes[i], Op: Produce}
-	offset, known := answer.Item(0).Int()
-	if value, ok := answer.Item(1).Int(); ok && Value(value) != call.Values[0] {
-		return fmt.Errorf("value %d was sent, and %d is in the answer", call.Values[0], value)
-	}
-	switch {
-	case kind.Is("fail"):
-		e.Kind, e.Code = Fail, api.Code_INVALID_REQUEST
-		call.Producer, call.Sequence = 0, 0
-		c.sequences[call.Partition]--
-	case kind.Is("ok") && known && offset >= 0:
-		e.Kind, e.Answer = Ok, &Answer{Offset: api.Offset(offset), LogStart: NoOffset}
-	default:
-		e.Kind, e.Code = Info, api.Code_TIMED_OUT
-		c.lanes[i] = j.spareProcess()
+// finish adds the event that completes the operation in one of the client's lanes.
+func (j *jepsen) finish(c *jepsenClient, lane int, e Event) {
+	switch e.Process = c.lanes[lane]; {
+	case e.Kind == Fail:
+		e.Code = api.Code_TRANSACTION_ABORTED
+	case e.Kind == Info:
+		e.Code, c.lanes[lane] = api.Code_TIMED_OUT, j.spareProcess()
+	case e.Answer == nil:
+		e.Answer = &Answer{}
 	}
 	j.record(j.moment, e)
-	return nil
-}
-
-// partitionOf converts a key to a partition. The key is a number or, in Maelstrom, a string of
-// digits.
-func partitionOf(key edn.Form) (api.Partition, error) {
-	if number, err := strconv.ParseInt(string(key.Text()), 10, 32); err == nil && number >= 0 {
-		return api.Partition(number), nil
-	}
-	return 0, fmt.Errorf("the key %s should be an integer from 0, which is its partition here", shortText(key.AppendJSON(nil)))
 }
 
 // history sorts the events, and returns them as a History.
@@ -273,105 +308,15 @@ func (j *jepsen) history() (*History, error) {
 	slices.SortFunc(j.events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Process, b.Process))
 	})
+	for _, n := range append(j.legend, Note{Op: Jepsen, Target: j.omitted}) {
+		j.record(j.moment, Event{Process: Nemesis, Kind: Noted, Op: n.Op, Note: &n})
+	}
 	for i := range j.events {
 		j.events[i].Index = Index(i)
 	}
 	h := &History{Events: j.events}
-	operations, err := h.Operations()
-	if err != nil {
+	if _, err := h.Operations(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	closeGaps(operations)
-	return h, tellApart(operations)
-}
-
-// closeGaps numbers the offsets of each partition anew, so that there are no gaps. A gap is an
-// offset at which nobody saw a record. Kafka leaves a gap at the end of each transaction. Some
-// systems also leave other gaps.
-func closeGaps(operations []Operation) {
-	seen := make(map[api.Partition][]api.Offset)
-	for i := range operations {
-		c, a := operations[i].Call, operations[i].Answer
-		switch {
-		case a == nil:
-		case c.Op == Produce:
-			seen[c.Partition] = append(seen[c.Partition], a.Offset)
-		default:
-			for _, r := range a.Records {
-				seen[c.Partition] = append(seen[c.Partition], r.Offset)
-			}
-		}
-	}
-	for _, partition := range slices.Sorted(maps.Keys(seen)) {
-		slices.Sort(seen[partition])
-		seen[partition] = slices.Compact(seen[partition])
-	}
-	for i := range operations {
-		c, a := operations[i].Call, operations[i].Answer
-		offsets := seen[c.Partition]
-		c.Offset = countBelow(offsets, c.Offset)
-		if a == nil {
-			continue
-		}
-		a.Offset = countBelow(offsets, a.Offset)
-		for k := range a.Records {
-			a.Records[k].Offset = countBelow(offsets, a.Records[k].Offset)
-		}
-	}
-}
-
-// countBelow returns how many offsets in an ascending list are below a limit.
-func countBelow(offsets []api.Offset, limit api.Offset) api.Offset {
-	if limit >= 0 && limit < api.Offset(len(offsets)) && offsets[limit] == limit {
-		return limit // the list has every offset from 0 to limit
-	}
-	n, _ := slices.BinarySearch(offsets, limit)
-	return api.Offset(n)
-}
-
-// tellApart makes record values unique across partitions, as the checker expects. Jepsen counts
-// each partition's values from 1, so values may repeat. If any does, tellApart prefixes every value
-// with its partition's number: value 40 of partition 7 becomes 7040 if the greatest value has three
-// digits.
-func tellApart(operations []Operation) error {
-	var sent []Value
-	var greatest Value
-	var last api.Partition
-	for i := range operations {
-		c, a := operations[i].Call, operations[i].Answer
-		last = max(last, c.Partition)
-		sent = append(sent, c.Values...)
-		for _, v := range c.Values {
-			greatest = max(greatest, v)
-		}
-		if a != nil {
-			for _, r := range a.Records {
-				greatest = max(greatest, r.Value)
-			}
-		}
-	}
-	slices.Sort(sent)
-	if len(slices.Compact(sent)) == len(sent) {
-		return nil
-	}
-	width := Value(1)
-	for width <= greatest {
-		if width > math.MaxInt64/10/(Value(last)+1) {
-			return fmt.Errorf("%w: two records have one value, and values up to %d are too large to tell partitions apart", ErrMalformed, greatest)
-		}
-		width *= 10
-	}
-	for i := range operations {
-		c, a := operations[i].Call, operations[i].Answer
-		first := Value(c.Partition) * width
-		for k := range c.Values {
-			c.Values[k] += first
-		}
-		if a != nil {
-			for k := range a.Records {
-				a.Records[k].Value += first
-			}
-		}
-	}
-	return nil
+	return h, nil
 }

@@ -1,11 +1,12 @@
 package histories
 
 import (
-	"fmt"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories/edn"
 )
+
+// jepsenGroup is the group of a fetch whose client has subscribed since it last read the partition.
+const jepsenGroup = "subscribed"
 
 // consumer tracks where a client of Jepsen reads.
 type consumer struct {
@@ -14,103 +15,101 @@ type consumer struct {
 	subscribed bool
 	// rewound: the client began at the start of every partition, as Jepsen does at the end of a
 	// test.
-	rewound bool
-	// next has the offset after the last record that the client received from each partition.
-	next map[api.Partition]api.Offset
+	rewound   bool
+	positions map[place]position
+}
+
+// position is where a client goes on in a partition.
+type position struct {
+	// next is the offset after the last record of an operation that ended :ok.
+	next       api.Offset
+	subscribed bool
 }
 
 // poll has the records that an operation received from one partition.
 type poll struct {
-	partition api.Partition
-	records   []Record
+	place
+	records []Record
 }
 
-// take parses the result of one Jepsen :poll, {key [[offset value] ...]}, and adds it to polls, the
-// earlier results of the same operation. If the client used :assign, results for the same partition
-// are merged, because each continues where the previous one ended. If it used :subscribe, they stay
-// separate, because a rebalance may have moved the partition in between.
-func (c *consumer) take(polls []poll, answer edn.Form) ([]poll, error) {
-	before := len(polls)
-	if c.subscribed {
-		before = 0
-	}
-	for key, list := range answer.Pairs() {
-		partition, err := partitionOf(key)
-		if err != nil {
-			return nil, err
-		}
-		records, err := recordsOf(list)
-		if err != nil {
-			return nil, err
-		}
-		if len(records) == 0 {
+// pollsOf parses an operation's polls, each [:poll {key [[offset value] ...]}]. Results for the same
+// partition are merged, because each continues where the previous one ended. They stay separate if
+// the operation saw a rebalance.
+func (j *jepsen) pollsOf(c *consumer, op *jepsenOp) (polls []poll, err error) {
+	merged := make(map[place]int)
+	for micro := range op.value.Items() {
+		if !micro.Item(0).Is("poll") {
 			continue
 		}
-		i := 0
-		for i < before && polls[i].partition != partition {
-			i++
-		}
-		if i < before {
-			polls[i].records = append(polls[i].records, records...)
-		} else {
-			polls = append(polls, poll{partition, records})
+		for key, list := range micro.Item(1).Pairs() {
+			p, err := j.pollOf(c, key, list)
+			switch i, again := merged[p.place]; {
+			case err != nil:
+				return nil, err
+			case len(p.records) == 0:
+			case again && op.rebalances.Item(0).Kind() == edn.None:
+				polls[i].records = append(polls[i].records, p.records...)
+			default:
+				merged[p.place], polls = len(polls), append(polls, p)
+			}
 		}
 	}
 	return polls, nil
 }
 
-// recordsOf reads a list of [offset value]. It leaves out records without an offset.
-func recordsOf(list edn.Form) ([]Record, error) {
-	var records []Record
+// pollOf parses the records of one key. If one lacks its offset, all are left out.
+func (j *jepsen) pollOf(c *consumer, key, list edn.Form) (p poll, err error) {
+	if p.place, err = placeOf(key); err != nil {
+		return p, err
+	}
 	for pair := range list.Items() {
-		offset, known := pair.Item(0).Int()
-		value, ok := pair.Item(1).Int()
-		switch {
-		case !known && string(pair.Item(0).Text()) == "nil":
-			continue
-		case !known || !ok || offset < 0 || value < 0:
-			return nil, fmt.Errorf("the record %s should be [offset value], two integers from 0", shortText(pair.AppendJSON(nil)))
+		r, err := j.recordOf(pair)
+		if err != nil {
+			return p, err
 		}
-		records = append(records, Record{Offset: api.Offset(offset), Value: Value(value)})
+		if r.Offset == NoOffset {
+			j.omitted, c.rewound = "polls of records without an offset", false
+			delete(c.positions, p.place)
+			return poll{}, nil
+		}
+		p.records = append(p.records, r)
 	}
-	return records, nil
+	return p, nil
 }
 
-// advance moves the consumer's position past the records of a poll, and returns the previous
-// position, where the poll should have begun. If that position is unknown, it returns 0 if the
-// client did a seek to the beginning, and otherwise the offset of the poll's first record.
-func (c *consumer) advance(p poll) api.Offset {
-	begin, known := c.next[p.partition]
+// fetchOf returns the call for a poll. It asks for the offset at which the poll should have begun. If
+// that is unknown, it asks for the poll's first record.
+func (c *consumer) fetchOf(p poll) *Call {
+	at, known := c.positions[p.place]
+	call := &Call{Op: Fetch, Topic: p.topic, Partition: p.partition, Offset: at.next, Final: c.rewound}
 	if !known && !c.rewound {
-		begin = p.records[0].Offset
+		call.Offset = p.records[0].Offset
 	}
-	if !c.subscribed {
-		if c.next == nil {
-			c.next = make(map[api.Partition]api.Offset)
-		}
-		c.next[p.partition] = p.records[len(p.records)-1].Offset + 1
+	if at.subscribed {
+		call.Group = jepsenGroup
 	}
-	return begin
+	return call
 }
 
-// assign applies a Jepsen :assign or :subscribe operation. After an :assign, the client keeps its
-// position in the partitions that it already had, unless the operation also seeks to the beginning
-// of every partition.
+// advance moves the position past the records of a poll.
+func (c *consumer) advance(p poll) {
+	c.positions[p.place] = position{p.records[len(p.records)-1].Offset + 1, c.subscribed}
+}
+
+// assign applies a Jepsen :assign or :subscribe operation. The client keeps its position in the
+// partitions that it already had, unless the operation also seeks to the beginning.
 func (c *consumer) assign(op *jepsenOp) error {
-	switch function := op.function; {
-	case function.Is("subscribe"):
-		*c = consumer{subscribed: true}
-	case function.Is("assign"):
-		before := c.next
-		*c = consumer{rewound: string(op.rewind.Text()) == "true", next: make(map[api.Partition]api.Offset)}
-		for key := range op.value.Items() {
-			partition, err := partitionOf(key)
-			if err != nil {
-				return err
-			}
-			if next, known := before[partition]; known && !c.rewound {
-				c.next[partition] = next
-			}
+	before := c.positions
+	*c = consumer{subscribed: op.function.Is("subscribe"), positions: make(map[place]position)}
+	seeks := string(op.rewind.Text()) == "true"
+	c.rewound = seeks && !c.subscribed && op.kind.Is("ok")
+	for key := range op.value.Items() {
+		here, err := placeOf(key)
+		if err != nil {
+			return err
+		}
+		if at, known := before[here]; known && !seeks {
+			c.positions[here] = position{at.next, at.subscribed || c.subscribed}
 		}
 	}
 	return nil

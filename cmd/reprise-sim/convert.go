@@ -27,7 +27,11 @@ Jepsen has it. IN may have either. OUT becomes EDN if its name ends in .edn, and
 otherwise JSON Lines. - is the standard input or output.
 
 'check' and 'inspect' read both formats. What they say of a history from Jepsen has the
-offsets, values and numbers of operations that 'convert' writes.`,
+file's own offsets and values, and the numbers of operations that 'convert' writes.
+
+Jepsen cannot judge a workload that deletes records or topics, has retention, or reads
+uncommitted records of transactions: it takes these for lost writes and aborted reads.
+It ignores consumer groups, and sees each batch of a transaction on its own.`,
 		Example: `  reprise-sim convert store/latest/history.edn history.jsonl
   reprise-sim convert --to edn failures/seed-7.history.jsonl - | head`,
 		Args: cli.Arguments(2, 2, "IN and OUT"),
