@@ -75,6 +75,7 @@ var thresholds = []threshold{
 	{"node.Tombstones", 1, 8},
 	{"node.RollTicks", 4, 100},
 	{"node.ShardCommands", 1, 256},
+	{"node.TransactionEpochs", 1, 16},
 	{"node.IdleFlushes", 1, 64},
 	{"node.IdleBytes", 1, 1 * kibi},
 	{"node.KeptBufferBytes", 512, 16 * kibi},

@@ -17,6 +17,10 @@ const (
 	DeleteGroup Kind = "delete-group"
 )
 
+// transactionThresholds are low more often than others in a plan with transactions. With them epochs
+// run out, and readers get records and aborted transactions from the disk.
+var transactionThresholds = []string{"node.TransactionEpochs", "node.RecentAborts", "node.CachedOutcomes", "node.TailBytes"}
+
 // transactions makes a plan of the workload of that name. A transaction costs as much as ten
 // produces, so the plan is short, and the ordinary clients have little to do.
 func (g *generator) transactions() *Plan {
@@ -36,6 +40,11 @@ func (g *generator) transactions() *Plan {
 	g.drawFaults()
 	g.drawThresholds()
 	p.Thresholds = p.Thresholds.with(groupShards, g.shards)
+	for _, t := range thresholds {
+		if slices.Contains(transactionThresholds, t.name) && s.Chance(1, 2) {
+			p.Thresholds[t.name] = logBetween(s, t.low, min(t.high, 16*t.low))
+		}
+	}
 	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
 	g.finish(workloads.Generate(p.Seed, p.Workload))
 	return p

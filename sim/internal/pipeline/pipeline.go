@@ -2,7 +2,7 @@
 // of what they commit, and an operator who interferes. See plan.Pipeline.
 //
 // The package records their operations, and decides when all work is done. It owns no machine, and
-// leaves the verdict on the answers to the checker.
+// leaves what a history shows to the checker.
 package pipeline
 
 import (
@@ -24,6 +24,8 @@ type Pipeline struct {
 	// history has the operations of the administrator's client, which never crashes.
 	history history
 	workers []*worker
+	// opens counts the attempts to take each transactional id.
+	opens map[string]int
 	// last is the latest value that was produced.
 	last histories.Value
 	// deleted has, for each partition of the last topic, the offset below which records may be deleted.
@@ -37,7 +39,10 @@ type Pipeline struct {
 
 // New returns the pipeline of a run. admin runs a function on the administrator's client.
 func New(run *testbed.Run, admin func(func(*core.Client))) *Pipeline {
-	return &Pipeline{run: run, admin: admin, history: history{run: run}, drained: -1, deleted: make([]api.Offset, run.Plan.Pipeline.Width())}
+	return &Pipeline{
+		run: run, admin: admin, history: history{run: run}, drained: -1,
+		opens: make(map[string]int), deleted: make([]api.Offset, run.Plan.Pipeline.Width()),
+	}
 }
 
 // Client is a worker or a reader that needs a machine.

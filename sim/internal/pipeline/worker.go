@@ -6,8 +6,12 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
+
+// FalseFence: a producer was fenced, although nobody else has asked for its transactional id.
+const FalseFence oracle.Name = "false-fence"
 
 // worker runs one transaction after another. It keeps the rules, but is slow and fickle until the heal.
 type worker struct {
@@ -73,6 +77,7 @@ func (w *worker) open() {
 	case !w.isServed():
 		w.openWithin(100)
 	default:
+		w.opens[w.job.ID]++
 		w.library.Open(w.job, func(s Session, o Outcome) {
 			if w.session = s; w.failed(o) {
 				w.openWithin(500)
@@ -83,9 +88,15 @@ func (w *worker) open() {
 	}
 }
 
+// failed notes and judges the outcome of a call, and reports whether it is an error.
 func (w *worker) failed(o Outcome) bool {
 	if !o.OK() {
 		w.lastError = o.Code
+	}
+	// A Kafka client has no token, so a late copy of its own first request may fence it.
+	if o.Fatal && w.job.Kafka == 0 && w.opens[w.job.ID] == 1 {
+		w.run.FailAbout(FalseFence, oracle.About(oracle.Clients).On(env.Endpoint(w.name)),
+			"%s is fenced, but is the only producer that has ever asked for the transactional id %s", w.name, w.job.ID)
 	}
 	return !o.OK()
 }
