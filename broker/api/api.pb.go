@@ -935,7 +935,7 @@ type Request struct {
 	// level 3 or higher: older releases ignore it. Other requests ignore it.
 	IdempotencyToken []byte `protobuf:"bytes,92,opt,name=idempotency_token,json=idempotencyToken,proto3" json:"idempotency_token,omitempty"`
 	// For a request that needs the leader of the meta group: another node passes it on, instead of
-	// answering NOT_LEADER. From cluster level 4 on.
+	// answering NOT_LEADER. From cluster level 4 on. Also for ListTransactions and AbortTransaction.
 	Relay         bool `protobuf:"varint,101,opt,name=relay,proto3" json:"relay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -15,7 +15,7 @@ func offsetForLeaderEpoch(x *exchange, q *kmsg.OffsetForLeaderEpochRequest, out 
 		answers := defaults[kmsg.OffsetForLeaderEpochResponseTopicPartition](len(t.Partitions))
 		out.Topics[i].Topic, out.Topics[i].Partitions = t.Topic, answers
 		for j, p := range t.Partitions {
-			x.ask(&api.ListOffsetsRequest{Topic: topicRef(t.Topic), Partition: p.Partition, WithTerm: true}, func(r *api.Response) {
+			x.ask(&api.ListOffsetsRequest{Topic: topicRef(t.Topic), Partition: p.Partition, WithTerm: true, Isolation: api.Isolation_READ_UNCOMMITTED}, func(r *api.Response) {
 				end, answer := r.GetListOffsets(), &answers[j]
 				answer.Partition, answer.ErrorCode = p.Partition, readCode(r.GetError(), p.CurrentLeaderEpoch, end.GetLeaderTerm())
 				if answer.ErrorCode == codeNone && p.LeaderEpoch >= 0 && uint64(p.LeaderEpoch) <= end.GetLeaderTerm() {

@@ -117,3 +117,17 @@ func TestConnectionFromBeforeTheUpgradeEndsAtItsFirstTransaction(t *testing.T) {
 	}
 	connect(12, 1)
 }
+
+// A reader that is beyond the answer would take that for a truncation, and read records again.
+func TestLeaderEpochEndsAfterMarkersAndOpenTransactions(t *testing.T) {
+	c := newTestCluster(t)
+	k, h := c.createTopic("orders", 1), c.beginTransaction()
+	roundTrip[*kmsg.ProduceResponse](k, h.produce())
+	roundTrip[*kmsg.ProduceResponse](k, c.beginTransaction().produce())
+	p := kmsg.OffsetForLeaderEpochRequestTopicPartition{CurrentLeaderEpoch: -1, LeaderEpoch: 1}
+	topics := []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
+	r := roundTrip[*kmsg.OffsetForLeaderEpochResponse](k, &kmsg.OffsetForLeaderEpochRequest{Version: 4, Topics: topics})
+	if got := r.Topics[0].Partitions[0]; got.EndOffset != 3 {
+		t.Errorf("after a record, its abort and another record: %+v", got)
+	}
+}
