@@ -59,6 +59,15 @@ var wanted = map[string]string{
 	"create_acls":        "ALTER CLUSTER cluster",
 	"delete_acls":        "ALTER CLUSTER cluster",
 	"describe_acls":      "DESCRIBE CLUSTER cluster",
+
+	"init_transactor":      "WRITE TRANSACTIONAL_ID x",
+	"add_to_transaction":   "WRITE TRANSACTIONAL_ID x, WRITE TOPIC t, READ GROUP g",
+	"end_transaction":      "WRITE TRANSACTIONAL_ID x",
+	"list_transactions":    "",
+	"describe_transaction": "DESCRIBE TRANSACTIONAL_ID x",
+	"abort_transaction":    "ALTER CLUSTER cluster",
+	"enlist":               "CLUSTER_ACTION CLUSTER cluster",
+	"write_marker":         "CLUSTER_ACTION CLUSTER cluster",
 }
 
 // filled returns a request of the given kind, about topics t and u and group g.
@@ -66,7 +75,16 @@ func filled(field protoreflect.FieldDescriptor) *api.Request {
 	offset := func(topic string) *api.GroupOffset {
 		return &api.GroupOffset{Partition: &api.GroupPartition{TopicId: 1, Topic: topic}}
 	}
+	x := &api.Transactor{TransactionalId: "x"}
 	switch field.Name() {
+	case "init_transactor":
+		return api.NewRequest(&api.InitTransactorRequest{Transactor: x})
+	case "add_to_transaction":
+		return api.NewRequest(&api.AddToTransactionRequest{Transactor: x, Partitions: []*api.GroupPartition{{Topic: "t"}}, Group: "g"})
+	case "end_transaction":
+		return api.NewRequest(&api.EndTransactionRequest{Transactor: x})
+	case "describe_transaction":
+		return api.NewRequest(&api.DescribeTransactionRequest{TransactionalId: "x"})
 	case "metadata":
 		return api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{{Name: "t"}, {Name: "__groups"}, {Name: "u"}}})
 	case "authorize":
@@ -144,6 +162,32 @@ func TestEveryRequestHasItsNeeds(t *testing.T) {
 	}
 	if _, ok := Check(&api.Request{}, func(Need) bool { return false }); !ok {
 		t.Error("the request that opens a link needs a permission")
+	}
+}
+
+func TestWritesOfATransactionNeedItsID(t *testing.T) {
+	x := &api.Transactor{TransactionalId: "x"}
+	for _, q := range []*api.Request{api.NewRequest(&api.ProduceRequest{Transactor: x}), api.NewRequest(&api.CommitOffsetsRequest{Transactor: x})} {
+		if missing, ok := Check(q, func(n Need) bool { return n != transact(x) }); ok || missing != transact(x) {
+			t.Errorf("%v without the id: %v, %v", q, missing, ok)
+		}
+		if _, ok := Check(q, func(n Need) bool { return n == transact(x) }); ok {
+			t.Errorf("%v is allowed with the id alone", q)
+		}
+	}
+}
+
+func TestAnswersAboutTransactionsAreFiltered(t *testing.T) {
+	partitions := []*api.GroupPartition{{Topic: "public"}, {Topic: "secret"}}
+	for _, r := range []*api.Response{
+		api.NewResponse(&api.ListTransactionsResponse{Transactions: []*api.TransactionInfo{{TransactionalId: "public"}, {TransactionalId: "secret"}}}),
+		api.NewResponse(&api.DescribeTransactionResponse{Transaction: &api.TransactionInfo{Partitions: partitions}}),
+		api.NewResponse(&api.FetchOffsetsResponse{Staged: partitions}),
+	} {
+		got := Filter(r, func(n Need) bool { return n.Name == "public" }).String()
+		if strings.Contains(got, "secret") || !strings.Contains(got, "public") || !strings.Contains(r.String(), "secret") {
+			t.Errorf("%v is filtered to %s", r, got)
+		}
 	}
 }
 
