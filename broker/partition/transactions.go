@@ -69,7 +69,7 @@ func (s *State) fenceOf(id api.ProducerID) fence {
 func (s *State) fitsTransaction(info batch.Info, number uint64, out *Outcome) bool {
 	switch f, t := s.fenceOf(info.Producer), s.ledger.openOf(info.Producer); {
 	case number != 0 && number <= f.number:
-		out.refuse(api.Code_INVALID_TRANSACTION_STATE, "the transaction of producer %d ended before this batch arrived; abort, and begin another", info.Producer)
+		f.refuseLate(info, out)
 	case info.Epoch < f.epoch:
 		out.refuse(api.Code_PRODUCER_FENCED, "producer %d is at epoch %d, and this is epoch %d; another took its place", info.Producer, f.epoch, info.Epoch)
 	case t != nil && (t.number != number || t.epoch != info.Epoch):
@@ -83,6 +83,16 @@ func (s *State) fitsTransaction(info batch.Info, number uint64, out *Outcome) bo
 		return true
 	}
 	return false
+}
+
+// refuseLate refuses a batch that its marker has overtaken. If the epoch has ended too, the retry asks
+// the coordinator, because only that can tell a timeout from another holder of the id.
+func (f fence) refuseLate(info batch.Info, out *Outcome) {
+	if info.Epoch < f.epoch {
+		out.refuse(api.Code_COORDINATOR_UNAVAILABLE, "epoch %d of producer %d ended before this batch arrived; retry to learn why", info.Epoch, info.Producer)
+		return
+	}
+	out.refuse(api.Code_INVALID_TRANSACTION_STATE, "the transaction of producer %d ended before this batch arrived; abort, and begin another", info.Producer)
 }
 
 // enter notes in the ledger the batch that was just appended. number is 0 for a plain batch.

@@ -62,6 +62,7 @@ func TestLateBatchesAndMarkers(t *testing.T) {
 		{"a marker without a number", marker(0, batch.Marker{Producer: 7}), api.Code_CORRUPT_BATCH, 0, 1},
 		{"the marker", marker(2, batch.Marker{Producer: 7, Epoch: 1}), 0, 2, 2},
 		{"the marker again", marker(2, batch.Marker{Producer: 7, Epoch: 1}), 0, 2, 2},
+		{"a late batch of the old epoch", write(2, batch.Producer{ID: 7, Sequence: 1}, 1), api.Code_COORDINATOR_UNAVAILABLE, 2, 2},
 		{"the old epoch", write(3, batch.Producer{ID: 7, Sequence: 1}, 1), api.Code_PRODUCER_FENCED, 2, 2},
 	} {
 		out := s.Apply(step.command)
