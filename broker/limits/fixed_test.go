@@ -15,7 +15,7 @@ import (
 // packages are the folders of the node and the client core in which thresholds can hide.
 var packages = []string{
 	".", "bootstrap", "client/core", "consumergroup", "coordinator", "fetch", "journal", "liveness", "logclock", "meta",
-	"notices", "partition", "peerbatch", "replica", "segment",
+	"notices", "partition", "peerbatch", "replica", "segment", "transaction",
 }
 
 // A short run crosses no large constant. So each is either moved to this package, or listed with the
