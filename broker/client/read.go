@@ -20,7 +20,8 @@ type ReadOptions struct {
 	From int64
 	// Since makes Read begin at the first record whose timestamp is at or after this time.
 	Since time.Time
-	// Last makes Read begin with this many of the newest records in each partition.
+	// Last makes Read begin with this many of the newest offsets in each partition. Offsets may have
+	// gaps, so these can be fewer records.
 	Last int64
 	// Partitions to read. Without any, Read reads all, including those that are added later.
 	Partitions []int32

@@ -132,6 +132,7 @@ var plan = map[string]int{
 	"sim/simtest/examples/pageviews": 9,
 	"sim/simtest/examples/payments":  9,
 	"sim/simtest/examples/shipping":  9,
+	"sim/simtest/examples/transfers": 9,
 
 	"sim/planted/internal/lab":    9,
 	"sim/planted/internal/source": 9,
