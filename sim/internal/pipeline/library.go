@@ -36,7 +36,8 @@ type Job struct {
 	// Timeout is that of a transaction, and Session that of the group's member.
 	Timeout, Session env.Time
 	// staging records that offsets are staged. It returns the function that records the outcome.
-	staging func([]histories.GroupOffset) func(Outcome)
+	// committing records a plain commit, by which our client fixes where a new group starts.
+	staging, committing func([]histories.GroupOffset) func(Outcome)
 }
 
 // Session holds a transactional id, and is a member of the job's group. A transaction begins with the

@@ -33,7 +33,7 @@ func (l own) Open(job Job, done func(Session, Outcome)) {
 			s.consumer = valid(l.Subscribe(core.ConsumerOptions{
 				Group: job.Group, Topics: []string{job.Input}, FetchWait: readWait,
 				Session: job.Session, Rebalance: job.Session, PollInterval: job.Session,
-			}, core.ConsumerEvents{}))
+			}, core.ConsumerEvents{Committing: observer(job.committing)}))
 		}
 		done(s, outcomeOf(r))
 	})
@@ -70,7 +70,11 @@ func (s *ownSession) within(call func(), failed func(Outcome)) {
 			call()
 			return
 		}
-		failed(Outcome{Code: r.Err.Code, Fatal: s.transactor.Fenced()})
+		o := Outcome{Code: r.Err.Code, Fatal: s.transactor.Fenced()}
+		if !o.Code.Definite() {
+			o.Code = api.Code_COORDINATOR_UNAVAILABLE // the call itself was never sent
+		}
+		failed(o)
 	})
 	if len(s.waiting) == 1 {
 		s.transactor.Begin(core.TransactionEvents{Staging: s.staging}, s.timeout, s.begun)
@@ -107,12 +111,19 @@ func (s *ownSession) Produce(p api.Partition, payloads [][]byte, done func(api.O
 func (s *ownSession) Stage(_ []histories.GroupOffset, done func(Outcome)) { done(Outcome{}) }
 
 func (s *ownSession) staging(_ *core.Consumer, list []core.CommitPosition) func(core.Result) {
-	var offsets []histories.GroupOffset
-	for _, p := range list {
-		offsets = append(offsets, histories.GroupOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
+	return observer(s.job.staging)(list)
+}
+
+// observer returns an observer of commits, which passes them to a function that records them.
+func observer(record func([]histories.GroupOffset) func(Outcome)) func([]core.CommitPosition) func(core.Result) {
+	return func(list []core.CommitPosition) func(core.Result) {
+		var offsets []histories.GroupOffset
+		for _, p := range list {
+			offsets = append(offsets, histories.GroupOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
+		}
+		ended := record(offsets)
+		return func(r core.Result) { ended(outcomeOf(r)) }
 	}
-	ended := s.job.staging(offsets)
-	return func(r core.Result) { ended(outcomeOf(r)) }
 }
 
 func (s *ownSession) End(commit bool, done func(Outcome)) {

@@ -40,6 +40,7 @@ func newWorker(p process, step, number int) *worker {
 	w.job = Job{
 		Step: s, ID: plan.TransactionalID(step, number%s.Workers), Output: plan.StepName(step),
 		Timeout: millis(p.random, 500, longestTimeout), Session: millis(p.random, 1_000, longestTimeout*3/4),
+		committing: func(offsets []histories.GroupOffset) func(Outcome) { return w.history.stage(0, w.job.Group, offsets) },
 		staging: func(offsets []histories.GroupOffset) func(Outcome) {
 			return w.history.stage(w.txn, w.job.Group, offsets)
 		},
