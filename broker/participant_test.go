@@ -1,0 +1,277 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/netsim"
+)
+
+// txWriter writes transactions to t/0.
+type txWriter struct {
+	c     *cluster
+	nodes []env.Endpoint
+	name  string
+	batch.Producer
+	// values are those of the open transaction.
+	values []string
+}
+
+func (c *cluster) newTxWriter(name string, nodes ...env.Endpoint) *txWriter {
+	w := &txWriter{c: c, nodes: nodes, name: name}
+	w.ok(api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}}))
+	r := w.ok(api.NewRequest(&api.InitTransactorRequest{Shard: topic(api.GroupsTopic), Transactor: w.transactor(), TimeoutMs: 900_000}))
+	w.begin(r.GetInitTransactor().GetProducerId(), r.GetInitTransactor().GetEpoch())
+	return w
+}
+
+func (w *txWriter) ok(q *api.Request) *api.Response {
+	return w.c.ok(func() *api.Request { return q }, w.nodes...)
+}
+
+func (w *txWriter) begin(id int64, epoch int32) {
+	w.Producer, w.values = batch.Producer{ID: api.ProducerID(id), Epoch: api.Epoch(epoch), Transactional: true}, nil
+}
+
+func (w *txWriter) transactor() *api.Transactor {
+	return &api.Transactor{TransactionalId: w.name, ProducerId: int64(w.ID), Epoch: int32(w.Epoch)}
+}
+
+func (w *txWriter) producing(value string) *api.Request {
+	q := produce("t", 0, records(w.c.t, w.Producer, value))
+	q.GetProduce().Transactor = w.transactor()
+	w.Sequence, w.values = w.Sequence+1, append(w.values, value)
+	return q
+}
+
+func (w *txWriter) ending(commit bool) *api.Request {
+	return api.NewRequest(&api.EndTransactionRequest{Shard: topic(api.GroupsTopic), Transactor: w.transactor(), Commit: commit})
+}
+
+func (w *txWriter) write(value string) { w.ok(w.producing(value)) }
+
+func (w *txWriter) end(commit bool) {
+	r := w.ok(w.ending(commit)).GetEndTransaction()
+	w.begin(r.GetProducerId(), r.GetEpoch())
+}
+
+// committedValues does with an answer what a client does. It also returns the end of the last batch.
+func committedValues(t testing.TB, r *api.FetchResponse, i api.Isolation) (values []string, end int64) {
+	aborted, aborting := r.GetAborted(), make(map[api.ProducerID]bool)
+	for data, rest, err := batch.Next(r.GetBatches()); err == nil; data, rest, err = batch.Next(rest) {
+		info, err := batch.Parse(data)
+		if err != nil || info.Transactional && i == api.Isolation_COMMITTED_RECORDS {
+			t.Fatalf("got %+v: %v", info, err)
+		}
+		for end = int64(batch.End(data)); len(aborted) > 0 && aborted[0].GetFirstOffset() < end; aborted = aborted[1:] {
+			aborting[api.ProducerID(aborted[0].GetProducerId())] = true
+		}
+		if info.Control {
+			delete(aborting, info.Producer)
+		} else if !aborting[info.Producer] {
+			list, _ := batch.Records(data, batch.NewCodecs())
+			values = append(values, string(list[0].Value))
+		}
+	}
+	return values, end
+}
+
+// readToLatest reads t/0 like a released client: it advances only by batches.
+func (c *cluster) readToLatest(i api.Isolation, maxBytes int32) (all []string) {
+	latest := c.ok(func() *api.Request { return api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), Isolation: i}) }, lone)
+	q := &api.FetchRequest{Topic: topic("t"), Isolation: i, MaxBytes: maxBytes}
+	for q.Offset < latest.GetListOffsets().GetOffset() {
+		values, end := committedValues(c.t, c.ok(func() *api.Request { return fetching(q) }, lone).GetFetch(), i)
+		if end <= q.Offset {
+			c.t.Fatalf("%v gets nothing below %v", q, latest)
+		}
+		all, q.Offset = append(all, values...), end
+	}
+	return all
+}
+
+// Transactions of very different lengths interleave, and their outcomes are spread over many state
+// frames.
+func TestReadersFindArchivedOutcomes(t *testing.T) {
+	c := newCluster(t, 1)
+	c.Limits = limits.DefaultNode()
+	c.Limits.RecentAborts, c.Limits.CachedOutcomes, c.Limits.TailBytes = 2, 2, 4096
+	c.Start(lone, func(cfg *broker.Config) { cfg.Init = true })
+	c.prepareTopic(lone)
+	lengths := []int{1, 2, 7, 19, 45}
+	var writers []*txWriter
+	for _, n := range lengths {
+		writers = append(writers, c.newTxWriter(fmt.Sprint(n), lone))
+	}
+	var committed []string
+	for step := range 100 * len(writers) {
+		k := step % len(writers)
+		w, commit := writers[k], step/len(writers)/lengths[k]%3 == 1
+		if w.write(fmt.Sprintf("%03d", step)); len(w.values) < lengths[k] {
+			continue
+		}
+		if commit {
+			committed = append(committed, w.values...)
+		}
+		w.end(commit)
+		if step%50 == 0 {
+			c.expectCommitted(committed, writers)
+		}
+	}
+	c.Hosts[lone].Kill()
+	c.Start(lone, func(*broker.Config) {})
+	c.expectCommitted(committed, writers)
+	if n := len(c.segments(lone, 1)); n < 30 {
+		t.Errorf("%d segments: the test shows nothing", n)
+	}
+}
+
+// expectCommitted expects the committed values before the oldest open one. Values ascend in the log.
+func (c *cluster) expectCommitted(committed []string, writers []*txWriter) {
+	want := slices.Sorted(slices.Values(committed))
+	for _, w := range writers {
+		want = slices.DeleteFunc(want, func(v string) bool { return len(w.values) > 0 && v > w.values[0] })
+	}
+	for _, i := range []api.Isolation{api.Isolation_COMMITTED_RECORDS, api.Isolation_READ_COMMITTED} {
+		for _, maxBytes := range []int32{1, 0} {
+			if got := c.readToLatest(i, maxBytes); !slices.Equal(got, want) {
+				c.t.Fatalf("%v with max bytes %d reads\n%v, want\n%v", i, maxBytes, got, want)
+			}
+		}
+	}
+}
+
+func newLoneWriter(t *testing.T) (*cluster, *txWriter) {
+	c := newCluster(t, 2, lone)
+	c.prepareTopic(lone)
+	return c, c.newTxWriter("w", lone)
+}
+
+func TestMarkerWakesReaders(t *testing.T) {
+	c, w := newLoneWriter(t)
+	c.fill(1, lone)
+	w.write("a")
+	c.fill(2, lone)
+	waiting := []uint64{
+		c.send(fetching(&api.FetchRequest{Topic: topic("t"), MinBytes: 3000, MaxWaitMs: 20_000})),
+		c.send(fetching(&api.FetchRequest{Topic: topic("t"), Offset: 3, MaxWaitMs: 20_000, Isolation: api.Isolation_READ_COMMITTED})),
+		c.send(api.NewRequest(&api.AwaitRecordsRequest{
+			Positions: []*api.AwaitRecordsRequest_Position{{Topic: topic("t"), Offset: 1}}, MaxWaitMs: 20_000, Isolation: api.Isolation_READ_COMMITTED,
+		})),
+	}
+	for i, step := range []func(){func() { w.write("b") }, func() { w.end(false) }} {
+		c.Run(env.Second)
+		step()
+		c.Run(env.Second)
+		for _, id := range waiting {
+			if r := c.client.answers[id]; (r != nil) != (i == 1) || r.GetError() != nil {
+				t.Errorf("after step %d, request %d has the answer %v", i, id, r)
+			}
+		}
+	}
+}
+
+func TestReadersPassAGap(t *testing.T) {
+	c, w := newLoneWriter(t)
+	w.write("aborted")
+	w.end(false)
+	if r := w.ok(fetching(&api.FetchRequest{Topic: topic("t"), FollowsNext: true, MaxWaitMs: 20_000})).GetFetch(); r.GetNextOffset() != 2 {
+		t.Errorf("a reader that follows next_offset gets %v", r)
+	}
+	byTime := api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), Spec: api.OffsetSpec_AT_TIME})
+	w.write("committed")
+	if r := w.ok(byTime).GetListOffsets(); r.GetFound() {
+		t.Errorf("before the commit, a search by time finds %v", r)
+	}
+	w.end(true)
+	if r := w.ok(byTime).GetListOffsets(); !r.GetFound() || r.GetOffset() != 2 {
+		t.Errorf("a search by time finds %v", r)
+	}
+	// A released client waits at the marker. It has missed nothing when that is deleted.
+	w.ok(trim("t", -1))
+	c.fill(1, lone)
+	if _, end := committedValues(t, w.ok(fetching(fetch("t", 3))).GetFetch(), api.Isolation_COMMITTED_RECORDS); end != 5 {
+		t.Errorf("a reader at the deleted marker gets to %d", end)
+	}
+	if e := c.ask(lone, fetching(fetch("t", 2))).GetError(); e.GetCode() != api.Code_OFFSET_OUT_OF_RANGE {
+		t.Errorf("a reader at the deleted record gets %v", e)
+	}
+}
+
+// Batches keep their order while they wait for the coordinator, and one of the previous transaction
+// among them is refused.
+func TestPipelinedBatchesEnlistInOrder(t *testing.T) {
+	c, w := newLoneWriter(t)
+	late := w.producing("late")
+	w.end(false)
+	var requests []*api.Request
+	for i, q := range []*api.Request{w.producing("a"), w.producing("b"), late, w.producing("c")} {
+		q.Id = 1000 + uint64(i)
+		requests = append(requests, q)
+		c.Hosts[lone].Do(func(p env.Process) { p.Receive("client", &api.Message{Body: &api.Message_Request{Request: q}}) })
+	}
+	c.Run(env.Second)
+	for _, q := range requests {
+		if r := c.client.answers[q.Id]; r == nil || (r.GetError() != nil) != (q == late) {
+			t.Errorf("request %d has the answer %v", q.Id, r)
+		}
+	}
+	w.end(true)
+	c.expectCommitted([]string{"a", "b", "c"}, nil)
+}
+
+// A node that has missed all announcements of leaders, and has no replica of the shard, still finds
+// the coordinator. While it cannot, its writes are refused and hold no memory.
+func TestParticipantFindsTheCoordinator(t *testing.T) {
+	c := newCluster(t, 3, three...)
+	c.prepareTopic(three...)
+	const fourth = "n4:1"
+	w := c.newTxWriter("w", three...)
+	w.nodes = append([]env.Endpoint{fourth}, three...)
+	c.Start(fourth, func(cfg *broker.Config) { cfg.Join = three })
+	c.waitFor("fourth node", func() bool { return len(c.metadata(three...).GetNodes()) == 4 })
+	c.move(1, 4, three...)
+	c.elect(4, w.nodes...)
+	w.write("a")
+	w.end(true)
+	c.World.StartFault(1, netsim.Fault{Sides: netsim.Isolate(fourth, []string{"n1:1", "n2:1", "n3:1"}), Cut: true})
+	if code := c.ask(fourth, w.producing("b")).GetError().GetCode(); !code.Definite() || !code.Retriable() {
+		t.Errorf("without a coordinator: %v", code)
+	}
+	c.Nodes[fourth].Backlog(func(what string, amount int) {
+		if what == "bytes of writes that wait for a coordinator" && amount != 0 {
+			t.Errorf("%d %s", amount, what)
+		}
+	})
+}
+
+func TestBadRequestsToParticipants(t *testing.T) {
+	c, w := newLoneWriter(t)
+	with := func(change func(*api.ProduceRequest)) *api.Request {
+		q := w.producing("a")
+		change(q.GetProduce())
+		return q
+	}
+	for _, q := range []*api.Request{
+		with(func(q *api.ProduceRequest) { q.Transactor = nil }),
+		with(func(q *api.ProduceRequest) { q.Transactor.Epoch++ }),
+		with(func(q *api.ProduceRequest) { q.Transactor.TransactionalId = "" }),
+		with(func(q *api.ProduceRequest) { q.Batch = records(t, batch.NoProducer, "a") }),
+		api.NewRequest(&api.WriteMarkerRequest{Group: 1, ProducerId: 1}),
+		api.NewRequest(&api.WriteMarkerRequest{Group: 1, ProducerId: 1, Number: 1, Epoch: 1 << 15}),
+		api.NewRequest(&api.WriteMarkerRequest{ProducerId: 1, Number: 1}),
+		fetching(&api.FetchRequest{Topic: topic("t"), Isolation: 3}),
+		api.NewRequest(&api.ListOffsetsRequest{Topic: topic("t"), Isolation: -1}),
+		api.NewRequest(&api.AwaitRecordsRequest{Isolation: 3}),
+	} {
+		if r := c.ask(lone, q); r.GetError().GetCode() != api.Code_INVALID_REQUEST {
+			t.Errorf("%v is answered %v", q, r)
+		}
+	}
+}
