@@ -27,14 +27,12 @@ type directory struct {
 	newer map[api.NodeID]location
 	// hints has the latest announced leader of each raft group. It is how this node knows the
 	// leaders of groups that have no replica here.
-	hints   map[api.GroupID]*api.LeaderHint
-	detours map[api.GroupID]detour
+	hints map[api.GroupID]*api.LeaderHint
 }
 
 func newDirectory(me *self) *directory {
 	return &directory{
 		self: me, sightings: make(map[api.NodeID]sighting), newer: make(map[api.NodeID]location), hints: make(map[api.GroupID]*api.LeaderHint),
-		detours: make(map[api.GroupID]detour),
 	}
 }
 
@@ -179,8 +177,6 @@ func (d *directory) noteHint(hint *api.LeaderHint) {
 func (d *directory) dropHints() {
 	//detvet:allow maporder the same hints are dropped in any order
 	maps.DeleteFunc(d.hints, func(id api.GroupID, _ *api.LeaderHint) bool { return d.isDeleted(id) })
-	//detvet:allow maporder the same detours are dropped in any order
-	maps.DeleteFunc(d.detours, func(id api.GroupID, _ detour) bool { return d.isDeleted(id) })
 }
 
 // nodeOf returns the node of a replica, from the metadata. If the metadata lacks the replica, it is

@@ -210,11 +210,9 @@ func TestPipelinedBatchesEnlistInOrder(t *testing.T) {
 	c, w := newLoneWriter(t)
 	late := w.producing("late")
 	w.end(false)
-	var requests []*api.Request
-	for i, q := range []*api.Request{w.producing("a"), w.producing("b"), late, w.producing("c")} {
-		q.Id = 1000 + uint64(i)
-		requests = append(requests, q)
-		c.Hosts[lone].Do(func(p env.Process) { p.Receive("client", &api.Message{Body: &api.Message_Request{Request: q}}) })
+	requests := []*api.Request{w.producing("a"), w.producing("b"), late, w.producing("c")}
+	for _, q := range requests {
+		c.post(lone, q)
 	}
 	c.Run(env.Second)
 	for _, q := range requests {
@@ -226,8 +224,8 @@ func TestPipelinedBatchesEnlistInOrder(t *testing.T) {
 	c.expectCommitted([]string{"a", "b", "c"}, nil)
 }
 
-// A node that has missed all announcements of leaders, and has no replica of the shard, still finds
-// the coordinator. While it cannot, its writes are refused and hold no memory.
+// A new node without a replica of the shard finds the coordinator. While it cannot reach it, its
+// writes are refused and hold no memory.
 func TestParticipantFindsTheCoordinator(t *testing.T) {
 	c := newCluster(t, 3, three...)
 	c.prepareTopic(three...)
