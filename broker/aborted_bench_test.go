@@ -6,17 +6,19 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // BenchmarkAfterAborts measures the CPU time of a node's start and of its fetches after many aborted
 // transactions. One of them spans all the others, and one committed record follows. The node has the
-// default configuration, on a simulated disk.
+// default configuration, on a simulated disk. To save time, the short transactions bypass the
+// coordinator, which keeps nothing of a transaction once the next has begun.
 func BenchmarkAfterAborts(b *testing.B) {
 	for _, aborts := range []int{1000, 1_000_000} {
 		b.Run(fmt.Sprint(aborts), func(b *testing.B) {
 			if testing.Short() && aborts > 1000 {
-				b.Skip("takes a minute")
+				b.Skip("writes 300 MB")
 			}
 			c := newClusterAfterAborts(b, aborts)
 			measure := func(name string, do func()) {
@@ -54,37 +56,23 @@ func newClusterAfterAborts(b *testing.B, aborts int) *cluster {
 	c := newCluster(b, 1)
 	c.Start(lone, useDefaults)
 	c.prepareTopic(lone)
-	long, writers := c.newTxWriter("long", lone), make([]*txWriter, 250)
-	for i := range writers {
-		writers[i] = c.newTxWriter(fmt.Sprint(i), lone)
-	}
+	long := c.newTxWriter("long", lone)
 	long.write("aborted last")
-	for range aborts / len(writers) {
-		c.askAll(writers, func(w *txWriter) *api.Request { return w.producing("aborted") })
-		for i, r := range c.askAll(writers, func(w *txWriter) *api.Request { return w.ending(false) }) {
-			writers[i].begin(r.GetEndTransaction().GetProducerId(), r.GetEndTransaction().GetEpoch())
-		}
+	const producers, atOnce = 16, 500
+	for first := 0; first < aborts; first += atOnce {
+		c.Hosts[lone].Do(func(env.Process) {
+			for i := first; i < first+atOnce; i++ {
+				p := batch.Producer{ID: api.ProducerID(100 + i%producers), Sequence: api.Sequence(i / producers), Transactional: true}
+				c.Nodes[lone].ProposeAborted(records(b, p, "aborted"), &api.WriteMarkerRequest{Group: 1, ProducerId: int64(p.ID), Number: uint64(i + 1)})
+			}
+		})
+		c.Run(50 * env.Millisecond)
 	}
 	long.end(false)
 	long.write("committed")
 	long.end(true)
+	if end := long.ok(fetching(fetch("t", 0))).GetFetch().GetHighWatermark(); end != int64(2*aborts+4) {
+		b.Fatalf("the log ends at %d", end)
+	}
 	return c
-}
-
-// askAll sends a request of each writer at once. All must succeed.
-func (c *cluster) askAll(writers []*txWriter, request func(*txWriter) *api.Request) (answers []*api.Response) {
-	clear(c.client.answers)
-	first := c.client.last + 1
-	for _, w := range writers {
-		c.post(lone, request(w))
-	}
-	c.World.Run(c.World.Agenda.Now()+10*env.Second, func() bool { return len(c.client.answers) == len(writers) })
-	for id := first; id <= c.client.last; id++ {
-		r := c.client.answers[id]
-		if r == nil || r.GetError() != nil {
-			c.t.Fatalf("answered %v", r)
-		}
-		answers = append(answers, r)
-	}
-	return answers
 }

@@ -27,3 +27,10 @@ func (n *Node) EntryBytes() (bytes int) {
 	}
 	return bytes
 }
+
+// ProposeAborted proposes a batch and its abort marker, without a coordinator.
+func (n *Node) ProposeAborted(batch []byte, marker *api.WriteMarkerRequest) {
+	g := n.local.groups[api.GroupID(marker.GetGroup())]
+	g.proposeBatch(&api.ProduceRequest{Batch: batch}, marker.GetNumber(), nil)
+	g.partition().writeMarker(marker, nil)
+}
