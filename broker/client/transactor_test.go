@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
+	"github.com/reprise-mq/reprise/histories"
 )
 
 // copier copies the one record of topic "in" to topic "out".
@@ -17,22 +18,25 @@ type copier struct {
 	t          *testing.T
 	transactor *client.Transactor
 	member     *client.Subscription
+	history    *histories.History
+	last       histories.Value
 }
 
 func newCopier(t *testing.T) *copier {
 	cluster := embed.Run(t, embed.Config{Nodes: 1, Topics: map[string]int32{"in": 1, "out": 1}})
-	c, err := client.New(client.Config{Bootstrap: cluster.Bootstrap()})
+	h := &histories.History{}
+	c, err := client.New(client.Config{Bootstrap: cluster.Bootstrap(), History: client.NewHistory(h.Append)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close(context.Background()) })
-	_, produceErr := c.Produce(t.Context(), "in", 0, client.Record{})
+	_, produceErr := c.Produce(t.Context(), "in", 0, client.Record{Value: histories.Payload(1, 20)})
 	member, subscribeErr := c.Subscribe(t.Context(), client.SubscribeOptions{Group: "g", Topics: []string{"in"}})
 	transactor, err := c.Transactor(t.Context(), "w")
 	if err := errors.Join(produceErr, subscribeErr, err); err != nil {
 		t.Fatal(err)
 	}
-	return &copier{c, t, transactor, member}
+	return &copier{c, t, transactor, member, h, 1}
 }
 
 // copyThen copies the record, and calls then inside the same transaction.
@@ -43,7 +47,8 @@ func (c *copier) copyThen(ctx context.Context, then func(*client.Tx) error) erro
 		if _, err := tx.Poll(ctx, c.member); err != nil {
 			c.t.Fatal(err)
 		}
-		if _, err := tx.Produce("out", client.Record{}).Wait(ctx); err != nil {
+		c.last++
+		if _, err := tx.Produce("out", client.Record{Value: histories.Payload(c.last, 20)}).Wait(ctx); err != nil {
 			c.t.Fatal(err)
 		}
 		return then(tx)
@@ -124,4 +129,16 @@ func TestTransactAbortedByOthers(t *testing.T) {
 		t.Errorf("after a takeover: %v", err)
 	}
 	c.finish()
+	s, err := c.Subscribe(ctx, client.SubscribeOptions{Group: "plain", Topics: []string{"out"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = s.Poll(ctx)
+	s.Done()
+	if err := errors.Join(err, s.Commit(ctx), c.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	if got := verdicts(c.history); got != "" {
+		t.Errorf("the checker says %s", got)
+	}
 }
