@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/world"
 )
 
 // idHolder is a producer that holds the transactional id "x". It writes to partition 0 of a topic, and
@@ -175,11 +176,20 @@ func TestLateRequestsOfVersion1(t *testing.T) {
 	h.expect(api.Code_OK, h.adding("t", "g"))
 	h.expect(api.Code_OK, h.writing("t"))
 	h.expect(api.Code_OK, h.staging(7))
+	abandoned, refused := &cluster{Cluster: h.Cluster, t: t}, 0
+	h.World.Host("abandoned", world.Config{Disk: disk.Normal, Client: true}).Start(func(p world.Place) env.Process {
+		abandoned.client = &bare{network: p.Network, answers: make(map[uint64]*api.Response)}
+		return abandoned.client
+	})
 	for _, late := range []*api.Request{h.staging(3), h.ending(false)} {
 		for _, name := range three {
-			h.Nodes[name].Receive("abandoned:1", &api.Message{Body: &api.Message_Request{Request: late}})
+			if abandoned.ask(name, late).GetError().GetCode() == api.Code_COORDINATOR_UNAVAILABLE {
+				refused++
+			}
 		}
-		h.Run(env.Second)
+	}
+	if refused != 2 {
+		t.Errorf("%d late requests were refused, want 2", refused)
 	}
 	h.expect(api.Code_OK, h.ending(true))
 	h.expectOutcome("CompleteCommit", 7)

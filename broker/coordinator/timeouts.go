@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/transaction"
@@ -24,10 +25,11 @@ func (s *Shard) checkTransactions() {
 	state := s.state.Transactions()
 	s.ending.expire(s.cluster.Uptime())
 	s.fetching.expire(s.cluster.Uptime())
-	maps.DeleteFunc(s.deliveries, func(name string, _ *delivery) bool {
-		t, _ := state.Get(name)
-		return !t.Phase.Prepared()
-	})
+	for _, name := range slices.Sorted(maps.Keys(s.deliveries)) {
+		if t, _ := state.Get(name); !t.Phase.Prepared() {
+			delete(s.deliveries, name)
+		}
+	}
 	for i, t := range state.Active() {
 		switch {
 		case s.checking[t.Name]:

@@ -45,6 +45,10 @@ var permissions = []permission{
 	{command: "group describe billing", needs: []string{"describe group"}},
 	{command: "group reset billing", needs: []string{"read topic, read group"}, args: "group reset billing --topic orders --to-earliest --execute"},
 	{command: "group delete billing", needs: []string{"delete group"}},
+	{command: "produce --transactional-id billing", needs: []string{"write topic, write transactional id"}, args: "produce --topic orders --transactional-id billing x"},
+	{command: "transaction list"},
+	{command: "transaction describe billing", needs: []string{"describe transactional id"}},
+	{command: "transaction abort billing", needs: []string{"describe transactional id, alter cluster"}, refused: "nothing was aborted"},
 	{command: "cluster status", needs: []string{"describe cluster"}},
 	{command: "cluster elect", needs: []string{"alter cluster"}, args: "cluster elect --topic orders --partition 0 --node 1"},
 	{command: "cluster move", needs: []string{"alter cluster"}, args: "cluster move --topic orders --partition 0 --to 9", refused: "UNKNOWN_NODE"},
@@ -85,9 +89,9 @@ func (p *permission) acls(user, together string, prefixed bool) []*api.Acl {
 		operation, resource, _ := strings.Cut(need, " ")
 		a := &api.Acl{Principal: "User:" + user, Permission: api.Acl_ALLOW, Pattern: api.Acl_LITERAL, Name: "cluster"}
 		a.Operation = api.Acl_Operation(api.Acl_Operation_value[strings.ReplaceAll(strings.ToUpper(operation), "-", "_")])
-		a.Resource = api.Acl_Resource(api.Acl_Resource_value[strings.ToUpper(resource)])
+		a.Resource = api.Acl_Resource(api.Acl_Resource_value[strings.ReplaceAll(strings.ToUpper(resource), " ", "_")])
 		switch {
-		case resource == "group":
+		case resource == "group" || resource == "transactional id":
 			a.Name = "billing"
 		case resource == "topic" && strings.Contains(p.args, "new-"):
 			a.Name, prefixed = "new-", true
