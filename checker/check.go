@@ -75,6 +75,9 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	run.checkCycles()
 	unjudged := run.checkJepsen(&report)
 	report.Anomalies = run.findings.sorted()
+	if run.jepsen != nil {
+		report.Anomalies = unseenLast(report.Anomalies)
+	}
 	report.Verdict, report.Reasons = conclude(&report, options, unjudged)
 	return report
 }

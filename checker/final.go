@@ -46,6 +46,7 @@ func (p finalCheck) checkFinalRead() {
 		}
 		switch {
 		case f.got[i]:
+		case slot.disputed && slot.send != noSend && p.sends[slot.send].delivered: // at another offset
 		case p.sparse && p.passedBy[i] != nil && !f.any[i]:
 			p.reportPassed(i, p.passedBy[i])
 		case offset >= f.first && offset < f.next:

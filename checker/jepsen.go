@@ -94,6 +94,20 @@ func (p jepsenCheck) checkUnseen() {
 	}
 }
 
+// unseenLast moves the unseen records to the end of a list, because any history that was cut short
+// has some.
+func unseenLast(all []Anomaly) []Anomaly {
+	var others, unseen []Anomaly
+	for _, a := range all {
+		if a.Name == Unseen {
+			unseen = append(unseen, a)
+		} else {
+			others = append(others, a)
+		}
+	}
+	return append(others, unseen...)
+}
+
 // checkFailedPolls checks the polls of operations that did not end :ok. Like Jepsen, it reports only
 // those that returned their own transaction's records. It returns one that had an aborted record, or nil.
 func (p jepsenCheck) checkFailedPolls() (doubtful *histories.Operation) {

@@ -57,9 +57,9 @@ func (l *pipeline) addOutput(of step, out origin) {
 	}
 	a, second := first.sendOfValue(), out.record()
 	out.partition.add(Anomaly{
-		Name: Duplicate, Offset: second.Offset, Value: second.Value, Group: of.group, Txn: b.txn.id,
+		Name: Duplicate, Offset: second.Offset, Value: second.Value, Group: of.group, Txn: b.txn.id, Culprit: blame(a.txn.committedBy(), b.txn.committedBy()),
 		Witness: witness(a.Operation, a.txn.committedBy(), b.Operation, b.txn.committedBy()),
-		Message: fmt.Sprintf("input %d has two committed outputs: value %d of %s and value %d of %s",
+		Message: fmt.Sprintf("the input value %d has two committed outputs: value %d of %s and value %d of %s",
 			of.input, first.record().Value, describe(a.Operation), second.Value, describe(b.Operation)),
 	})
 }
@@ -93,7 +93,7 @@ func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 		}
 		passed := p.known.firstAbove(offset)
 		e := evidence{operations: []*histories.Operation{in.producerAt(offset)}, culprit: passed.at}.after(passed)
-		message := fmt.Sprintf("input %d at offset %d has no committed output, though group %q is past it: %s", slot.value, offset, p.group, explainMark(passed))
+		message := fmt.Sprintf("the input value %d at offset %d has no committed output, though group %q is past it: %s", slot.value, offset, p.group, explainMark(passed))
 		if tried {
 			s := out.sendOfValue()
 			e.operations, e.txn = append(e.operations, s.Operation, cmp.Or(s.txn.refused, s.txn.asked)), s.txn.id

@@ -31,6 +31,14 @@ type data struct {
 	States  states   `json:"states"`
 	Faults  []fault  `json:"faults"`
 	Omitted int      `json:"omitted"`
+
+	Transactions []transaction `json:"transactions,omitempty"`
+}
+
+// transaction has the records that a transaction wrote, and the events of its steps.
+type transaction struct {
+	Records []int `json:"records"`
+	Events  []int `json:"events"`
 }
 
 // The type events stores all events as parallel slices, with one element per event. After is the

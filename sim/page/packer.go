@@ -86,7 +86,25 @@ func (p *packer) addEvents(r *recording.Recording, history *told) []int {
 			p.addEvent(e, at, "")
 		}
 	}
+	p.addTransactions(r, history, moved)
 	return moved
+}
+
+// addTransactions fills p.data.Transactions. moved has the new index of each event of the recording.
+func (p *packer) addTransactions(r *recording.Recording, history *told, moved []int) {
+	index := make(map[histories.Txn]int)
+	for _, s := range r.Steps(&histories.History{Events: history.events}) {
+		if _, known := index[s.Txn]; !known {
+			index[s.Txn], p.data.Transactions = len(index), append(p.data.Transactions, transaction{})
+		}
+		t := &p.data.Transactions[index[s.Txn]]
+		t.Events = append(t.Events, moved[s.Event])
+		if e := &r.Events[s.Event]; e.Kind == recording.Asked {
+			for _, v := range history.calls[e.Index].Values {
+				t.Records = append(t.Records, p.record(v))
+			}
+		}
+	}
 }
 
 // noteOperation sets the flags and the brief text of a client's operation, and links its end to its

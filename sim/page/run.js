@@ -35,6 +35,7 @@ class Run {
       omitted: data.omitted,
     });
     Object.assign(this, { texts: data.texts, records: data.records, faults: data.faults ?? [] });
+    this.transactions = data.transactions ?? [];
     const e = data.events;
     this.size = e.kind?.length ?? 0;
     for (const column of ["kind", "host", "peer", "text", "brief", "flags"])

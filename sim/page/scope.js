@@ -52,7 +52,7 @@ function storyTest(run, view) {
 }
 
 // recordTest passes the way of a record: the messages and writes that contain it, what each replica
-// did with its log entry, and what else was seen at its offset.
+// did with its log entry, what else was seen at its offset, and the steps of its transaction.
 function recordTest(run, view) {
   const { record, partition, offset } = view;
   const entry = view.entry;
@@ -70,6 +70,7 @@ function recordTest(run, view) {
   };
   // The wrong step of the failure's record may be a read that lacks it.
   const wrong = run.records[record] === run.story.record && run.story.lines?.find((line) => line.wrong)?.event;
+  const steps = new Set(run.transactions.find((t) => t.records?.includes(record))?.events);
   let begun = false;
   return (event) => {
     if (event === wrong) return true;
@@ -82,7 +83,7 @@ function recordTest(run, view) {
     }
     const found = run.some(event, part(event));
     begun ||= found;
-    return found;
+    return found || steps.has(event);
   };
 }
 

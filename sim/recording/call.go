@@ -43,6 +43,11 @@ func requestCall(q *api.Request) *Call {
 	if b, ok := body.(interface{ GetMember() uint64 }); ok {
 		c.Member = b.GetMember()
 	}
+	c.Transactor, c.Producer = q.GetAbortTransaction().GetTransactionalId(), api.ProducerID(q.GetWriteMarker().GetProducerId())
+	if b, ok := body.(interface{ GetTransactor() *api.Transactor }); ok {
+		c.Transactor, c.Producer = b.GetTransactor().GetTransactionalId(), api.ProducerID(b.GetTransactor().GetProducerId())
+	}
+	c.Commit = q.GetEndTransaction().GetCommit() || q.GetWriteMarker().GetCommit()
 	for _, id := range []uint64{q.GetMoveReplica().GetFrom(), q.GetMoveReplica().GetTo(), q.GetElectLeader().GetNode()} {
 		if id != 0 {
 			c.Nodes = append(c.Nodes, api.NodeID(id))

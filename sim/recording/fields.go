@@ -27,6 +27,11 @@ type Call struct {
 	Member    uint64        `json:"member,omitempty"`
 	// Session is the session timeout that a member asks for.
 	Session env.Time `json:"session,omitempty"`
+	// Transactor is the transactional id of a request, and Producer its holder. Commit is the decision
+	// in an end or a marker.
+	Transactor string         `json:"transactor,omitempty"`
+	Producer   api.ProducerID `json:"producer,omitempty"`
+	Commit     bool           `json:"commit,omitempty"`
 }
 
 // Request is the kind of a request: the name of its field in the body of an api.Request.
@@ -55,6 +60,12 @@ const (
 	DeleteUser     Request = "delete_user"
 	CreateACLs     Request = "create_acls"
 	DeleteACLs     Request = "delete_acls"
+
+	InitTransactor   Request = "init_transactor"
+	AddToTransaction Request = "add_to_transaction"
+	EndTransaction   Request = "end_transaction"
+	AbortTransaction Request = "abort_transaction"
+	WriteMarker      Request = "write_marker"
 )
 
 // String returns the kind in words, such as "list offsets".

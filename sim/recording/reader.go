@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -103,8 +104,8 @@ func details(m protoreflect.Message) string {
 	return " (" + text + ")"
 }
 
-// offsetFields are the fields that are shown even if they are 0, because 0 is a valid offset.
-var offsetFields = map[string]bool{"before": true, "log start": true, "offset": true}
+// alwaysShown are the fields whose zero means something, such as offset 0 or an abort.
+var alwaysShown = map[string]bool{"commit": true, "before": true, "log start": true, "offset": true}
 
 // fieldsOf returns the fields of a message that are set, each with its name. It leaves out bytes,
 // such as tokens.
@@ -114,7 +115,7 @@ func fieldsOf(m protoreflect.Message) (list []string) {
 		f := fields.Get(i)
 		name, value := strings.ReplaceAll(string(f.Name()), "_", " "), m.Get(f)
 		switch {
-		case !m.Has(f) && !offsetFields[name] || f.Kind() == protoreflect.BytesKind || f.IsMap():
+		case !m.Has(f) && !alwaysShown[name] || f.Kind() == protoreflect.BytesKind || f.IsMap():
 		case f.IsList() && name == "offsets" && f.Message() != nil && value.List().Len() == 1:
 			list = append(list, fieldsOf(value.List().Get(0).Message())...)
 		case f.IsList():
@@ -181,6 +182,7 @@ func sequenceOf(data []byte) string {
 
 func (r *reader) response(q *api.Request, a *api.Response) (string, []Part) {
 	var part Part
+	var more []Part
 	switch body := q.GetBody().(type) {
 	case *api.Request_Produce:
 		part = r.records(body.Produce.GetBatch())
@@ -188,16 +190,15 @@ func (r *reader) response(q *api.Request, a *api.Response) (string, []Part) {
 		part.Offset = api.Offset(a.GetProduce().GetBaseOffset())
 		part.Text += fmt.Sprintf(" acknowledged at offset %d", part.Offset)
 	case *api.Request_Fetch:
-		part = r.records(a.GetFetch().GetBatches())
-		part.Partition = r.place(body.Fetch.GetTopic(), body.Fetch.GetPartition())
-		part.Text += fmt.Sprintf(" from offset %d, and the end is %d", body.Fetch.GetOffset(), a.GetFetch().GetHighWatermark())
+		parts := r.fetched(body.Fetch, a.GetFetch())
+		part, more = parts[0], parts[1:]
 	default:
 		return fmt.Sprintf("%v: %s", kind(q), outcome(a)), append(r.target(q), r.membership(a.GetMembership())...)
 	}
 	if a.GetError() != nil {
 		part.Offset, part.Text = histories.NoOffset, outcome(a)
 	}
-	return kind(q).String() + " answered", []Part{part}
+	return kind(q).String() + " answered", append([]Part{part}, more...)
 }
 
 // place returns the name of a partition.
@@ -279,6 +280,7 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 		p.Text += " with " + Records(p.Values)
 	}
 	for _, e := range list {
+		r.addWrite(&p, e)
 		if change := confChange(e); change != "" {
 			p.Text += change
 			p = p.tagged(TagReconfigures)
@@ -299,26 +301,52 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 // cluster level; see command.KindLevel.
 const RaisesLevel = "raising the log's level to"
 
-// records says what record batches contain.
-func (r *reader) records(batches []byte) Part {
-	p := Part{Offset: histories.NoOffset}
+// fetched says what the answer to a fetch contains.
+func (r *reader) fetched(q *api.FetchRequest, a *api.FetchResponse) []Part {
+	parts := r.runs(a.GetBatches())
+	for i := range parts {
+		parts[i].Partition = r.place(q.GetTopic(), q.GetPartition())
+	}
+	parts[0].Text += fmt.Sprintf(" from offset %d, and the end is %d", q.GetOffset(), a.GetHighWatermark())
+	if a != nil && a.StableOffset != nil {
+		parts[0].Text += fmt.Sprintf(", stable below %d", a.GetStableOffset())
+	}
+	return parts
+}
+
+// records says what the batch of a produce contains.
+func (r *reader) records(data []byte) Part { return r.runs(data)[0] }
+
+// runs says what record batches contain, in at least one part. A gap in the offsets begins a new part.
+func (r *reader) runs(batches []byte) []Part {
+	parts := []Part{{Offset: histories.NoOffset}}
 	for len(batches) > 0 {
 		first, rest, err := batch.Next(batches)
 		if err != nil {
 			break
 		}
-		if p.Offset == histories.NoOffset {
-			p.Offset = api.Offset(binary.BigEndian.Uint64(first)) // the base offset field
+		base := api.Offset(binary.BigEndian.Uint64(first))
+		switch p, values := &parts[len(parts)-1], slices.Clone(r.values(first)); {
+		case len(p.Values) == 0:
+			p.Offset, p.Values = base, values
+		case len(values) > 0 && base > p.Offset+api.Offset(len(p.Values)):
+			parts = append(parts, Part{Offset: base, Values: values})
+		default:
+			p.Values = append(p.Values, values...)
 		}
-		p.Values = append(p.Values, r.values(first)...)
 		batches = rest
 	}
-	p.Text = Records(p.Values)
-	return p
+	for i := range parts {
+		parts[i].Text = Records(parts[i].Values)
+	}
+	return parts
 }
 
 // values returns the values of the records in one batch.
 func (r *reader) values(data []byte) []histories.Value {
+	if batch.IsControl(data) {
+		return nil
+	}
 	if r.numbered != nil {
 		return r.numbered(data)
 	}

@@ -123,6 +123,8 @@ type Part struct {
 	Offset api.Offset `json:"offset"`
 	// Values are the records that the event is about.
 	Values []histories.Value `json:"values,omitempty"`
+	// Writes are the entries that belong to transactions.
+	Writes []Write `json:"writes,omitempty"`
 }
 
 // State is the state of one replica. Written, Synced, Committed and Applied are indexes of log

@@ -13,7 +13,9 @@ import (
 
 // responses maps an operation of the history to the name of its API request, where the two names
 // differ.
-var responses = map[histories.Op]recording.Request{histories.Commit: recording.CommitOffsets, histories.FetchOffset: recording.FetchOffsets}
+var responses = map[histories.Op]recording.Request{
+	histories.Commit: recording.CommitOffsets, histories.FetchOffset: recording.FetchOffsets, histories.EndTxn: recording.EndTransaction,
+}
 
 // findResponse takes the index of the event at which a client's operation completed. It returns the
 // index of the event in which a node sent the response, or -1 if there is none.
@@ -52,7 +54,7 @@ func doubtfulResponse(f *facts) int {
 	}
 	last := &f.history.Events[f.about.culprit]
 	i := slices.IndexFunc(f.recording.Events, func(e recording.Event) bool { return e.Kind == recording.Told && e.Index == last.Index })
-	wrote := last.Kind == histories.Ok && (last.Op == histories.Commit || last.Op == histories.Produce)
+	wrote := last.Kind == histories.Ok && (last.Op == histories.Commit || last.Op == histories.Produce || last.Op == histories.EndTxn)
 	if i < 0 || wrote || last.Answer != nil && len(last.Answer.Records) > 0 {
 		return -1
 	}

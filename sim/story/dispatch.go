@@ -19,19 +19,24 @@ type dispatcher struct {
 	requests  *requests
 	hosts     *hosts
 	faults    *faults
+	txns      *transactions
 }
 
 func newDispatcher(f *facts) *dispatcher {
 	r, m := newReplicas(f), newMembers(f)
 	return &dispatcher{
 		facts: f, replicas: r, members: m, record: newRecordPath(f), partition: newPartitionLog(f, r),
-		requests: newRequests(f), hosts: newHosts(f, r, m), faults: newFaults(f, r),
+		requests: newRequests(f), hosts: newHosts(f, r, m), faults: newFaults(f, r), txns: newTransactions(f),
 	}
 }
 
 // describe returns the text and the relevance score of event i.
 func (d *dispatcher) describe(i int) (string, int) {
 	e := &d.recording.Events[i]
+	proves := (e.Kind == recording.Asked || e.Kind == recording.Told) && slices.Contains(d.witness, e.Index)
+	if text, worth := d.txns.step(i); worth > 0 && !proves {
+		return text, worth
+	}
 	if d.members.ofOtherGroup(e) {
 		return "", 0
 	}
@@ -48,7 +53,7 @@ func (d *dispatcher) describe(i int) (string, int) {
 		}
 		return d.hosts.note(e)
 	case recording.Asked, recording.Told:
-		if slices.Contains(d.witness, e.Index) {
+		if proves {
 			return witnessOperation(d.facts, i), 2 * most
 		}
 		return d.members.operation(e)
@@ -68,6 +73,9 @@ func (d *dispatcher) describeIO(i int) (string, int) {
 	e := &d.recording.Events[i]
 	if i == d.doubtful {
 		return circumstances(d.facts, d.replicas, i), 2 * most
+	}
+	if len(d.txns.steps) > 0 {
+		return "", 0 // the steps of a transaction say more than the replication of one of its records
 	}
 	if text, worth := d.requests.exchange(e); worth > 0 {
 		return text, worth

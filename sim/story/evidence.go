@@ -40,7 +40,9 @@ func fetchBehindRead(f *facts) []candidate {
 // the second time. It returns nothing if the commit comes before the event at which the run failed.
 func laterCommit(f *facts) []candidate {
 	s := &f.about
-	refused := slices.ContainsFunc(f.witness, func(i histories.Index) bool { return f.history.Events[i].Kind == histories.Fail })
+	refused := slices.ContainsFunc(f.witness, func(i histories.Index) bool {
+		return f.history.Events[i].Kind == histories.Fail && f.history.Events[i].Op != histories.EndTxn
+	})
 	if s.record < 0 || s.offset < 0 || !refused && !s.twiceInLog() {
 		return nil
 	}

@@ -37,7 +37,9 @@ func findCall(h *histories.History, index histories.Index) *histories.Call {
 func Request(c *histories.Call, name recording.Naming) string {
 	switch c.Op {
 	case histories.Produce:
-		return "produce " + name.Records(c.Values)
+		return "produce " + name.Records(c.Values) + inTransaction(c)
+	case histories.EndTxn:
+		return fmt.Sprintf("%s transaction %d", recording.Decision(c.Commit), c.Txn)
 	case histories.Fetch:
 		return fmt.Sprintf("fetch from offset %d", c.Offset)
 	case histories.ListOffsets:
@@ -49,9 +51,19 @@ func Request(c *histories.Call, name recording.Naming) string {
 		for _, o := range c.Offsets {
 			all = append(all, fmt.Sprintf("%s at %d", Place(o.Topic, o.Partition), o.Offset))
 		}
+		if c.Txn != 0 {
+			return "stage the offsets " + strings.Join(all, ", ") + inTransaction(c)
+		}
 		return "commit " + strings.Join(all, ", ")
 	}
 	return strings.ReplaceAll(c.Op.String(), "_", " ")
+}
+
+func inTransaction(c *histories.Call) string {
+	if c.Txn == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" in transaction %d", c.Txn)
 }
 
 // Outcome says how an operation ended. e is the event that ended it.
@@ -96,7 +108,7 @@ func offsets(records []histories.Record) string {
 	return shorten("offsets " + strings.Join(all, ", "))
 }
 
-// Consecutive splits records into runs with consecutive offsets. A correct fetch has one run.
+// Consecutive splits records into runs with consecutive offsets.
 func Consecutive(records []histories.Record) (runs [][]histories.Record) {
 	first := 0
 	for i := range records {
@@ -122,7 +134,9 @@ func learned(c *histories.Call, e *histories.Event, record histories.Value, name
 	switch {
 	case e.Kind != histories.Ok:
 	case c.Op == histories.Produce && nth >= 0:
-		return fmt.Sprintf("learns that record %s is at offset %d of %s", name(c.Values[nth]), e.Answer.Offset+api.Offset(nth), place)
+		return fmt.Sprintf("learns that record %s is at offset %d of %s", name(c.Values[nth]), e.Answer.Offset+api.Offset(nth), place) + inTransaction(c)
+	case c.Op == histories.Fetch && len(e.Answer.Records) == 0 && e.Answer.Next > c.Offset:
+		return fmt.Sprintf("reads %s from offset %d, and finds nothing below %d", place, c.Offset, e.Answer.Next)
 	case c.Op == histories.Fetch && len(e.Answer.Records) == 0:
 		return fmt.Sprintf("reads %s from offset %d, and finds nothing", place, c.Offset)
 	case c.Op == histories.Fetch:

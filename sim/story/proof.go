@@ -39,8 +39,8 @@ func readTestimony(c *histories.Call, e *histories.Event, a *checker.Anomaly, na
 		return text
 	case checker.Corrupted:
 		return fmt.Sprintf("%s: the record at offset %d fails its checksum", text, a.Offset)
-	case checker.LostWrite, checker.Unseen, checker.InconsistentOffsets:
-		if there >= 0 {
+	case checker.LostWrite, checker.TornTransaction, checker.Unseen, checker.InconsistentOffsets:
+		if there >= 0 && c.Topic == a.Topic && c.Partition == a.Partition {
 			return fmt.Sprintf("%s: offset %d has record %s", text, a.Offset, name(records[there].Value))
 		}
 		if e.Index != a.Culprit {
@@ -63,7 +63,10 @@ func sequenceRemark(c *histories.Call, a *checker.Anomaly) string {
 func answerRemark(c *histories.Call, answer *histories.Answer, a *checker.Anomaly) string {
 	search := c.Op == histories.ListOffsets && c.Spec == api.OffsetSpec_AT_TIME
 	switch a.Name {
-	case checker.UncommittedRead, checker.FutureEnd, checker.EndInsideBatch, checker.EndOffsetRegress, checker.StaleRead, checker.OffsetGap:
+	case checker.UncommittedRead, checker.FutureEnd, checker.EndInsideBatch, checker.EndOffsetRegress, checker.StaleRead, checker.OffsetGap, checker.Stuck:
+		if answer.Stable != nil && *answer.Stable < answer.HighWatermark {
+			return fmt.Sprintf("; the stable offset is %d, and the high watermark %d", *answer.Stable, answer.HighWatermark)
+		}
 		if c.Op == histories.Fetch && answer.HighWatermark >= 0 {
 			return fmt.Sprintf("; the high watermark is %d", answer.HighWatermark)
 		}

@@ -19,13 +19,14 @@
 //
 // A narrator is a type that lives in one file and owns its state:
 //
-//	recordPath    record.go     the failure's record, from its producer to its readers
-//	replicas      replicas.go   roles and progress of the partition's replicas
-//	partitionLog  partition.go  segments, checkpoints, votes
-//	members       members.go    members of a consumer group
-//	requests      requests.go   operators' requests, and other messages
-//	hosts         hosts.go      starts, power failures, log messages
-//	faults        faults.go     injected faults
+//	recordPath    record.go        the failure's record, from its producer to its readers
+//	replicas      replicas.go      roles and progress of the partition's replicas
+//	partitionLog  partition.go     segments, checkpoints, votes
+//	members       members.go       members of a consumer group
+//	transactions  transactions.go  the failure's transactions, from first write to last marker
+//	requests      requests.go      operators' requests, and other messages
+//	hosts         hosts.go         starts, power failures, log messages
+//	faults        faults.go        injected faults
 //
 // Other narrators may query replicas and members through their methods, but never change them. A
 // line that needs no state comes from a plain function of the facts.

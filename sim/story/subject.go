@@ -39,7 +39,7 @@ func subjectOf(r *sim.Result, f sim.Finding) subject {
 	if a := f.Anomaly; a != nil {
 		s.partition, s.offset, s.record, s.Members = Place(a.Topic, a.Partition), a.Offset, a.Value, a.Members
 		s.anomaly, s.culprit = a, a.WrongEvent(r.History)
-		if a.Group != "" {
+		if a.Group != "" && a.Txn == 0 {
 			s.Aspects = []oracle.Aspect{oracle.Consumers}
 		}
 		if a.Group == plan.KafkaGroupName {
@@ -97,6 +97,11 @@ func (s *subject) stuck() bool { return s.name == testbed.Stuck || s.Has(oracle.
 // ofReplica reports whether the failure is about the replica on the first of its hosts.
 func (s *subject) ofReplica() bool {
 	return len(s.Groups) > 0 && len(s.Hosts) > 0 && recording.IsNode(s.hosts[0]) && s.record < 0
+}
+
+// ofMarkers reports whether the oracle has found a marker wrong or missing.
+func (s *subject) ofMarkers() bool {
+	return s.name == oracle.WrongMarker || s.name == oracle.MarkerMissing || s.name == oracle.WriteAfterMarker
 }
 
 // twiceInLog reports whether the log itself has the failure's record twice, whatever clients saw.
