@@ -7,7 +7,7 @@ import (
 )
 
 // offsetForLeaderEpoch tells a consumer up to which offset the records that it has read in an epoch
-// are still valid. Consumers read only committed records, which raft never truncates. So the answer
+// are still valid. Consumers read only replicated records, which raft never truncates. So the answer
 // is the end of the log, for every epoch that there was.
 func offsetForLeaderEpoch(x *exchange, q *kmsg.OffsetForLeaderEpochRequest, out *kmsg.OffsetForLeaderEpochResponse) {
 	out.Topics = defaults[kmsg.OffsetForLeaderEpochResponseTopic](len(q.Topics))
