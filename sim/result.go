@@ -184,6 +184,7 @@ func (r *run) options() checker.Options {
 	t.Operations, t.Acknowledged, t.LeaderChanges = scale(t.Operations), scale(t.Acknowledged), scale(t.LeaderChanges)
 	if r.Plan.Pipeline.Used() { // a transaction takes many rounds, and waits for each fault of a participant
 		t.Operations, t.Acknowledged = t.Operations/8, t.Acknowledged/8
+		return o // the plan has too few faults to be sure of any kind
 	}
 	if r.Plan.Nodes == 1 {
 		t.Cuts = scale(t.Cuts) // in a short plan, the only node may be down during each of the few cuts

@@ -99,11 +99,11 @@ func (g *generator) drawFaults() {
 	g.addAddressFaults()
 	g.addScenarios()
 	g.addCoordinatorFaults()
-	g.addPipelineFaults()
 	g.addCommands()
 	g.addPairs()
 	g.addAimedFaults()
 	script{g}.addOutage()
+	g.addPipelineFaults()
 	g.fitFaultsToShape()
 }
 

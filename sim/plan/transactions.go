@@ -27,7 +27,7 @@ func (g *generator) transactions() *Plan {
 	p, s := g.plan, g.seed.Split("pipeline")
 	w := &p.Workload
 	w.Kind, w.Clients, w.Partitions, w.Ops = workloads.Transactions, 1, 1, w.Ops/4
-	g.setLength([]Milliseconds{15_000, 15_000, 20_000, 30_000}[s.Below(4)])
+	g.setLength(15_000)
 	g.shards = s.Between(1, 3)
 	p.Pipeline = Pipeline{Partitions: int(s.Between(1, 3)), Readers: 1, Bystander: s.Chance(1, 2)}
 	if s.Split("readers").Chance(1, 2) {
@@ -81,6 +81,27 @@ var (
 	nodeRequests   = []string{"enlist", "write_marker", "write_marker"}
 )
 
+// thinFaults drops most of the faults that stop or cut off a node, and shortens most others. Upgrades
+// come sooner. A transaction needs several raft groups at once, so hardly any would begin otherwise.
+func (g *generator) thinFaults(s *prng.Stream) {
+	var kept []Fault
+	eighths := s.Between(1, 2)
+	for _, f := range g.plan.Faults {
+		disrupts := slices.Contains([]string{"process", "network", "disk"}, f.Kind.Family()) && !f.Kind.HitsClient()
+		switch {
+		case f.Kind == Upgrade:
+			f.At, f.Length = f.At/2, f.Length/8
+		case !disrupts || f.Kind == SlowDisk || f.Kind == Weather || f.Length == 0:
+		case !s.Chance(eighths, 8):
+			continue
+		case s.Chance(3, 4):
+			f.At, f.Length = max(f.At, quiet), min(f.Length, between(s, 300, 1_500))
+		}
+		kept = append(kept, f)
+	}
+	g.plan.Faults = append(g.plan.Faults[:0], kept...)
+}
+
 // addPipelineFaults adds the operator's acts, and aims faults at the requests of transactions. Some
 // workers are away for longer than their timeouts and sessions.
 func (g *generator) addPipelineFaults() {
@@ -88,12 +109,13 @@ func (g *generator) addPipelineFaults() {
 	if !p.Pipeline.Used() {
 		return
 	}
+	g.thinFaults(s)
 	g.maybeAddFaults(AbortTransactions, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 200, 3_000) })
 	g.maybeAddFaults(DeleteGroup, 2, 8, func(*prng.Stream, *Fault) {})
 	aim := func(kinds []Kind, requests []string) {
 		for range g.faultCount(s.Between(4, 12)) {
 			f := g.sudden(s, kinds)
-			f.At, f.Moment, f.Event = between(s, 0, int64(p.Safety-quiet)), Sending, requests[s.Below(int64(len(requests)))]
+			f.At, f.Moment, f.Event = between(s, int64(quiet), int64(p.Safety-quiet)), Sending, requests[s.Below(int64(len(requests)))]
 			if f.Kind.HitsClient() {
 				f.Length = between(s, 10, 5_000)
 			}

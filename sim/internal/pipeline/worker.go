@@ -224,7 +224,7 @@ func (w *worker) end(commit bool) {
 		case w.happens(40): // late messages of this transaction meet the next one
 			w.begin()
 		case w.step == 0:
-			w.pause(1, 600*int64(w.job.Workers), w.begin)
+			w.pause(1, 700*int64(w.job.Workers), w.begin)
 		default:
 			w.pause(1, 300, w.begin)
 		}
