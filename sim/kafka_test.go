@@ -67,3 +67,19 @@ func TestKafkaClientsWaitForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// In both versions of the protocol, a pipeline gets its work done under faults, while requests come late.
+func TestKafkaTransactions(t *testing.T) {
+	for version := 1; version <= 2; version++ {
+		p := kafkaPlan(t, plan.Eager)
+		step := plan.Step{Workers: 2, Kafka: version, Aborts: 20}
+		p.Kafka, p.Operations = plan.Kafka{}, nil
+		p.Pipeline = plan.Pipeline{Steps: []plan.Step{step, step}, Partitions: 2, KafkaReaders: 1}
+		r := Run(p, Options{})
+		report(t, r)
+		c, late := r.Report.Counts, r.Counts.Marks[kafkaclient.LateRequest]
+		if r.Verdict != checker.Pass || c.Committed < 5 || c.Committed == c.Transactions || late == 0 {
+			t.Errorf("version %d: %s, with %d of %d transactions committed, and %d late requests", version, r.Verdict, c.Committed, c.Transactions, late)
+		}
+	}
+}

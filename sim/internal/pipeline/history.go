@@ -60,6 +60,9 @@ func (h *history) end(txn histories.Txn, commit bool) func(Outcome) {
 	ended := h.invoke(histories.Call{Op: histories.EndTxn, Txn: txn, Commit: commit})
 	return func(o Outcome) {
 		o.Unknown = o.Unknown || !commit && !o.OK() // the timeout makes up for an abort that has failed
+		if !o.OK() && !o.Unknown && !o.Code.Definite() {
+			o.Code = api.Code_TRANSACTION_ABORTED // the code was that of the write which made the commit an abort
+		}
 		ended(histories.Answer{}, o)
 	}
 }
