@@ -27,7 +27,7 @@ var (
 )
 
 // IsTransient reports whether Transact has failed because of an outage, a rebalance or a timeout, so
-// that a worker should go on. It is false for ErrFenced, the function's own errors, an ended context, a
+// that a worker should go on. It is false for ErrFenced, errors of other packages, an ended context, a
 // closed client, and mistakes such as a missing topic or permission.
 //
 // It may be true for ErrOutcomeUnknown. Repeating is then safe only if the input comes from Tx.Poll.
