@@ -76,7 +76,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 	unjudged := run.checkJepsen(&report)
 	report.Anomalies = run.findings.sorted()
 	if run.jepsen != nil {
-		report.Anomalies = unseenLast(report.Anomalies)
+		report.Anomalies = inJepsensOrder(report.Anomalies)
 	}
 	report.Verdict, report.Reasons = conclude(&report, options, unjudged)
 	return report

@@ -94,18 +94,18 @@ func (p jepsenCheck) checkUnseen() {
 	}
 }
 
-// unseenLast moves the unseen records to the end of a list, because any history that was cut short
-// has some.
-func unseenLast(all []Anomaly) []Anomaly {
-	var others, unseen []Anomaly
+// inJepsensOrder moves two names to the end of a list: Unseen, which any history has that was cut
+// short, and TornTransaction, which Jepsen reports as a lost write.
+func inJepsensOrder(all []Anomaly) []Anomaly {
+	var others, last []Anomaly
 	for _, a := range all {
-		if a.Name == Unseen {
-			unseen = append(unseen, a)
+		if a.Name == Unseen || a.Name == TornTransaction {
+			last = append(last, a)
 		} else {
 			others = append(others, a)
 		}
 	}
-	return append(others, unseen...)
+	return append(others, last...)
 }
 
 // checkFailedPolls checks the polls of operations that did not end :ok. Like Jepsen, it reports only

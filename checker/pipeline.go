@@ -71,10 +71,10 @@ func (o origin) mayCount() bool {
 	case s.Outcome == histories.Fail || s.txn.isAborted():
 		return false
 	case s.base == histories.NoOffset:
-		return p.deleted || p.log == nil && p.readWholeAt < s.Invoked
+		return p.deleted || p.log == nil && p.readWholeAt <= s.Invoked
 	}
 	i, ok := p.slotIndex(o.record().Offset)
-	return s.isCommitted() || !ok || p.passedBy[i] == nil && p.readWholeAt < s.Invoked
+	return s.isCommitted() || !ok || p.passedBy[i] == nil && p.readWholeAt <= s.Invoked
 }
 
 // checkOutputs reports the first input below the group's committed offset that has no committed

@@ -322,7 +322,7 @@ func (a *Anomaly) finding() findingKey { return findingKey{a.Name, Key{a.Topic, 
 // telling lists the anomalies that a report shows first, the most important first. Other anomalies
 // in the same history are often consequences of these.
 var telling = []Name{
-	MalformedHistory, JudgesDisagree, Corrupted, PrecommittedRead, LostWrite, TornTransaction, Stuck, Unseen, Swapped, Duplicate, Moved, FutureRead,
+	MalformedHistory, JudgesDisagree, Corrupted, PrecommittedRead, TornTransaction, LostWrite, Stuck, Unseen, Swapped, Duplicate, Moved, FutureRead,
 	InconsistentOffsets, Phantom, G1a, DefiniteError,
 }
 

@@ -3,10 +3,12 @@ package checker_test
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 )
@@ -72,11 +74,32 @@ func TestTransactionAnomalies(t *testing.T) {
 	}
 }
 
-func TestVisualizeTransactions(t *testing.T) {
-	h, _ := (&txnModel{bug: "aborts one partition"}).run(1, 20)
-	r := checker.Check(h, nil, withFinalRead)
-	if err := checker.Visualize(io.Discard, h, checker.Key{Topic: "out"}, &r); err != nil {
-		t.Fatal(err)
+// Whatever offsets and values the answers have, the checker explains and draws the history, and its
+// judges agree.
+func TestGarbledTransactions(t *testing.T) {
+	for seed := range uint64(200) {
+		m := &txnModel{trims: seed%2 == 0}
+		h, _ := m.run(seed, 3)
+		if seed%3 == 0 {
+			m.recorder.Note(0, histories.Note{Op: histories.Jepsen})
+		}
+		for range 1 + seed%12 {
+			a := h.Events[m.below(len(h.Events))].Answer
+			switch offset := []api.Offset{api.Offset(m.below(30)), math.MaxInt64}[m.below(10)/9]; {
+			case a == nil:
+			case len(a.Records) > 0:
+				a.Records[0] = histories.Record{Offset: offset, Value: histories.Value(m.below(30))}
+			default:
+				a.Offset, a.Next = offset, offset
+			}
+		}
+		r := checker.Check(h, nil, withFinalRead)
+		if text := accountOf(t, h, &r); strings.Contains(text, string(checker.JudgesDisagree)) {
+			t.Fatalf("seed %d: %s", seed, text)
+		}
+		if err := checker.Visualize(io.Discard, h, checker.Key{Topic: "in"}, &r); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

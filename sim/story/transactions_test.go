@@ -20,6 +20,7 @@ func TestStoryOfATransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Faults, p.Blackout, p.Small = nil, false, true
+	p.Pipeline = plan.Pipeline{Steps: []plan.Step{{Workers: 1}}, Partitions: 2, Readers: 1}
 	r := sim.Run(p, sim.Options{Record: true})
 	operations, err := r.History.Operations()
 	if err != nil || r.Verdict == checker.Fail {
