@@ -25,6 +25,8 @@ type partitionMachine struct {
 	ageOffset api.Milliseconds
 	// archiving: a roll by archiveAborted is under way.
 	archiving bool
+	// archivedEnd is the ledger's, as of the last burst of entries.
+	archivedEnd api.Offset
 }
 
 func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
@@ -89,8 +91,17 @@ func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
 func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
 func (m *partitionMachine) level() api.Level   { return m.state.Level() }
 func (m *partitionMachine) lead()              {}
-func (m *partitionMachine) applied()           { m.readers.Look() }
 func (m *partitionMachine) tick(r *reconciler) { r.proposeRetention(m.group) }
+
+func (m *partitionMachine) applied() {
+	m.readers.Look()
+	// Many aborts are many small entries, which take much memory and are slow to replay.
+	if g, end := m.group, m.state.Ledger().ArchivedEnd(); end != m.archivedEnd && g.replica != nil {
+		m.archivedEnd = end
+		g.replica.Checkpoint()
+		g.host.journal.KeepShort()
+	}
+}
 
 func (m *partitionMachine) stepDown() {
 	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })

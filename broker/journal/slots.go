@@ -52,6 +52,8 @@ type slots struct {
 	nextName int
 	// rolls counts the switches to another file since Open.
 	rolls uint64
+	// shortUntil is the value of rolls at which KeepShort ends.
+	shortUntil uint64
 	// previous is the file before the current one. It is set to nil once writeSyncMark has recorded
 	// there that the journal continues in a newer file.
 	previous *file
@@ -101,7 +103,7 @@ func (j *Journal) roll() {
 	j.hasCurrent, j.position = true, 0
 	j.rolls++
 	j.noSpace = !j.opts.HasSpace(j.opts.FileBytes)
-	j.spareDue = len(j.free) < 2
+	j.spareDue = len(j.free) < 2 && (j.rolls >= j.shortUntil || j.count < minFiles)
 }
 
 // writeAndSync writes a batch at the current position and syncs it.
@@ -150,11 +152,18 @@ func (j *Journal) rewriteOldImages(must bool) {
 }
 
 func (j *Journal) runsShort(live int) bool {
+	if j.rolls < j.shortUntil {
+		return live > minFiles/2
+	}
 	if j.noSpace {
 		return live > j.count/2
 	}
 	return live > j.limit/2
 }
+
+// KeepShort makes the journal work as if it might have only minFiles, while this file and the next
+// are written. That costs some rewriting, and leaves less for a start to read.
+func (j *Journal) KeepShort() { j.shortUntil = j.rolls + 2 }
 
 func (j *Journal) cheapToRewrite(f *file) bool {
 	return int64(f.bytes+f.images*imageOverhead) <= j.opts.FileBytes/cheapShare
