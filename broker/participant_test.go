@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker"
@@ -143,6 +144,47 @@ func (c *cluster) expectCommitted(committed []string, writers []*txWriter) {
 			if got := c.readToLatest(i, maxBytes); !slices.Equal(got, want) {
 				c.t.Fatalf("%v with max bytes %d reads\n%v, want\n%v", i, maxBytes, got, want)
 			}
+		}
+	}
+}
+
+// The only record of an abort is a state frame. While that is damaged, the batch is not served.
+func TestDamagedOutcomesAreRepaired(t *testing.T) {
+	c := newCluster(t, 4)
+	c.Limits = limits.DefaultNode()
+	c.Limits.RecentAborts = 1
+	for i, name := range three {
+		c.Start(name, func(cfg *broker.Config) { cfg.Init, cfg.Join, cfg.ScrubBytes = i == 0, three[:min(i, 1)], 0 })
+	}
+	c.prepareTopic(three...)
+	c.elect(1, three...)
+	w := c.newTxWriter("w", three...)
+	for _, commit := range []bool{false, true} {
+		w.write(fmt.Sprint(commit))
+		w.end(commit)
+	}
+	c.Run(env.Second)
+	d := c.Hosts[lone].Disk
+	files := slices.DeleteFunc(d.Names(), func(f string) bool { return !strings.HasPrefix(f, "groups/1/") })
+	if !d.Flip(newest(files), 60, 5) {
+		t.Fatalf("no synced state frame in %v", files)
+	}
+	if r := c.ask(lone, fetching(fetch("t", 0))); r.GetError().GetCode() != api.Code_LOG_DAMAGED {
+		t.Errorf("answered %v", r)
+	}
+	c.expectCommitted([]string{"true"}, nil)
+}
+
+func TestLagIgnoresMarkersAndOpenTransactions(t *testing.T) {
+	c, w := newLoneWriter(t)
+	w.write("committed")
+	w.end(true)
+	w.write("open")
+	at := &api.GroupPartition{TopicId: c.id("t")}
+	for offset := range int64(2) {
+		c.ok(committing(nil, offset, at), lone)
+		if lag := c.Nodes[lone].ConsumerGroups()[0].Lag; int64(lag) != 1-offset {
+			t.Errorf("at offset %d the lag is %d", offset, lag)
 		}
 	}
 }
