@@ -162,6 +162,7 @@ func FuzzBatch(f *testing.F) {
 		f.Add(append(data, data...), false)
 	}
 	codecs := all()
+	f.Add(EncodeMarker(Marker{Producer: 1}, 0), true)
 	f.Fuzz(func(t *testing.T, data []byte, mended bool) {
 		// The fuzzer cannot guess a CRC. If the test did not correct the CRC, Parse would refuse
 		// every input.
@@ -182,6 +183,9 @@ func FuzzBatch(f *testing.F) {
 		}
 		const limit = 1 << 20
 		info, invalid := Validate(data, codecs, limit)
+		if m, ok := ParseMarker(data); ok && (!IsControl(data) || TransactorOf(data) != m.Producer) {
+			t.Fatalf("%x is read as the marker %+v", data, m)
+		}
 		before := allocated()
 		records, err := Records(data, codecs)
 		// Allow a factor of 1100 for gzip's expansion, times 20 for decoding (a 7-byte record

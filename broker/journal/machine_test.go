@@ -312,6 +312,9 @@ func (m *machine) syncFails(t *rapid.T) {
 }
 
 func (m *machine) checkpoint(t *rapid.T, id api.GroupID) {
+	if id%2 == 1 {
+		m.j.KeepShort()
+	}
 	g := m.now[id]
 	if g == nil || g.replica == 0 {
 		return
