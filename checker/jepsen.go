@@ -3,6 +3,7 @@ package checker
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-mq/reprise/histories"
 )
@@ -139,12 +140,15 @@ func (p jepsenCheck) noteJumps() {
 
 // noteInterleaving notes records of others between two records of one transaction.
 func (p jepsenCheck) noteInterleaving() {
-	last := make(map[*transaction]*send)
+	var sends []*send
 	for i := range p.sends {
-		s := &p.sends[i]
-		if s.txn == nil || s.base == histories.NoOffset {
-			continue
+		if s := &p.sends[i]; s.txn != nil && s.base != histories.NoOffset {
+			sends = append(sends, s)
 		}
+	}
+	slices.SortStableFunc(sends, func(a, b *send) int { return cmp.Compare(a.base, b.base) })
+	last := make(map[*transaction]*send)
+	for _, s := range sends {
 		if before := last[s.txn]; before != nil && p.skips(before.end(), s.base) {
 			p.allowed.add(p.key, Anomaly{
 				Name: IntSendSkip, Offset: s.base, Value: s.Call.Values[0], Txn: s.txn.id, Witness: witness(before.Operation, s.Operation),

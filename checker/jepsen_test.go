@@ -53,7 +53,7 @@ func TestWrittenForJepsen(t *testing.T) {
 	ignored := regexp.MustCompile(`, :(kind|op) ".*`)
 	for seed := range uint64(5) {
 		plain, _ := generate(seed, shapes[2])
-		transactional, _ := (&txnModel{onlyCommitted: true}).run(seed, 10)
+		transactional, _ := (&txnModel{onlyCommitted: true, trims: true}).run(seed, 10)
 		for _, h := range []*histories.History{plain, transactional} {
 			var text strings.Builder
 			if err := h.WriteEDN(&text); err != nil {

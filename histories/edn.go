@@ -2,7 +2,6 @@ package histories
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -23,7 +22,8 @@ import (
 // keys resets the process. These lines shift the :index of later ones.
 //
 // A send of a transaction is :ok only if the commit was acknowledged. It is :fail if the transaction
-// cannot have committed, and otherwise :info. Its own outcome is then in :kind.
+// cannot have committed, and otherwise :info. A send that was deleted unread is :info too. The
+// produce's own outcome is then in :kind.
 //
 //	{:index 0, :time 1000, :type :invoke, :process 3, :f :send, :value [[:send 2 17]], :op "produce", :topic "t0", :partition 2, :acks "all"}
 //	{:index 1, :time 2500, :type :ok, :process 3, :f :send, :value [[:send 2 [34 17]]], :op "produce", :log_start 0}
@@ -34,7 +34,7 @@ func (h *History) WriteEDN(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := ednWriter{keys: ednKeys(operations), calls: make(map[Process]*Call), commits: commitOutcomes(operations), positions: make(map[Process]map[place]api.Offset)}
+	w := ednWriter{keys: ednKeys(operations), calls: make(map[Process]*Call), sends: sendOutcomes(h, operations), positions: make(map[Process]map[place]api.Offset)}
 	out := bufio.NewWriter(to)
 	for i := range h.Events {
 		if err := w.writeEvent(&h.Events[i]); err != nil {
@@ -53,22 +53,12 @@ type ednWriter struct {
 	// calls[p] is the last call of process p. It is kept because a completion in Jepsen's format
 	// repeats the key and the values of its invocation.
 	calls map[Process]*Call
-	// commits has Ok or Info for each transaction that may have committed.
-	commits map[Txn]Kind
+	// sends comes from sendOutcomes.
+	sends map[Index]Kind
 	// positions says where Jepsen expects each process to go on; NoOffset after a failed poll with records.
 	positions map[Process]map[place]api.Offset
 	// lines is the number of lines so far.
 	lines int
-}
-
-func commitOutcomes(operations []Operation) map[Txn]Kind {
-	commits := make(map[Txn]Kind)
-	for i := range operations {
-		if o := &operations[i]; o.Call.Commit && o.Outcome != Fail && commits[o.Call.Txn] != Ok {
-			commits[o.Call.Txn] = o.Outcome
-		}
-	}
-	return commits
 }
 
 // ednKeys gives a number to each partition that clients produced to or fetched from.
@@ -95,10 +85,10 @@ func (w *ednWriter) writeEvent(e *Event) error {
 		w.calls[e.Process] = e.Call
 	}
 	shown := *e // as Jepsen sees it
-	if c := w.calls[e.Process]; e.Op == Fetch {
+	if e.Op == Fetch {
 		w.followReader(e)
-	} else if e.Op == Produce && e.Kind == Ok && c.Txn != 0 && w.commits[c.Txn] != Ok {
-		shown.Kind, shown.Answer = cmp.Or(w.commits[c.Txn], Fail), nil
+	} else if outcome, sent := w.sends[e.Index]; sent && outcome != Ok {
+		shown.Kind, shown.Answer = outcome, nil
 	}
 	w.appendHead(&shown, ednFunction(e.Op))
 	if e.Op == Produce || e.Op == Fetch {

@@ -29,9 +29,10 @@ otherwise JSON Lines. - is the standard input or output.
 'check' and 'inspect' read both formats. What they say of a history from Jepsen has the
 file's own offsets and values, and the numbers of operations that 'convert' writes.
 
-Jepsen cannot judge a workload that deletes records or topics, has retention, or reads
-uncommitted records of transactions: it takes these for lost writes and aborted reads.
-It ignores consumer groups, and sees each batch of a transaction on its own.`,
+Jepsen knows no deletions, so a record that was deleted unread is written as :info. It
+cannot judge what the workloads retention, group and transactions add: deletions, consumer
+groups, and whether a transaction counts as a whole. It takes a read_uncommitted fetch of
+an aborted record for G1a.`,
 		Example: `  reprise-sim convert store/latest/history.edn history.jsonl
   reprise-sim convert --to edn failures/seed-7.history.jsonl - | head`,
 		Args: cli.Arguments(2, 2, "IN and OUT"),
