@@ -35,6 +35,7 @@ type Adversary struct {
 	// batches counts the batches created so far. Record values are derived from the count, which
 	// makes them unique in the run.
 	batches int
+	echo    echo
 }
 
 // New makes an adversary. group is nil if the run has no consumer group.
@@ -43,8 +44,10 @@ func New(run *testbed.Run, group *ownership.Judge) *Adversary {
 }
 
 // Sent is called for every message between clients and nodes. It collects the offset commits of
-// well-behaved consumers, so that a rogue member can replay them later.
+// well-behaved consumers, so that a rogue member can replay them later. It also repeats requests of
+// transactions.
 func (a *Adversary) Sent(from, to env.Endpoint, m *api.Message) {
+	a.repeatLater(to, m.GetRequest())
 	if a.group != nil {
 		a.commits.sent(from, to, m)
 	}

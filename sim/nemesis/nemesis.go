@@ -125,6 +125,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.operator.SetOffsets(f)
 	case plan.AbortTransactions, plan.DeleteGroup:
 		return n.clients.Pipeline.Interfere(f)
+	case plan.LateRequests:
+		return n.adversary.RepeatRequests(f)
 	case plan.CrashAll:
 		return n.crashAll(i)
 	case plan.RollingRestart:

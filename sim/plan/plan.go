@@ -282,7 +282,7 @@ var Kinds = []Kind{
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
 	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
-	AbortTransactions, DeleteGroup,
+	AbortTransactions, DeleteGroup, LateRequests,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -299,7 +299,7 @@ func (k Kind) Family() string {
 		return "clock"
 	case Malformed, RogueProducer:
 		return "load"
-	case RogueMember, SetOffsets, AbortTransactions, DeleteGroup:
+	case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests:
 		return "groups"
 	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions:
 		return "topics"

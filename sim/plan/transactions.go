@@ -8,13 +8,15 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// Acts of an operator in a plan with a Pipeline.
+// Kinds of faults that need a Pipeline.
 const (
 	// AbortTransactions: for Length, an operator lists the open transactions, and aborts them.
 	AbortTransactions Kind = "abort-transactions"
 	// DeleteGroup: an operator tries to delete a consumer group without members, for which an open
 	// transaction has staged an offset.
 	DeleteGroup Kind = "delete-group"
+	// LateRequests: for Length, requests between coordinators and participants arrive again, later.
+	LateRequests Kind = "late-requests"
 )
 
 // transactionThresholds are low more often than others in a plan with transactions. With them epochs
@@ -111,6 +113,7 @@ func (g *generator) addPipelineFaults() {
 	}
 	g.thinFaults(s)
 	g.maybeAddFaults(AbortTransactions, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 200, 3_000) })
+	g.maybeAddFaults(LateRequests, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 1_000, 6_000) })
 	g.maybeAddFaults(DeleteGroup, 2, 8, func(*prng.Stream, *Fault) {})
 	aim := func(kinds []Kind, requests []string) {
 		for range g.faultCount(s.Between(4, 12)) {

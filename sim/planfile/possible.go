@@ -78,7 +78,7 @@ func (f planned) lacks() string {
 		return `3 replicas throughout the run, or "unrestricted: true"`
 	case (f.Kind == plan.RogueMember || f.Moment == plan.Beginning) && !p.Workload.Grouped():
 		return `"workload: group" or mixed`
-	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup) && !p.Pipeline.Used():
+	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup || f.Kind == plan.LateRequests) && !p.Pipeline.Used():
 		return `"workload: transactions"`
 	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains():
 		return `"workload: retention" or mixed`

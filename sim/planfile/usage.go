@@ -93,6 +93,7 @@ var usages = map[plan.Kind]usage{
 	plan.SetOffsets:    {nothing, "", number(20, 1, 100)},
 
 	plan.AbortTransactions: {nothing, "for", span{}},
+	plan.LateRequests:      {nothing, "for", span{}},
 	plan.DeleteGroup:       {nothing, "", span{}},
 
 	plan.Join:         {nothing, "", span{}},

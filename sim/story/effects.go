@@ -36,6 +36,7 @@ var effects = map[plan.Kind]string{
 	plan.RetainBytes:       "the topic keeps # bytes",
 	plan.Permit:            "an operator creates this user, and changes its password and its ACLs",
 	plan.AbortTransactions: "an operator aborts the transactions that are open",
+	plan.LateRequests:      "it sends requests of coordinators and participants again, up to a second later",
 	plan.DeleteGroup:       "an operator tries to delete this group while a transaction has staged an offset for it",
 	plan.SetOffsets:        "an operator commits and resets the offsets of this idle group, and deletes it",
 	plan.CrashAll:          "all nodes lose power",

@@ -72,3 +72,25 @@ func (h *history) polled(txn histories.Txn, topic string, p Polled) {
 	ended := h.invoke(histories.Call{Op: histories.Fetch, Txn: txn, Topic: topic, Partition: p.Partition, Offset: p.Records[0].Offset})
 	ended(histories.Answer{Records: p.Records, HighWatermark: histories.NoOffset, LogStart: histories.NoOffset}, Outcome{})
 }
+
+// fetch records a committed read, by our protocol or by Kafka's.
+func (h *history) fetch(at histories.GroupOffset, kafka bool) func(Fetched, Outcome) {
+	call := histories.Call{Op: histories.Fetch, Topic: at.Topic, Partition: at.Partition, Offset: at.Offset}
+	if kafka {
+		call.Isolation = api.Isolation_READ_COMMITTED
+	}
+	ended := h.invoke(call)
+	return func(f Fetched, o Outcome) {
+		a := histories.Answer{Records: f.Records, HighWatermark: f.Stable, LogStart: f.LogStart}
+		if kafka {
+			a.HighWatermark, a.Stable = histories.NoOffset, &f.Stable
+		}
+		if n := len(f.Records); f.Next > at.Offset && (n == 0 || f.Next > f.Records[n-1].Offset+1) {
+			a.Next = f.Next
+		}
+		if o.OK() && f.MaybeStale && len(f.Records) == 0 {
+			o.Code = api.Code_TIMED_OUT
+		}
+		ended(a, Outcome{Code: o.Code})
+	}
+}

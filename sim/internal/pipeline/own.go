@@ -26,7 +26,7 @@ func (l own) Fetch(from histories.GroupOffset, wait env.Time, done func(Fetched,
 }
 
 func (l own) Open(job Job, done func(Session, Outcome)) {
-	s := &ownSession{job: job, timeout: millis(l.random, 300, longestTimeout)}
+	s := &ownSession{own: l, job: job, timeout: millis(l.random, 300, longestTimeout)}
 	s.transactor = valid(l.Transactor(core.TransactorOptions{ID: job.ID, Timeout: job.Timeout}))
 	s.transactor.Init(s.timeout, func(r core.Result) {
 		if r.Err == nil && job.Group != "" {
@@ -49,6 +49,7 @@ func valid[T any](result T, err *api.Error) T {
 
 // ownSession implements Session.
 type ownSession struct {
+	own own
 	job Job
 	// timeout is that of each call.
 	timeout    env.Time
@@ -57,6 +58,8 @@ type ownSession struct {
 	// tx is nil between transactions. waiting are the calls that wait for its beginning.
 	tx      *core.Transaction
 	waiting []func(core.Result)
+	// end is the latest call of Commit or Abort.
+	end core.Operation
 }
 
 // within runs a call in the transaction, which it begins if need be. If that fails, it calls failed.
@@ -77,7 +80,7 @@ func (s *ownSession) within(call func(), failed func(Outcome)) {
 		failed(o)
 	})
 	if len(s.waiting) == 1 {
-		s.transactor.Begin(core.TransactionEvents{Staging: s.staging}, s.timeout, s.begun)
+		s.transactor.Begin(core.TransactionEvents{Staging: s.staging, Ending: s.ending}, s.timeout, s.begun)
 	}
 }
 
@@ -134,7 +137,17 @@ func (s *ownSession) End(commit bool, done func(Outcome)) {
 		}
 		s.tx = nil
 		end(s.timeout, func(r core.Result) { done(outcomeOf(r)) })
+		s.end = s.own.Latest()
 	}, done)
+}
+
+// ending cancels some calls while their request is on its way to the coordinator. The consumer then
+// rewinds, or leaves its group, while its offsets are still staged.
+func (s *ownSession) ending(bool) func(core.Result) {
+	if s.own.random.Chance(1, 10) {
+		s.own.After(env.Time(s.own.random.Below(int64(env.Millisecond))), func() { s.end.GiveUp() })
+	}
+	return ignore
 }
 
 func (s *ownSession) Close(done func()) {

@@ -39,33 +39,11 @@ func (r *reader) read(at histories.GroupOffset) {
 	case !r.isServed():
 		r.readLater(at)
 	default:
-		ended := r.record(at)
+		ended := r.history.fetch(at, r.kafka)
 		r.library.Fetch(at, readWait, func(f Fetched, o Outcome) {
 			ended(f, o)
 			r.readOn(at, f.Next, o)
 		})
-	}
-}
-
-// record records that a fetch begins. It returns the function that records the answer.
-func (r *reader) record(at histories.GroupOffset) func(Fetched, Outcome) {
-	call := histories.Call{Op: histories.Fetch, Topic: at.Topic, Partition: at.Partition, Offset: at.Offset}
-	if r.kafka {
-		call.Isolation = api.Isolation_READ_COMMITTED
-	}
-	ended := r.history.invoke(call)
-	return func(f Fetched, o Outcome) {
-		a := histories.Answer{Records: f.Records, HighWatermark: f.Stable, LogStart: f.LogStart}
-		if r.kafka {
-			a.HighWatermark, a.Stable = histories.NoOffset, &f.Stable
-		}
-		if n := len(f.Records); f.Next > at.Offset && (n == 0 || f.Next > f.Records[n-1].Offset+1) {
-			a.Next = f.Next
-		}
-		if o.OK() && f.MaybeStale && len(f.Records) == 0 {
-			o.Code = api.Code_TIMED_OUT
-		}
-		ended(a, Outcome{Code: o.Code})
 	}
 }
 

@@ -22,6 +22,9 @@ type worker struct {
 	rival   bool
 	session Session
 	txn     histories.Txn
+	// written is the place of the transaction's latest batch. endTook is how long the latest successful end took.
+	written histories.GroupOffset
+	endTook env.Time
 	stopped bool
 	// lastError is the code of the latest call that has failed.
 	lastError api.Code
@@ -106,7 +109,7 @@ func (w *worker) failed(o Outcome) bool {
 func (w *worker) quit() { w.session.Close(func() { w.openWithin(1_500) }) }
 
 func (w *worker) begin() {
-	w.txn = w.run.Recorder.NewTxn()
+	w.txn, w.written = w.run.Recorder.NewTxn(), histories.GroupOffset{}
 	w.poll()
 }
 
@@ -200,6 +203,9 @@ func (w *worker) produce(inputs []histories.Value, done func(Outcome)) {
 			if ended(offset, o); worst.OK() || o.Fatal {
 				worst = o
 			}
+			if o.OK() {
+				w.written = histories.GroupOffset{Topic: call.Topic, Partition: call.Partition, Offset: offset}
+			}
 			if left--; left == 0 {
 				done(worst)
 			}
@@ -217,9 +223,16 @@ func (w *worker) giveUp(o Outcome) {
 }
 
 func (w *worker) end(commit bool) {
+	wrote, began := w.written.Topic != "", w.run.World.Agenda.Now()
+	if wrote && w.run.Plan.Pipeline.Readers > 0 && (!commit || w.happens(5)) {
+		w.watch(w.written, w.endTook, w.random)
+	}
 	w.session.End(commit, both(w.history.end(w.txn, commit), func(o Outcome) {
+		if wrote && o.OK() {
+			w.endTook = w.run.World.Agenda.Now() - began
+		}
 		switch {
-		case w.failed(o) && (o.Fatal || o.Unknown && w.job.Kafka > 0): // our own client settles an unknown outcome
+		case w.failed(o) && o.Fatal, o.Unknown && (w.job.Kafka > 0 || w.happens(30)): // our own client can go on
 			w.quit()
 		case w.happens(40): // late messages of this transaction meet the next one
 			w.begin()
