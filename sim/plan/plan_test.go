@@ -158,6 +158,9 @@ func TestLengths(t *testing.T) {
 	plans, faults := make(map[Milliseconds]int), make(map[Milliseconds]int)
 	for seed := range uint64(400) {
 		p := Generate(seed)
+		if p.Pipeline.Used() {
+			continue // it has few faults and listed operations on purpose
+		}
 		plans[p.Safety]++
 		faults[p.Safety] += len(p.Faults)
 		if last := Milliseconds(p.Operations[len(p.Operations)-1].At / 1_000_000); last > p.Safety || last < p.Safety-quiet {

@@ -83,6 +83,9 @@ var (
 	nodeRequests   = []string{"enlist", "write_marker", "write_marker"}
 )
 
+// unthinned are the faults during which transactions go on, and those that come once in a plan.
+var unthinned = []Kind{SlowDisk, Weather, LostDisk, SecondCluster, JournalRot, LostJournal}
+
 // thinFaults drops most of the faults that stop or cut off a node, and shortens most others. Upgrades
 // come sooner. A transaction needs several raft groups at once, so hardly any would begin otherwise.
 func (g *generator) thinFaults(s *prng.Stream) {
@@ -93,7 +96,10 @@ func (g *generator) thinFaults(s *prng.Stream) {
 		switch {
 		case f.Kind == Upgrade:
 			f.At, f.Length = f.At/2, f.Length/8
-		case !disrupts || f.Kind == SlowDisk || f.Kind == Weather || f.Length == 0:
+			again := f // in case the node is down the first time
+			again.At, again.Strength = f.At+3*quiet, int64(api.HighestLevel)
+			kept = append(kept, again)
+		case !disrupts || f.Length == 0 || slices.Contains(unthinned, f.Kind):
 		case !s.Chance(eighths, 8):
 			continue
 		case s.Chance(3, 4):
