@@ -23,8 +23,10 @@ type straggler struct {
 type moment int64
 
 const (
-	// afterWrite: a batch or offsets have been acknowledged.
+	// afterWrite: a batch has been acknowledged.
 	afterWrite moment = iota
+	// afterStage: offsets have been staged.
+	afterStage
 	// atEnd: the decision and the markers are on their way.
 	atEnd
 	// afterEnd: the markers are applied, and the next transaction has not begun.
@@ -44,7 +46,7 @@ func (c *conn) mayStraggle(likely moment) {
 	if c.random.Chance(1, 2) {
 		s.due = moment(c.random.Below(int64(moments)))
 	}
-	if s.due == afterWrite {
+	if s.due < atEnd {
 		s.ends = 1
 	}
 	if c.random.Chance(1, 6) {

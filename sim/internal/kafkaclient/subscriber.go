@@ -20,6 +20,8 @@ type subscriber struct {
 	owned []*cursor
 	// reader is who the member was when the transaction got its first records, or nil before that.
 	reader *identity
+	// absent: the member stays out of the group.
+	absent bool
 	// closed, if set, is called when the member has left.
 	closed func()
 }
@@ -38,11 +40,27 @@ func newSubscriber(c *consumer, job pipeline.Job) *subscriber {
 }
 
 func (s *subscriber) step() {
-	if s.closed != nil {
+	switch later := func() { s.after(s.interval, s.step) }; {
+	case s.closed != nil:
 		s.leave(s.closed)
+	case s.absent:
+		s.leave(later)
+	default:
+		s.protocol.beat(later)
+	}
+}
+
+// mayDropOut sometimes stalls a transaction for most of its timeout. Meanwhile the member leaves the
+// group, as it does after max.poll.interval.ms, and its partitions get a new owner.
+func (s *subscriber) mayDropOut(timeout env.Time, resume func()) {
+	if s.absent = !s.Run.Healed() && timeout > 2*s.interval && s.random.Chance(1, 25); !s.absent {
+		resume()
 		return
 	}
-	s.protocol.beat(func() { s.after(s.interval, s.step) })
+	s.after(timeout*3/4, func() {
+		s.absent = false
+		resume()
+	})
 }
 
 // poll fetches once in each partition. If that gives no records, it takes its time to say so.
@@ -105,8 +123,9 @@ func (s *subscriber) take(fetched map[*cursor][]histories.Record, limit int) (po
 }
 
 // ended is called after each transaction. Unless it has committed, the member returns to the group's offsets.
+// It often does so after a commit too, because the next commit would hide a wrong offset.
 func (s *subscriber) ended(committed bool) {
-	if s.reader = nil; !committed {
+	if s.reader = nil; !committed || s.random.Chance(1, 2) {
 		for _, at := range s.owned {
 			at.offset = histories.NoOffset
 		}

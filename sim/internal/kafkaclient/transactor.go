@@ -98,7 +98,7 @@ func (t *transactor) Produce(p api.Partition, payloads [][]byte, done func(api.O
 	}
 	b.done = func() {
 		t.gap = t.gap || b.failure != none
-		o := t.written(b.failure, b.attempts > 1)
+		o := t.written(afterWrite, result{code: b.failure, doubtful: b.attempts > 1})
 		t.after(0, func() { done(b.offset, o) })
 	}
 	if t.unsent = append(t.unsent, unsent{b, int32(p)}); len(t.unsent) == 1 {
@@ -152,16 +152,24 @@ func (t *transactor) givesUp(c code) bool {
 }
 
 // written notes how a write of records or offsets has ended.
-func (t *transactor) written(c code, doubtful bool) pipeline.Outcome {
-	if t.failure = cmp.Or(t.failure, c); c == none {
-		t.reached(afterWrite, 0)
+func (t *transactor) written(now moment, r result) pipeline.Outcome {
+	if t.failure = cmp.Or(t.failure, r.code); r.code == none {
+		t.reached(now, 0)
 	}
-	return result{code: c, doubtful: doubtful}.outcome()
+	return r.outcome()
 }
 
 func (t *transactor) Stage(offsets []histories.GroupOffset, done func(pipeline.Outcome)) {
 	t.begun = true
-	staged := func(r result) { done(t.written(r.code, r.doubtful)) }
+	t.input.mayDropOut(t.job.Timeout, func() {
+		t.stage(offsets, func(r result) {
+			o := t.written(afterStage, r)
+			t.input.mayDropOut(t.job.Timeout, func() { done(o) })
+		})
+	})
+}
+
+func (t *transactor) stage(offsets []histories.GroupOffset, staged func(result)) {
 	if t.job.Kafka == 2 {
 		t.commitOffsets(offsets, staged)
 		return
@@ -264,10 +272,13 @@ func (r result) outcome() pipeline.Outcome {
 // transact repeats a request of a transaction until the coordinator decides on it. Any attempt may
 // be held up, and arrive late. read returns an answer's error.
 func transact[R answer](o *coordinator, q kmsg.Request, read func(*conn, R) int16, done func(result)) {
-	key, doubtful := kmsg.Key(q.Key()), false
+	key, doubtful, harmful := kmsg.Key(q.Key()), false, afterWrite
+	if key == kmsg.TxnOffsetCommit {
+		harmful = afterStage
+	}
 	o.insist(key, func(c *conn, settle func(code) bool) {
 		sent := o.clock.Now()
-		c.mayStraggle(afterWrite)
+		c.mayStraggle(harmful)
 		ask(c, q, func(a R) {
 			var lost R
 			e := networkException
