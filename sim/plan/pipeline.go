@@ -67,6 +67,15 @@ func (p *Pipeline) Workers() (n int) {
 	return n
 }
 
+// ExtraLiveness is how much longer than usual the recovery may take. A rival that has crashed does not
+// come back after the heal. With the protocol Consumer, it keeps its partitions for a session of 45 s.
+func (p *Pipeline) ExtraLiveness() Milliseconds {
+	if slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Rivals > 0 && s.Protocol == Consumer }) {
+		return 45_000
+	}
+	return 0
+}
+
 // FirstWorker is the number that the pipeline's first worker has in Fault.Client.
 func (p *Plan) FirstWorker() int { return p.Workload.Clients + p.Workload.Members + p.Kafka.Members }
 

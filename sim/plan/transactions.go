@@ -48,6 +48,7 @@ func (g *generator) transactions() *Plan {
 		}
 	}
 	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
+	p.Liveness += p.Pipeline.ExtraLiveness()
 	g.finish(workloads.Generate(p.Seed, p.Workload))
 	return p
 }

@@ -104,6 +104,7 @@ func (d *decoder) completePipeline() error {
 		fill(d, at.field("workers"), &l.Steps[i].Workers, 2)
 		fill(d, at.field("aborts"), &l.Steps[i].Aborts, 10)
 	}
+	fill(d, "recovery", &d.plan.Liveness, d.plan.Liveness+l.ExtraLiveness())
 	return d.blame("pipeline", d.plan.CheckPipeline())
 }
 

@@ -54,6 +54,9 @@ faults: [{strength: 2s, kind: wall-jump}]`).Plan(1)
 
 var refusals = [][2]string{
 	{"# nothing", "empty"},
+	{"pipeline: {steps: []}", "from 1 to 16 steps"},
+	{"pipeline: {steps: [{}, {kafka: 3}]}", "step 1: kafka 3"},
+	{"faults: [delete-group]", "workload: transactions"},
 	{"\x89PNG\x00", "not text"},
 	{"nodes: 3\nfaults: [", "line 2"},
 	{"nodes: 3\n---\nnodes: 5", "line 2: a second document"},

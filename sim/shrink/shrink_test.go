@@ -138,3 +138,15 @@ func TestMinimal(t *testing.T) {
 		}
 	})
 }
+
+// A failure that needs aborts in the second step keeps two steps, and nothing else of the pipeline.
+func TestPipeline(t *testing.T) {
+	p := plan.New(1)
+	busy := plan.Step{Workers: 2, Rivals: 2, Kafka: 1, Aborts: 10, Stalls: 5, Quits: 5}
+	p.Pipeline = plan.Pipeline{Steps: []plan.Step{busy, busy, busy}, Partitions: 3, Readers: 1, KafkaReaders: 1, Bystander: true}
+	l := &laboratory{fails: func(p *plan.Plan) bool { return len(p.Pipeline.Steps) > 1 && p.Pipeline.Steps[1].Aborts > 0 }}
+	want := plan.Pipeline{Steps: []plan.Step{{Workers: 1}, {Workers: 1, Aborts: 10}}}
+	if got := l.shrink(p).Pipeline; !reflect.DeepEqual(got, want) || p.Pipeline.Steps[0] != busy {
+		t.Errorf("%+v shrinks to %+v, want %+v", p.Pipeline, got, want)
+	}
+}
