@@ -10,7 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/reprise-mq/reprise/cmd/bench/cluster"
+	"github.com/reprise-mq/reprise/cmd/bench/load"
 	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
@@ -48,6 +51,19 @@ func TestWithReprise(t *testing.T) {
 		} {
 			if !regexp.MustCompile(want).MatchString(table) {
 				t.Errorf("the table lacks %s:\n%s", want, table)
+			}
+		}
+	})
+	t.Run("transactions", func(t *testing.T) {
+		servers, err := cluster.StartRepriseAsKafka(t.Context(), binary, t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer servers.Kill()
+		for _, l := range []load.Load{load.Transactions(2), load.CommitLatency()} {
+			figures, err := l.Measure(t.Context(), load.Target{Cluster: servers, Duration: 100 * time.Millisecond})
+			if err != nil || figures[0].Value <= 0 {
+				t.Errorf("the figures are %v, %v", figures, err)
 			}
 		}
 	})

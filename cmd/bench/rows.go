@@ -27,6 +27,7 @@ const (
 var (
 	brokers   = []system{reprise, repriseFranz, kafka, kafkaSynced, nats}
 	installed = []system{reprise, repriseFranz, kafka, nats}
+	withFranz = []system{repriseFranz, kafka}
 )
 
 // allRows lists the rows in the order in which they run. Rows that inject faults come last, because
@@ -44,6 +45,9 @@ var allRows = []row{
 	{"size-100", "a stream of records of 100 bytes", load.Stream(1, 100), brokers},
 	{"size-64k", "a stream of records of 64 KiB", load.Stream(1, 64<<10), brokers},
 	{latencyRow, "from produce to consume, at half of the system's own stream-1", load.Latency(), brokers},
+	{"txn-1", "1 producer of transactions, each with a record for each of 2 partitions", load.Transactions(1), withFranz},
+	{"txn-16", "16 such producers", load.Transactions(16), withFranz},
+	{"txn-latency", "from the call that commits such a transaction to a committed read", load.CommitLatency(), withFranz},
 	{"freeze", "the gap in produces after SIGSTOP of the leader", load.FrozenLeader(), installed},
 	{"kill", "the gap in produces after kill -9 of the leader", load.KilledLeader(), installed},
 	{"restart", "Reprise starts again with the journal of the rows before", load.Restart(), []system{reprise}},

@@ -82,7 +82,7 @@ func (s *session) prepare(ctx context.Context) error {
 			return fmt.Errorf("start %s: %w", c.name, err)
 		}
 		s.logf("%s warms up", c.name)
-		if err := warmUp(ctx, c, s.clusters.of(c), s.flags.warmUp); err != nil {
+		if err := s.warmUp(ctx, c); err != nil {
 			return fmt.Errorf("warm %s up: %w", c.name, err)
 		}
 	}

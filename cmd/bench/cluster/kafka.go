@@ -32,6 +32,8 @@ min.insync.replicas=2
 # The files of a deleted topic go at once, and not a minute later in another system's turn.
 log.initial.task.delay.ms=100
 log.segment.delete.delay.ms=100
+# A transaction's first write waits for the markers of the one before, by default in steps of 20 ms.
+add.partitions.to.txn.retry.backoff.ms=1
 `
 
 // StartKafka starts a cluster in an empty folder. It needs java, and mvn to fetch Kafka.

@@ -46,7 +46,7 @@ func (kafkaSystem) createTopic(ctx context.Context, addresses []string, name str
 		c.Close()
 		return nil, err
 	}
-	return &kafkaTopic{client: c, name: name, addresses: addresses}, nil
+	return &kafkaTopic{client: c, name: name, addresses: addresses, options: options}, nil
 }
 
 // kafkaOptions returns the client's options. They leave franz-go's default of an idempotent
@@ -76,6 +76,7 @@ type kafkaTopic struct {
 	client    *kgo.Client
 	name      string
 	addresses []string
+	options   TopicOptions
 }
 
 func (t *kafkaTopic) Produce(ctx context.Context, partition int32, value []byte) error {
@@ -92,6 +93,10 @@ func (t *kafkaTopic) Produce(ctx context.Context, partition int32, value []byte)
 }
 
 func (t *kafkaTopic) Stream(ctx context.Context, records Records) error {
+	return t.streamBy(ctx, t.client, records)
+}
+
+func (t *kafkaTopic) streamBy(ctx context.Context, c *kgo.Client, records Records) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	done := func(_ *kgo.Record, err error) {
@@ -103,9 +108,9 @@ func (t *kafkaTopic) Stream(ctx context.Context, records Records) error {
 		if ctx.Err() != nil {
 			break
 		}
-		t.client.Produce(ctx, t.record(partition, value), done)
+		c.Produce(ctx, t.record(partition, value), done)
 	}
-	_ = t.client.Flush(ctx) // fails only if ctx has ended
+	_ = c.Flush(ctx) // fails only if ctx has ended
 	return context.Cause(ctx)
 }
 
@@ -113,7 +118,11 @@ func (t *kafkaTopic) Consume(ctx context.Context, visit func([]byte) bool) error
 	// A broker delays a fetch whose partitions have no new records, and meanwhile the client
 	// fetches no other partitions from that broker. So limit the delay to 500 ms, the default of
 	// Kafka's Java client. franz-go's default is 5 s.
-	c, err := kgo.NewClient(kgo.SeedBrokers(t.addresses...), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500*time.Millisecond))
+	opts := []kgo.Opt{kgo.SeedBrokers(t.addresses...), kgo.ConsumeTopics(t.name), kgo.FetchMaxWait(500 * time.Millisecond)}
+	if t.options.ReadCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,8 @@ type TopicOptions struct {
 	Goal        Goal
 	// Synced makes Kafka sync each write. Reprise always does.
 	Synced bool
+	// ReadCommitted makes franz-go consume only committed records.
+	ReadCommitted bool
 }
 
 // Goal says what to tune the Kafka and NATS clients for, so that they are not held back by defaults

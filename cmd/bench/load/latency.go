@@ -43,11 +43,15 @@ func (t *trial) latency(ctx context.Context) error {
 	if err := checkCount(records, len(latencies)); err != nil {
 		return err
 	}
-	slices.Sort(latencies)
 	t.report("offered, records/s", t.LatencyRate)
-	t.report("median, ms", milliseconds(latencies[records/2]))
-	t.report("p99, ms", milliseconds(latencies[records*99/100]))
+	t.reportLatencies(latencies)
 	return nil
+}
+
+func (t *trial) reportLatencies(latencies []time.Duration) {
+	slices.Sort(latencies)
+	t.report("median, ms", milliseconds(latencies[len(latencies)/2]))
+	t.report("p99, ms", milliseconds(latencies[len(latencies)*99/100]))
 }
 
 // producePaced produces records at even intervals, and then endMark, which stops the consumer. Each
