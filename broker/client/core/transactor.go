@@ -187,6 +187,10 @@ func (t *Transactor) handleResult(r Result) {
 	if !r.Definite && o.last != nil {
 		r.Err = o.last // the coordinator's own answer may remove the doubt
 	}
+	if level := t.client.cluster.level; r.Err.GetCode() == api.Code_INVALID_REQUEST && level < api.TransactionLevel {
+		// A node of an older release says only that it does not know the request.
+		r.Err = api.Errorf(api.Code_INVALID_REQUEST, "transactions need cluster level %d, and the cluster has level %d; upgrade all nodes", api.TransactionLevel, level)
+	}
 	switch {
 	case r.Err == nil:
 		id, epoch := nextProducer(r.Response)
