@@ -36,6 +36,23 @@ func (c *cluster) replace(n *processtest.Node, r *release, how syscall.Signal) {
 	c.AwaitCaughtUp(n)
 }
 
+// restartAll ends two nodes by SIGKILL and one by SIGTERM. It then starts them with today's release,
+// and waits until they have caught up.
+func (c *cluster) restartAll() {
+	c.T.Helper()
+	for i, n := range c.Nodes {
+		how := []syscall.Signal{syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM}[i]
+		n.Process.End(how)
+	}
+	for _, n := range c.Nodes {
+		c.restart(n, today)
+	}
+	c.AwaitMetaVoters(3)
+	for _, n := range c.Nodes {
+		c.AwaitCaughtUp(n)
+	}
+}
+
 // run runs a command of a release and returns its output. The test fails if the command fails.
 func (c *cluster) run(r *release, args ...string) string {
 	c.T.Helper()

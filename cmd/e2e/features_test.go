@@ -20,10 +20,11 @@ const expiring = "a record that expires"
 // one.
 var configRefused = regexp.MustCompile(`INVALID_CONFIG: .*(needs cluster level|there is no config)`)
 
-// newFeatures asks a cluster for what cluster levels 3 and 4 bring. Old nodes cannot apply these log
+// newFeatures asks a cluster for what cluster levels 3 to 5 bring. Old nodes cannot apply these log
 // entries, so the cluster must not write them while such a node remains.
 type newFeatures struct {
-	c *cluster
+	c   *cluster
+	old *release
 	// topic has three replicas, and is in use.
 	topic string
 }
@@ -31,7 +32,8 @@ type newFeatures struct {
 func prepareFeatures(c *cluster, old *release, topic string) newFeatures {
 	c.T.Helper()
 	c.run(old, "topic", "create", "brief", "--config", "retention.ms=100")
-	return newFeatures{c, topic}
+	c.run(old, "topic", "create", "atomic")
+	return newFeatures{c, old, topic}
 }
 
 // expectHeldBack checks a cluster with an old node. Today's commands change meta without their
@@ -48,6 +50,13 @@ func (f newFeatures) expectHeldBack() {
 			c.T.Errorf("%s beside an old node: %+v", config, out)
 		}
 	}
+	if out := f.transact("refused"); out.Code == 0 || !strings.Contains(out.Errors, "cluster level 5") {
+		c.T.Errorf("a transaction beside an old node: %+v", out)
+	}
+}
+
+func (f newFeatures) transact(value string) processtest.Outcome {
+	return f.c.Attempt("produce", "--topic", "atomic", "--transactional-id", "writer", value)
 }
 
 // awaitExpiry waits until the topic "brief" has no record left.
@@ -68,10 +77,17 @@ func (f newFeatures) awaitExpiry() {
 }
 
 // expectWorking checks a cluster whose level has risen. The topic loses a replica and gains one, and
-// the records that expired beside old nodes leave the disks.
+// the records that expired beside old nodes leave the disks. A topic of the old release takes a
+// transaction, and has nothing of those that were refused.
 func (f newFeatures) expectWorking() {
 	c := f.c
 	c.T.Helper()
+	if out := f.transact("committed"); out.Code != 0 {
+		c.T.Fatalf("a transaction after the upgrade: %+v", out)
+	}
+	if out := c.run(f.old, "consume", "--topic", "atomic", "--partition", "0", "--from", "earliest", "--max", "1"); out != "committed\n" {
+		c.T.Errorf("the old release reads %q of the transactions", out)
+	}
 	c.run(today, "topic", "config", f.topic, "--set", "cleanup.policy=compact")
 	for _, factor := range []int{2, 3} {
 		c.run(today, "topic", "config", f.topic, "--set", fmt.Sprint("replication.factor=", factor))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
@@ -26,17 +25,7 @@ func storedData(t *testing.T, old *release) {
 	l.begin(old)
 	l.goesOn()
 	before := look(c, old)
-	for i, n := range c.Nodes {
-		how := []syscall.Signal{syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM}[i]
-		n.Process.End(how)
-	}
-	for _, n := range c.Nodes {
-		c.restart(n, today)
-	}
-	c.AwaitMetaVoters(3)
-	for _, n := range c.Nodes {
-		c.AwaitCaughtUp(n)
-	}
+	c.restartAll()
 	c.awaitLevel(today.level)
 	after := look(c, today)
 	for name, was := range before {

@@ -5,6 +5,8 @@
 // defaults alone, except that it starts at the earliest offset, asks for acknowledgements or
 // idempotence, and picks a codec, so that all codecs are covered. Tests that need Python, Node.js or
 // Java, or take minutes, run only by "make clients".
+//
+// Clients with transactions, ours among them, also run a pipeline under faults; see runPipeline.
 package clients
 
 import (
@@ -26,11 +28,15 @@ func TestMain(m *testing.M) {
 	if name := os.Getenv(libraryVariable); name != "" {
 		os.Exit(runLibrary(libraries[name], os.Args[1:]))
 	}
+	if name := os.Getenv(copierVariable); name != "" {
+		runCopier(name, os.Args[1:])
+	}
 	os.Exit(processtest.Main(m))
 }
 
 // The scenarios mostly wait for the clients' timers, so all run at once, however few cores there are.
 func TestKcatAndGoClients(t *testing.T) {
+	t.Parallel()
 	var all sync.WaitGroup
 	all.Go(func() { t.Run("kcat", func(t *testing.T) { runScenario(t, kcat(t)) }) })
 	for name := range libraries {

@@ -55,9 +55,9 @@ func programDriver(variable, program string, first ...string) driver {
 	}
 }
 
-// kcat returns the driver of the program that $KCAT names. Without the variable, it skips the test
+// kcatProgram returns the program that $KCAT names. Without the variable, it skips the test
 // unless kcat is installed.
-func kcat(t *testing.T) driver {
+func kcatProgram(t *testing.T) string {
 	program := os.Getenv("KCAT")
 	if program == "" {
 		var err error
@@ -65,6 +65,11 @@ func kcat(t *testing.T) driver {
 			t.Skip(err)
 		}
 	}
+	return program
+}
+
+func kcat(t *testing.T) driver {
+	program := kcatProgram(t)
 	return driver{
 		produce: func(bootstrap string) *exec.Cmd {
 			return exec.Command(program, "-b", bootstrap, "-P", "-t", topic, "-K", " ", "-H", headerKey+"="+headerValue,
@@ -149,7 +154,7 @@ func (p *printer) records() []record {
 func start(t *testing.T, name string, command *exec.Cmd) *processtest.Process {
 	t.Helper()
 	const lines = 20
-	p := processtest.Launch(t, filepath.Join(t.ArtifactDir(), name+".log"), command)
+	p := processtest.Launch(t, logOf(t, name), command)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("%s said last:\n%s", name, p.LastLines(lines))
@@ -157,3 +162,5 @@ func start(t *testing.T, name string, command *exec.Cmd) *processtest.Process {
 	})
 	return p
 }
+
+func logOf(t *testing.T, name string) string { return filepath.Join(t.ArtifactDir(), name+".log") }

@@ -18,8 +18,12 @@ type franzGo struct{ kip848 bool }
 func (franzGo) idempotent() bool { return true }
 
 func (franzGo) connect(brokers []string, options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(franzOptions(brokers, options...)...)
+}
+
+func franzOptions(brokers []string, options ...kgo.Opt) []kgo.Opt {
 	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })
-	return kgo.NewClient(append(options, kgo.SeedBrokers(brokers...), kgo.WithLogger(logger))...)
+	return append(options, kgo.SeedBrokers(brokers...), kgo.WithLogger(logger))
 }
 
 func (f franzGo) produce(ctx context.Context, brokers []string) error {

@@ -49,9 +49,11 @@ func newJava(t *testing.T) java {
 	return java{string(classpath)}
 }
 
-// command returns a command for a class under org.apache.kafka. The JVM is set up for a quick start.
+// jvm has the flags that set a JVM up for a quick start.
+var jvm = []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.showDateTime=true"}
+
+// command returns a command for a class under org.apache.kafka.
 func (j java) command(class string, args ...string) *exec.Cmd {
-	jvm := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.showDateTime=true"}
 	c := exec.Command("java", slices.Concat(jvm, []string{"org.apache.kafka." + class}, args)...)
 	c.Env = append(os.Environ(), "CLASSPATH="+j.classpath)
 	return c
