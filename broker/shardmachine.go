@@ -21,7 +21,7 @@ func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 	log.shard = coordinator.New(state, coordinator.Config{
 		Log: log, Cluster: clusterView{g.host}, Peers: shardPeers{g},
 		MaxCommand: g.host.cfg.MaxBatchBytes, Epochs: api.Epoch(g.host.limits.TransactionEpochs),
-		Mark: func(name string) { g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id}) },
+		Mark: g.traceMark,
 	})
 	return &shardMachine{group: g, shard: log.shard}
 }
@@ -74,3 +74,7 @@ func (m *shardMachine) stepDown()                      { m.shard.StepDown() }
 func (m *shardMachine) applied()                       { m.shard.Applied() }
 func (m *shardMachine) tick(*reconciler)               { m.shard.Tick() }
 func (m *shardMachine) backlog(note func(string, int)) { m.shard.Backlog(note) }
+
+func (g *group) traceMark(name string) {
+	g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id})
+}

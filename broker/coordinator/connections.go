@@ -27,7 +27,7 @@ func (s *Shard) admit(c client, last connections, id api.ProducerID) bool {
 		return true
 	}
 	last.remember(id, c.at)
-	s.mark("transaction request on another connection")
+	s.traceMark("transaction request on another connection")
 	c.refuse(api.Errorf(api.Code_COORDINATOR_UNAVAILABLE, "producer %d is new on this connection; repeat the request on it", id))
 	return false
 }

@@ -53,10 +53,10 @@ func (s *Shard) sendMarker(d *delivery, group api.GroupID) {
 		switch {
 		case s.deliveries[d.Name] != d || s.log.Lost() != nil:
 		case r.GetError() != nil:
-			s.mark("transaction marker failed")
+			s.traceMark("transaction marker failed")
 			d.unsent = append(d.unsent, group)
 		default:
-			s.mark("transaction marker applied")
+			s.traceMark("transaction marker applied")
 			s.markerApplied(d)
 		}
 	})

@@ -83,11 +83,11 @@ type Cluster interface {
 
 // Shard coordinates the consumer groups that one partition of the internal topic stores.
 type Shard struct {
-	log     Log
-	cluster Cluster
-	peers   Peers
-	mark    func(name string)
-	state   *consumergroup.State
+	log       Log
+	cluster   Cluster
+	peers     Peers
+	traceMark func(name string)
+	state     *consumergroup.State
 	// maxCommand limits the size of a command, in bytes.
 	maxCommand int
 	epochs     api.Epoch
@@ -116,7 +116,7 @@ type Shard struct {
 // New returns the coordinator of a state.
 func New(state *consumergroup.State, c Config) *Shard {
 	s := &Shard{
-		log: c.Log, cluster: c.Cluster, peers: c.Peers, mark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
+		log: c.Log, cluster: c.Cluster, peers: c.Peers, traceMark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
 		waiters: make(map[string][]waiter), ending: held[string]{}, fetching: held[api.ProducerID]{},
 	}
 	s.followClock()
@@ -162,7 +162,7 @@ func (s *Shard) Apply(data []byte) (tag command.Tag, answer func() *api.Response
 	switch {
 	case !s.leads:
 	case out.Decided != nil:
-		s.mark("transaction decided")
+		s.traceMark("transaction decided")
 	case out.Marker != nil:
 		s.settle(&out)
 	case out.Topics:

@@ -32,7 +32,7 @@ func (s *Shard) proposeStage(c client, q *api.CommitOffsetsRequest, stage *consu
 	s.propose(asker{c, q.GetGroup(), stage.Member, q.GetInstance()}, func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeStage(tag, now, q.GetGroup(), stage)
 	}, func(r *api.Response) {
-		s.mark("offsets staged")
+		s.traceMark("offsets staged")
 		r.Body = &api.Response_CommitOffsets{CommitOffsets: &api.CommitOffsetsResponse{}}
 	})
 }
@@ -61,7 +61,7 @@ func (s *Shard) afterStaged(c client, producers []api.ProducerID, then func()) {
 		then()
 		return
 	}
-	s.mark("offset fetch waits for a transaction")
+	s.traceMark("offset fetch waits for a transaction")
 	fail := func(r *api.Response) {
 		if !failed {
 			failed = true

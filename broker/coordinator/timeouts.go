@@ -38,7 +38,7 @@ func (s *Shard) checkTransactions() {
 				s.proposeOwn(t, transaction.Advance)
 			}
 		case s.clock()-t.Opened > t.Timeout:
-			s.mark("transaction timed out")
+			s.traceMark("transaction timed out")
 			s.proposeOwn(t, transaction.Interrupt)
 		}
 		if i == 0 && len(s.checking) == 0 && s.clock()-state.Clock() >= clockEvery {

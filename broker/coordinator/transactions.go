@@ -88,7 +88,7 @@ func (s *Shard) endTransaction(c client, q *api.EndTransactionRequest) {
 }
 
 func (s *Shard) abortTransaction(c client, q *api.AbortTransactionRequest) {
-	s.submit(c.onSuccess(func(*api.Response) { s.mark("transaction aborted by an operator") }), &transaction.Command{
+	s.submit(c.onSuccess(func(*api.Response) { s.traceMark("transaction aborted by an operator") }), &transaction.Command{
 		Action: transaction.Interrupt, Name: q.GetTransactionalId(), Number: api.TransactionNumber(q.GetNumber()),
 	})
 }
@@ -129,7 +129,7 @@ func (s *Shard) conclude(c client, change *transaction.Command, r *api.Response)
 	switch r.GetError().GetCode() {
 	case api.Code_OK:
 		if t, _ := s.state.Transactions().Get(change.Name); change.Action == transaction.Add && slices.Equal(t.Participants, change.Participants) {
-			s.mark("transaction opened")
+			s.traceMark("transaction opened")
 		}
 		s.afterMarkers(c, change.Name, func() { c.answer(r) })
 	case transaction.Busy:
@@ -144,7 +144,7 @@ func (s *Shard) conclude(c client, change *transaction.Command, r *api.Response)
 // submitWithSpare gets a producer id from the meta group, and submits the command again.
 func (s *Shard) submitWithSpare(c client, change *transaction.Command) {
 	if _, known := s.state.Transactions().Get(change.Name); known {
-		s.mark("producer epochs ran out")
+		s.traceMark("producer epochs ran out")
 	}
 	s.peers.Call(api.MetaGroup, api.NewRequest(&api.InitProducerRequest{}), func(r *api.Response) {
 		switch lost := s.log.Lost(); {
