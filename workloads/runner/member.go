@@ -99,6 +99,9 @@ type spell struct {
 	// after the last record that it has processed. committed is the highest offset of a successful
 	// commit, or else the offset at which the member began to read.
 	next, done, committed api.Offset
+	// sent is the highest offset of a commit that has begun. It is above done if the consumer has
+	// skipped deleted records.
+	sent api.Offset
 }
 
 // NewMember makes a member. It is idle until Start.
@@ -360,7 +363,7 @@ func (m *Member) commit(partitions []core.TopicPartition, then func(*api.Error))
 	var list []core.CommitPosition
 	for _, p := range partitions {
 		if s := m.spells[p]; s != nil && s.done > s.committed {
-			list = append(list, core.CommitPosition{TopicPartition: p, Offset: s.done})
+			list = append(list, core.CommitPosition{TopicPartition: p, Offset: max(s.done, s.sent)})
 		}
 	}
 	if len(list) == 0 || m.config.Options.AutoCommit > 0 {
@@ -382,6 +385,11 @@ func (m *Member) commit(partitions []core.TopicPartition, then func(*api.Error))
 // recordCommit records that a commit has begun, either the member's own or an automatic one. It
 // returns the function that records the result.
 func (m *Member) recordCommit(list []core.CommitPosition) func(core.Result) {
+	for _, p := range list {
+		if s := m.spells[p.TopicPartition]; s != nil {
+			s.sent = max(s.sent, p.Offset)
+		}
+	}
 	call := histories.Call{Op: histories.Commit, Group: m.config.Options.Group, Member: m.consumer.Member()}
 	for _, p := range list {
 		call.Offsets = append(call.Offsets, histories.GroupOffset{Topic: m.config.name(p.TopicPartition), Partition: p.Partition, Offset: p.Offset})

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -56,6 +57,8 @@ type Judge struct {
 	// vacancies has the groups whose last leader cannot lead any more.
 	vacancies map[api.GroupID]*wait
 	progress  map[replica]progress
+	// told has, by client, the nodes that answers with metadata have named.
+	told map[string]nodeSet
 	// requests are the operations under way, oldest first. read is the number of events of the history
 	// that the judge has seen.
 	requests []*request
@@ -86,7 +89,7 @@ type request struct {
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients) *Judge {
 	j := &Judge{
 		run: run, cluster: c, clients: all, wire: newWire(), tick: shortestTick,
-		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress),
+		vacancies: make(map[api.GroupID]*wait), progress: make(map[replica]progress), told: make(map[string]nodeSet),
 	}
 	for i := range run.Plan.Operations {
 		j.fetchWait = max(j.fetchWait, env.Time(run.Plan.Operations[i].Wait)*env.Millisecond)
@@ -121,6 +124,11 @@ func (j *Judge) Watch() {
 
 // Sent is called with each message. number is the one that Delivered gets.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
+	for _, n := range m.GetResponse().GetMetadata().GetNodes() {
+		if i := j.health.index(env.Endpoint(n.GetAddress())); i >= 0 {
+			j.told[recording.Name(to)] |= 1 << i
+		}
+	}
 	for _, packed := range m.GetPeer().GetRaft() {
 		id, message := api.GroupID(packed.GetGroup()), decodeWatched(packed.GetMessage())
 		if message == nil {
@@ -181,7 +189,7 @@ func (j *Judge) judgeRequest(r *request) {
 	id, known := j.groupOf(r.call)
 	before := r.client
 	r.client = inspect(j.run.World, r.host, j.cluster.Nodes)
-	if !known || r.client != before || r.client.condition != healthy {
+	if !known || r.client != before || r.client.condition != healthy || !j.knowsLiveNode(r) {
 		r.wait = wait{since: j.now()}
 		return
 	}
@@ -196,6 +204,13 @@ func (j *Judge) judgeRequest(r *request) {
 			"%s began a %s in group %d %d ms ago, and has no answer. It has reached a healthy majority of that group and of meta for %d ms; the bound is %d ms. %s",
 			r.host.Name, r.call.Op, id, (j.now()-r.began)/env.Millisecond, waited/env.Millisecond, bound/env.Millisecond, j.health.describe(r.clique))
 	}
+}
+
+// knowsLiveNode reports whether a client has the address of a running node that it reaches. It begins
+// with the first nodes, and learns of others only from metadata.
+func (j *Judge) knowsLiveNode(r *request) bool {
+	first := nodeSet(1)<<j.run.Plan.Nodes - 1
+	return (first|j.told[recording.Name(r.host.Name)])&r.client.good&j.health.running() != 0
 }
 
 // measure returns how long some groups could have served through the given nodes, and their bound.
