@@ -51,7 +51,7 @@ const (
 	Code_CORRUPT_BATCH               Code = 26
 	Code_BATCH_TOO_LARGE             Code = 27
 	Code_UNSUPPORTED_COMPRESSION     Code = 28
-	// Only with ProduceRequest.kafka_rules.
+	// With ProduceRequest.kafka_rules, or where a topic's config demands it.
 	Code_INVALID_RECORD                        Code = 155
 	Code_INVALID_TIMESTAMP                     Code = 156
 	Code_OFFSET_OUT_OF_RANGE                   Code = 29
@@ -520,7 +520,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83, 0}
 }
 
 type Acl_Operation int32
@@ -599,7 +599,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 0}
 }
 
 type Acl_Resource int32
@@ -655,7 +655,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 1}
 }
 
 type Acl_Pattern int32
@@ -710,7 +710,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 2}
 }
 
 type Acl_Permission int32
@@ -759,7 +759,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -5913,8 +5913,10 @@ type GroupStatus struct {
 	// On a leader: how far each other replica has the log.
 	Progress []*PeerProgress `protobuf:"bytes,14,rep,name=progress,proto3" json:"progress,omitempty"`
 	// While the replica copies its log from another: how many bytes of how many it has.
-	CopiedBytes   int64 `protobuf:"varint,80,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`
-	CopyBytes     int64 `protobuf:"varint,81,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"`
+	CopiedBytes int64 `protobuf:"varint,80,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"`
+	CopyBytes   int64 `protobuf:"varint,81,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"`
+	// Set if the partition is compacted, or has cleaned records.
+	Compaction    *CompactionStatus `protobuf:"bytes,190,opt,name=compaction,proto3" json:"compaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6068,6 +6070,102 @@ func (x *GroupStatus) GetCopyBytes() int64 {
 	return 0
 }
 
+func (x *GroupStatus) GetCompaction() *CompactionStatus {
+	if x != nil {
+		return x.Compaction
+	}
+	return nil
+}
+
+// CompactionStatus says how much of a partition is cleaned.
+type CompactionStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The records below this offset have been through a pass.
+	CleanOffset int64 `protobuf:"varint,1,opt,name=clean_offset,json=cleanOffset,proto3" json:"clean_offset,omitempty"`
+	// The sizes of the batches below the clean offset, and from it on.
+	CleanBytes int64 `protobuf:"varint,2,opt,name=clean_bytes,json=cleanBytes,proto3" json:"clean_bytes,omitempty"`
+	DirtyBytes int64 `protobuf:"varint,3,opt,name=dirty_bytes,json=dirtyBytes,proto3" json:"dirty_bytes,omitempty"`
+	// While a pass runs: how far it has come, and where it ends. Otherwise both are 0.
+	PassOffset int64 `protobuf:"varint,4,opt,name=pass_offset,json=passOffset,proto3" json:"pass_offset,omitempty"`
+	PassEnd    int64 `protobuf:"varint,5,opt,name=pass_end,json=passEnd,proto3" json:"pass_end,omitempty"`
+	// On the leader: why a pass that is due cannot go on. Empty if nothing holds it up.
+	Stalled       string `protobuf:"bytes,6,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactionStatus) Reset() {
+	*x = CompactionStatus{}
+	mi := &file_broker_api_api_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactionStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactionStatus) ProtoMessage() {}
+
+func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
+func (*CompactionStatus) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *CompactionStatus) GetCleanOffset() int64 {
+	if x != nil {
+		return x.CleanOffset
+	}
+	return 0
+}
+
+func (x *CompactionStatus) GetCleanBytes() int64 {
+	if x != nil {
+		return x.CleanBytes
+	}
+	return 0
+}
+
+func (x *CompactionStatus) GetDirtyBytes() int64 {
+	if x != nil {
+		return x.DirtyBytes
+	}
+	return 0
+}
+
+func (x *CompactionStatus) GetPassOffset() int64 {
+	if x != nil {
+		return x.PassOffset
+	}
+	return 0
+}
+
+func (x *CompactionStatus) GetPassEnd() int64 {
+	if x != nil {
+		return x.PassEnd
+	}
+	return 0
+}
+
+func (x *CompactionStatus) GetStalled() string {
+	if x != nil {
+		return x.Stalled
+	}
+	return ""
+}
+
 type PeerProgress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replica       uint64                 `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -6079,7 +6177,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6091,7 +6189,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6104,7 +6202,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -6146,7 +6244,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6158,7 +6256,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6171,7 +6269,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -6217,7 +6315,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6327,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6340,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -6261,7 +6359,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6273,7 +6371,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6286,7 +6384,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -6345,7 +6443,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6455,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6468,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -6462,7 +6560,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6474,7 +6572,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6487,7 +6585,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -6548,7 +6646,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6560,7 +6658,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6573,7 +6671,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -6622,7 +6720,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6634,7 +6732,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6647,7 +6745,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -6679,7 +6777,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +6789,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +6802,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -6722,7 +6820,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6734,7 +6832,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6747,7 +6845,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -6807,7 +6905,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6819,7 +6917,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6832,7 +6930,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -6906,7 +7004,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7016,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7029,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 type FetchOffsetsRequest struct {
@@ -6950,7 +7048,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7060,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7073,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -7024,7 +7122,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7036,7 +7134,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7049,7 +7147,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -7078,7 +7176,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7090,7 +7188,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7103,7 +7201,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -7135,7 +7233,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7245,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7258,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 type DeleteGroupRequest struct {
@@ -7173,7 +7271,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7185,7 +7283,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7198,7 +7296,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -7223,7 +7321,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7235,7 +7333,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7248,7 +7346,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 type DescribeGroupRequest struct {
@@ -7262,7 +7360,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7274,7 +7372,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7287,7 +7385,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -7324,7 +7422,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7336,7 +7434,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7349,7 +7447,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -7407,7 +7505,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7419,7 +7517,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7432,7 +7530,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -7509,7 +7607,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7521,7 +7619,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7534,7 +7632,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -7560,7 +7658,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +7670,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +7683,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -7607,7 +7705,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7619,7 +7717,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7632,7 +7730,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -7681,7 +7779,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7791,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7804,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -7751,7 +7849,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7763,7 +7861,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7776,7 +7874,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -7812,7 +7910,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +7922,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +7935,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -7877,7 +7975,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +7987,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +8000,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -7958,7 +8056,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7970,7 +8068,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7983,7 +8081,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -8019,7 +8117,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8129,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8142,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -8126,7 +8224,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8138,7 +8236,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8151,7 +8249,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -8205,7 +8303,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8315,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8328,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -8286,7 +8384,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8298,7 +8396,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8311,7 +8409,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -8347,7 +8445,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8359,7 +8457,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8372,7 +8470,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -8404,7 +8502,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8416,7 +8514,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8429,7 +8527,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -8452,7 +8550,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8464,7 +8562,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8477,7 +8575,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -8558,7 +8656,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8570,7 +8668,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8583,7 +8681,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -8626,7 +8724,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +8736,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +8749,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -8685,7 +8783,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8697,7 +8795,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8710,7 +8808,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -8733,7 +8831,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8745,7 +8843,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8758,7 +8856,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -8792,7 +8890,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8804,7 +8902,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8817,7 +8915,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -8843,7 +8941,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8855,7 +8953,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8868,7 +8966,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -8917,7 +9015,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8929,7 +9027,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8942,7 +9040,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -8983,7 +9081,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8995,7 +9093,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9008,7 +9106,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -9040,7 +9138,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9052,7 +9150,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9065,7 +9163,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -9104,7 +9202,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9116,7 +9214,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9129,7 +9227,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -9145,7 +9243,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9157,7 +9255,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9170,7 +9268,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -9205,7 +9303,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9217,7 +9315,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9230,7 +9328,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -9260,7 +9358,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9272,7 +9370,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9285,7 +9383,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -9312,7 +9410,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9324,7 +9422,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9337,7 +9435,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -9364,7 +9462,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9376,7 +9474,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9389,7 +9487,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -9442,7 +9540,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9552,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9565,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -9491,7 +9589,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9503,7 +9601,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9516,7 +9614,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -9593,7 +9691,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9605,7 +9703,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9618,7 +9716,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -9644,7 +9742,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9656,7 +9754,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9669,7 +9767,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -9689,7 +9787,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9701,7 +9799,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9714,7 +9812,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -9740,7 +9838,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9752,7 +9850,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9765,7 +9863,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -9788,7 +9886,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9800,7 +9898,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9813,7 +9911,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -9845,7 +9943,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +9955,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +9968,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -9887,7 +9985,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9899,7 +9997,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9912,7 +10010,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -9952,7 +10050,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9964,7 +10062,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9977,7 +10075,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -10003,7 +10101,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10015,7 +10113,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10028,7 +10126,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -10079,7 +10177,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10091,7 +10189,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10202,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -10150,7 +10248,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10162,7 +10260,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10175,7 +10273,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -10195,7 +10293,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10207,7 +10305,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10220,7 +10318,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -10259,7 +10357,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10271,7 +10369,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10284,7 +10382,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -10299,7 +10397,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10311,7 +10409,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10324,7 +10422,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -10352,7 +10450,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10364,7 +10462,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10377,7 +10475,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -10408,7 +10506,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10420,7 +10518,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10433,7 +10531,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -10467,7 +10565,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10479,7 +10577,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10492,7 +10590,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -10514,7 +10612,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10526,7 +10624,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10539,7 +10637,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -10572,7 +10670,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10584,7 +10682,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10597,7 +10695,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -10615,7 +10713,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10627,7 +10725,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10640,7 +10738,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 type DescribeUsersRequest struct {
@@ -10651,7 +10749,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10663,7 +10761,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10676,7 +10774,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 type DescribeUsersResponse struct {
@@ -10689,7 +10787,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10701,7 +10799,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10714,7 +10812,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -10736,7 +10834,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10748,7 +10846,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10761,7 +10859,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *UserInfo) GetName() string {
@@ -10807,7 +10905,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10819,7 +10917,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10832,7 +10930,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -10896,7 +10994,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10908,7 +11006,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10921,7 +11019,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -10946,7 +11044,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10958,7 +11056,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10971,7 +11069,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -10984,7 +11082,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10996,7 +11094,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11009,7 +11107,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -11028,7 +11126,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11040,7 +11138,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11053,7 +11151,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -11072,7 +11170,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11084,7 +11182,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11097,7 +11195,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -11116,7 +11214,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11128,7 +11226,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11141,7 +11239,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -11193,7 +11291,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11205,7 +11303,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11218,7 +11316,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -11323,7 +11421,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11335,7 +11433,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11446,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -11377,7 +11475,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11389,7 +11487,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11402,7 +11500,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -11439,7 +11537,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11451,7 +11549,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11510,7 +11608,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11522,7 +11620,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11575,7 +11673,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11587,7 +11685,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11600,7 +11698,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -11622,7 +11720,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11634,7 +11732,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11647,7 +11745,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -11673,7 +11771,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11685,7 +11783,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11698,7 +11796,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -12111,7 +12209,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x82\x01 \x01(\x03R\tfreeBytes\x12\x18\n" +
 	"\aaddress\x18\x14 \x01(\tR\aaddress\x121\n" +
-	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\"\x8c\x04\n" +
+	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\"\xcf\x04\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -12132,7 +12230,20 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\bprogress\x18\x0e \x03(\v2\x1c.reprise.api.v1.PeerProgressR\bprogress\x12!\n" +
 	"\fcopied_bytes\x18P \x01(\x03R\vcopiedBytes\x12\x1d\n" +
 	"\n" +
-	"copy_bytes\x18Q \x01(\x03R\tcopyBytes\"T\n" +
+	"copy_bytes\x18Q \x01(\x03R\tcopyBytes\x12A\n" +
+	"\n" +
+	"compaction\x18\xbe\x01 \x01(\v2 .reprise.api.v1.CompactionStatusR\n" +
+	"compaction\"\xcd\x01\n" +
+	"\x10CompactionStatus\x12!\n" +
+	"\fclean_offset\x18\x01 \x01(\x03R\vcleanOffset\x12\x1f\n" +
+	"\vclean_bytes\x18\x02 \x01(\x03R\n" +
+	"cleanBytes\x12\x1f\n" +
+	"\vdirty_bytes\x18\x03 \x01(\x03R\n" +
+	"dirtyBytes\x12\x1f\n" +
+	"\vpass_offset\x18\x04 \x01(\x03R\n" +
+	"passOffset\x12\x19\n" +
+	"\bpass_end\x18\x05 \x01(\x03R\apassEnd\x12\x18\n" +
+	"\astalled\x18\x06 \x01(\tR\astalled\"T\n" +
 	"\fPeerProgress\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x14\n" +
@@ -12694,7 +12805,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 144)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 145)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -12759,102 +12870,103 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),          // 60: reprise.api.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),         // 61: reprise.api.v1.DescribeNodeResponse
 	(*GroupStatus)(nil),                  // 62: reprise.api.v1.GroupStatus
-	(*PeerProgress)(nil),                 // 63: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 64: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 65: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 66: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 67: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 68: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 69: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 70: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 71: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 72: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 73: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 74: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 75: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 76: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 77: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 78: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 79: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 80: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 81: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 82: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 83: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 84: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 85: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 86: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 87: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 88: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 89: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 90: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 91: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 92: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 93: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 94: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 95: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 96: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 97: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 98: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 99: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 100: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 101: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 102: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 103: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 104: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 105: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 106: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 107: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 108: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 109: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 110: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 111: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 112: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 113: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 114: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 115: reprise.api.v1.TransactionInfo
-	(*ListTransactionsRequest)(nil),      // 116: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 117: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 118: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 119: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 120: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 121: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 122: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 123: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 124: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 125: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 126: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 127: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 128: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 129: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 130: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 131: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 132: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 133: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 134: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 135: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 136: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 137: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 138: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 139: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 140: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 141: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 142: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 143: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 144: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 145: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 146: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 147: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 148: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 149: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 150: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 151: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 152: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 153: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*CompactionStatus)(nil),             // 63: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 64: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 65: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 66: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 67: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 68: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 69: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 70: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 71: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 72: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 73: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 74: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 75: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 76: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 77: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 78: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 79: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 80: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 81: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 82: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 83: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 84: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 85: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 86: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 87: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 88: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 89: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 90: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 91: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 92: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 93: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 94: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 95: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 96: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 97: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 98: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 99: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 100: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 101: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 102: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 103: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 104: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 105: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 106: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 107: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 108: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 109: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 110: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 111: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 112: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 113: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 114: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 115: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 116: reprise.api.v1.TransactionInfo
+	(*ListTransactionsRequest)(nil),      // 117: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 118: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 119: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 120: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 121: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 122: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 123: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 124: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 125: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 126: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 127: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 128: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 129: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 130: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 131: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 132: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 133: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 134: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 135: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 136: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 137: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 138: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 139: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 140: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 141: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 142: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 143: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 144: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 145: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 146: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 147: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 148: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 149: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 150: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 151: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 152: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 153: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 154: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	11,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	12,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	146, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	147, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	15,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	22,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	25,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
@@ -12870,44 +12982,44 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	56,  // 15: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
 	58,  // 16: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
 	60,  // 17: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	122, // 18: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	64,  // 19: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	123, // 18: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	65,  // 19: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
 	49,  // 20: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	67,  // 21: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	68,  // 22: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	70,  // 23: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	73,  // 24: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	75,  // 25: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	77,  // 26: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	79,  // 27: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	92,  // 28: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	94,  // 29: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	96,  // 30: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	98,  // 31: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	100, // 32: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	102, // 33: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	81,  // 34: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	84,  // 35: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	68,  // 21: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	69,  // 22: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	71,  // 23: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	74,  // 24: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	76,  // 25: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	78,  // 26: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	80,  // 27: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	93,  // 28: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	95,  // 29: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	97,  // 30: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	99,  // 31: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	101, // 32: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	103, // 33: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	82,  // 34: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	85,  // 35: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
 	27,  // 36: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	29,  // 37: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	125, // 38: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	134, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	136, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	140, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	142, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	144, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	129, // 44: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	131, // 45: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	127, // 46: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	126, // 38: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	135, // 39: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	137, // 40: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	141, // 41: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	143, // 42: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	145, // 43: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	130, // 44: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	132, // 45: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	128, // 46: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
 	42,  // 47: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	105, // 48: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	107, // 49: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	109, // 50: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	111, // 51: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	113, // 52: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	116, // 53: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	118, // 54: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	120, // 55: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	106, // 48: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	108, // 49: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	110, // 50: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	112, // 51: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	114, // 52: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	117, // 53: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	119, // 54: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	121, // 55: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
 	13,  // 56: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
 	16,  // 57: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
 	24,  // 58: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
@@ -12924,43 +13036,43 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	57,  // 69: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
 	59,  // 70: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
 	61,  // 71: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	123, // 72: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	65,  // 73: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	124, // 72: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	66,  // 73: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
 	50,  // 74: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	69,  // 75: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	71,  // 76: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	74,  // 77: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	76,  // 78: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	78,  // 79: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	80,  // 80: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	93,  // 81: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	95,  // 82: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	97,  // 83: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	99,  // 84: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	101, // 85: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	103, // 86: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	82,  // 87: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	85,  // 88: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	70,  // 75: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	72,  // 76: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	75,  // 77: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	77,  // 78: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	79,  // 79: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	81,  // 80: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	94,  // 81: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	96,  // 82: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	98,  // 83: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	100, // 84: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	102, // 85: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	104, // 86: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	83,  // 87: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	86,  // 88: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
 	28,  // 89: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
 	30,  // 90: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	126, // 91: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	135, // 92: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	137, // 93: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	141, // 94: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	143, // 95: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	145, // 96: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	130, // 97: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	132, // 98: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	128, // 99: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	127, // 91: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	136, // 92: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	138, // 93: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	142, // 94: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	144, // 95: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	146, // 96: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	131, // 97: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	133, // 98: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	129, // 99: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
 	43,  // 100: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	106, // 101: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	108, // 102: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	110, // 103: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	112, // 104: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	114, // 105: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	117, // 106: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	119, // 107: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	121, // 108: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	107, // 101: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	109, // 102: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	111, // 103: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	113, // 104: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	115, // 105: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	118, // 106: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	120, // 107: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	122, // 108: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
 	0,   // 109: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
 	14,  // 110: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
 	17,  // 111: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
@@ -12978,13 +13090,13 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	23,  // 123: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
 	14,  // 124: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 125: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	104, // 126: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	105, // 126: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	14,  // 127: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	2,   // 128: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
 	35,  // 129: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	149, // 130: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	150, // 130: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	2,   // 131: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	150, // 132: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	151, // 132: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
 	14,  // 133: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
 	3,   // 134: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
 	2,   // 135: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
@@ -12998,106 +13110,107 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	14,  // 143: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
 	62,  // 144: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
 	51,  // 145: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	63,  // 146: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	14,  // 147: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 148: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	14,  // 149: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	66,  // 150: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	66,  // 151: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	66,  // 152: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	14,  // 153: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	66,  // 154: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	14,  // 155: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	72,  // 156: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	88,  // 157: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	104, // 158: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 159: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	66,  // 160: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	88,  // 161: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	72,  // 162: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	66,  // 163: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	14,  // 164: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	72,  // 165: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	14,  // 166: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	14,  // 167: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 168: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	83,  // 169: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	72,  // 170: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	87,  // 171: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	66,  // 172: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	66,  // 173: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	66,  // 174: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	90,  // 175: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 176: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	86,  // 177: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	87,  // 178: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	88,  // 179: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	89,  // 180: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	14,  // 181: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	88,  // 182: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	5,   // 183: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	89,  // 184: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	91,  // 185: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	90,  // 186: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 187: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	88,  // 188: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	91,  // 189: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	14,  // 190: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	88,  // 191: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	14,  // 192: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	88,  // 193: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	89,  // 194: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	4,   // 195: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	151, // 196: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	152, // 197: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	153, // 198: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	66,  // 199: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	14,  // 200: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	88,  // 201: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 202: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	14,  // 203: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	66,  // 204: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 205: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	104, // 206: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 207: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	104, // 208: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	66,  // 209: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 210: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	104, // 211: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	104, // 212: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	66,  // 213: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 214: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	115, // 215: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 216: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	115, // 217: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 218: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	124, // 219: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	124, // 220: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	124, // 221: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	7,   // 222: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 223: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	133, // 224: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	7,   // 225: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 226: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	138, // 227: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	6,   // 228: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	7,   // 229: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 230: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	9,   // 231: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	139, // 232: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	139, // 233: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	139, // 234: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	139, // 235: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	139, // 236: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	147, // 237: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	148, // 238: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	14,  // 239: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	66,  // 240: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	241, // [241:241] is the sub-list for method output_type
-	241, // [241:241] is the sub-list for method input_type
-	241, // [241:241] is the sub-list for extension type_name
-	241, // [241:241] is the sub-list for extension extendee
-	0,   // [0:241] is the sub-list for field type_name
+	64,  // 146: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	63,  // 147: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	14,  // 148: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 149: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	14,  // 150: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 151: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	67,  // 152: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	67,  // 153: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	14,  // 154: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 155: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	14,  // 156: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	73,  // 157: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	89,  // 158: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	105, // 159: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 160: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 161: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	89,  // 162: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	73,  // 163: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	67,  // 164: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	14,  // 165: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	73,  // 166: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	14,  // 167: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	14,  // 168: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 169: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	84,  // 170: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	73,  // 171: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	88,  // 172: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	67,  // 173: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	67,  // 174: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	67,  // 175: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	91,  // 176: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 177: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	87,  // 178: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	88,  // 179: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	89,  // 180: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	90,  // 181: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	14,  // 182: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	89,  // 183: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	5,   // 184: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	90,  // 185: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	92,  // 186: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	91,  // 187: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 188: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	89,  // 189: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	92,  // 190: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	14,  // 191: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	89,  // 192: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	14,  // 193: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	89,  // 194: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	90,  // 195: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	4,   // 196: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	152, // 197: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	153, // 198: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	154, // 199: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	67,  // 200: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	14,  // 201: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	89,  // 202: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 203: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	14,  // 204: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	67,  // 205: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 206: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	105, // 207: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 208: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	105, // 209: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	67,  // 210: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 211: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	105, // 212: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	105, // 213: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	67,  // 214: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 215: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	116, // 216: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 217: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	116, // 218: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 219: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	125, // 220: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	125, // 221: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	125, // 222: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	7,   // 223: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 224: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	134, // 225: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	7,   // 226: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 227: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	139, // 228: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	6,   // 229: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	7,   // 230: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 231: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	9,   // 232: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	140, // 233: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	140, // 234: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	140, // 235: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	140, // 236: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	140, // 237: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	148, // 238: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	149, // 239: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	14,  // 240: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	67,  // 241: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	242, // [242:242] is the sub-list for method output_type
+	242, // [242:242] is the sub-list for method input_type
+	242, // [242:242] is the sub-list for extension type_name
+	242, // [242:242] is the sub-list for extension extendee
+	0,   // [0:242] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -13221,17 +13334,17 @@ func file_broker_api_api_proto_init() {
 	}
 	file_broker_api_api_proto_msgTypes[24].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[34].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[62].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[88].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[139].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[63].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[89].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[140].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[141].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   144,
+			NumMessages:   145,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -44,7 +44,7 @@ type TopicID uint64
 type Partition int32
 
 // Offset is the number of a record in its partition. Offsets begin at 0. Readers see gaps where
-// transactions have left markers or aborted records.
+// transactions have left markers or aborted records, and where compaction has removed records.
 type Offset int64
 
 // Index is the number of an entry in a raft log. The first entry has index 2, because index 1
@@ -90,6 +90,8 @@ const (
 	KafkaLevel Level = 4
 	// TransactionLevel is the cluster level from which logs may hold transactions.
 	TransactionLevel Level = 5
+	// CompactionLevel is the cluster level from which compacted topics are cleaned.
+	CompactionLevel Level = 6
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
