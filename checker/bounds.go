@@ -157,13 +157,22 @@ func (p *partition) gatherAsked() {
 // startMayExceed reports whether retention, or a DeleteRecords invoked before the given history
 // index, may have moved the log start above an offset.
 func (p *partition) startMayExceed(offset api.Offset, before histories.Index) bool {
+	return p.retention || p.startAtMost(before) > offset
+}
+
+// startAtMost returns the highest log start that is possible before an event, or NoOffset if nothing
+// can have been deleted.
+func (p *partition) startAtMost(before histories.Index) api.Offset {
 	if p.retention {
-		return true
+		return noMost
 	}
 	n, _ := slices.BinarySearchFunc(p.deletes, before, func(o *histories.Operation, i histories.Index) int {
 		return cmp.Compare(o.Invoked, i)
 	})
-	return n > 0 && p.asked[n-1] > offset
+	if n == 0 {
+		return histories.NoOffset
+	}
+	return p.asked[n-1]
 }
 
 // startSeen returns the log start, if the answer to an operation tells it.

@@ -33,6 +33,9 @@
 // a part of it was read. Committed reads must return exactly the committed records, as soon as the
 // transactions before them have ended. Each input of a pipeline must have one committed output.
 //
+// In a compacted partition a reader may pass a record once a later one with its key may be committed,
+// and a tombstone once it may have expired. One backward pass finds that event for every record.
+//
 // The checker names anomalies as jepsen.tests.kafka does: duplicate, lost-write, unseen, G1a and so
 // on (see the constants). With each anomaly, it reports the operations that prove it.
 //
@@ -96,7 +99,7 @@ func (r *run) judgePartitions(each histories.Each) []PartitionReport {
 		p.judge()
 		reports[i] = p.report
 		if len(r.groups) == 0 && !p.sparse {
-			p.contents, p.sends = contents{}, nil // free memory: only groups and transactions need these
+			p.contents, p.sends, p.compaction = contents{}, nil, nil // free memory: only groups and transactions need these
 		}
 	})
 	for _, p := range r.partitions {
@@ -168,7 +171,7 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 	r := &run{operations: operations, findings: newFindings(), byTxn: make(map[histories.Txn]*transaction), jepsen: jepsenNote(h)}
 	origins := make(map[histories.Value]origin, countValues(operations))
 	byKey := make(map[Key]*partition)
-	retained := retainedTopics(h)
+	retained, compacted := retainedTopics(h), compactedTopics(h)
 	at := func(key Key) *partition {
 		if byKey[key] == nil {
 			if r.jepsen != nil {
@@ -176,8 +179,9 @@ func prepare(h *histories.History, facts *Facts, options Options) (*run, error) 
 			}
 			byKey[key] = &partition{
 				key: key, origins: origins, findings: r.findings, jepsen: r.jepsen, sparse: r.jepsen != nil,
-				retention: options.Retention || retained[""] || retained[key.Topic],
-				report:    PartitionReport{Topic: key.Topic, Partition: key.Partition},
+				retention:  options.Retention || retained[""] || retained[key.Topic],
+				compaction: compacted.newCompaction(key.Topic, h),
+				report:     PartitionReport{Topic: key.Topic, Partition: key.Partition},
 			}
 			r.partitions = append(r.partitions, byKey[key])
 		}

@@ -36,7 +36,9 @@ func (p finalCheck) checkFinalRead() {
 	if p.deleted {
 		return
 	}
-	if f.end != nil && f.first == 0 {
+	if f.end != nil && p.compaction != nil {
+		compactionCheck{p.partition, p.compaction}.checkFold(&f)
+	} else if f.end != nil && f.first == 0 {
 		p.readWholeAt = f.end.Invoked
 	}
 	for i := range p.slots {
@@ -46,6 +48,8 @@ func (p finalCheck) checkFinalRead() {
 		}
 		switch {
 		case f.got[i]:
+		case p.compaction != nil && p.compaction.lost[i]:
+		case offset < f.next && p.mayBeGone(i, histories.Never):
 		case slot.disputed && slot.send != noSend && p.sends[slot.send].delivered: // at another offset
 		case p.sparse && p.passedBy[i] != nil && !f.any[i]:
 			p.reportPassed(i, p.passedBy[i])

@@ -133,7 +133,7 @@ func (p *partition) findGaps() {
 	var jumps []jump
 	for _, o := range p.fetches {
 		switch {
-		case !p.showsCommitted(o):
+		case !p.showsCommitted(o) || p.compaction != nil: // compactionCheck judges those jumps
 		case p.hasAllPolls():
 			jumps = append(jumps, jump{0, readTo(o) - 1, o})
 		case p.jepsen == nil:

@@ -288,7 +288,7 @@ func (p *progress) checkCommits() {
 	for _, c := range p.commits {
 		last := reached.lastBefore(c.Invoked)
 		most := max(trimmed, last.offset)
-		if c.Call.Member != 0 && c.txn == nil && p.of.skips(most, c.offset) && !p.setsFirstOffset(&c) {
+		if c.Call.Member != 0 && c.txn == nil && p.of.loses(most, c.offset, c.Invoked) && !p.setsFirstOffset(&c) {
 			p.add(CommitAhead, shownBy(c.Operation).after(last), c.offset, fmt.Sprintf(
 				"%s commits offset %d for group %q, whose members have processed only the records before offset %d", describe(c.Operation), c.offset, p.group, most))
 		}
@@ -361,9 +361,9 @@ func (p *progress) checkStarts() {
 			p.add(StartBehind, start.after(known), s.from, fmt.Sprintf("%s, though %s before", began, explainMark(known)))
 		case s.committed && !p.askedFor(s.from, s.began):
 			p.add(CommitPhantom, start, s.from, began+" as committed, which nobody had committed")
-		case !s.committed && known.offset >= 0 && p.of.skips(known.offset, s.from) && !p.of.startMayExceed(known.offset, s.began):
+		case !s.committed && known.offset >= 0 && p.of.loses(known.offset, s.from, s.began) && !p.of.startMayExceed(known.offset, s.began):
 			p.add(StartAhead, start.after(known), s.from, fmt.Sprintf("%s, though %s before and nothing from there on was deleted", began, explainMark(known)))
-		case !s.committed && before >= 0 && p.of.skips(before, s.from) && !p.of.startMayExceed(before, s.began):
+		case !s.committed && before >= 0 && p.of.loses(before, s.from, s.began) && !p.of.startMayExceed(before, s.began):
 			p.add(StartAhead, start.began(&p.spells[i-1]), s.from, fmt.Sprintf("%s by its policy, though the group had begun before and come to %d", began, before))
 		}
 	}
@@ -388,7 +388,7 @@ func (p *progress) checkSteps() {
 		case next == histories.NoOffset:
 		case first < next && !p.stages:
 			p.add(NonmonotonicPoll, shownBy(o).after(last), first, message)
-		case p.of.skips(next, first) && !p.of.startMayExceed(p.of.lastDue(first, api.Isolation_READ_COMMITTED), o.Deadline()):
+		case p.of.loses(max(next, p.of.startAtMost(o.Deadline())), first, o.Completed):
 			p.add(PollSkip, shownBy(o).after(last), first, message+"; nothing between was deleted")
 		}
 		if stands[s] = (mark{o.Completed, records[len(records)-1].Offset + 1, o}); o.Outcome != histories.Ok {
@@ -428,7 +428,7 @@ func (p *progress) checkHanded() {
 func (p *progress) checkProcessed(first api.Offset, done map[api.Offset]bool) {
 	known := p.known.lastBefore(histories.Never)
 	mayBeTrimmed := p.of.mayBeTrimmed()
-	for offset := p.of.nextDue(max(first, p.of.highestLogStart())); offset < known.offset; offset = p.of.nextDue(offset + 1) {
+	for offset := p.of.nextKept(max(first, p.of.highestLogStart()), known.at); offset < known.offset; offset = p.of.nextKept(offset+1, known.at) {
 		switch {
 		case done[offset]:
 		case p.of.slotsBelow(offset) == len(p.of.slots) || offset >= mayBeTrimmed:

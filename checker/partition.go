@@ -14,6 +14,8 @@ type partition struct {
 	origins   map[histories.Value]origin
 	findings  *findings
 	retention bool
+	// compaction is nil unless the topic may be compacted.
+	compaction *compaction
 	// sparse: the offsets may have gaps.
 	sparse bool
 	// jepsen is nil unless the history is Jepsen's.
@@ -95,6 +97,10 @@ func (p *partition) take(o *histories.Operation, txn *transaction) error {
 func (p *partition) judge() {
 	p.readContents()
 	p.placeSends()
+	if c := (compactionCheck{p, p.compaction}); p.compaction != nil {
+		c.findStays()
+		c.checkJumps()
+	}
 	if p.sparse {
 		p.findGaps()
 		p.checkIsolation()

@@ -78,7 +78,7 @@ func (o origin) mayCount() bool {
 }
 
 // checkOutputs reports the first input below the group's committed offset that has no committed
-// output. Inputs that may have been deleted need none.
+// output. Inputs that may have been deleted or compacted need none.
 func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 	in, known := p.of, p.known.lastBefore(histories.Never)
 	from := in.mayBeTrimmed()
@@ -88,7 +88,7 @@ func (p *progress) checkOutputs(outputs map[histories.Value]origin) {
 	for i, end := in.slotsBelow(from), in.slotsBelow(known.offset); i < end; i++ {
 		slot, offset := &in.slots[i], in.slotOffset(i)
 		out, tried := outputs[slot.value]
-		if !in.isDue(slot) || slot.disputed || tried && out.mayCount() {
+		if !in.isDue(slot) || slot.disputed || in.mayBeGone(i, known.at) || tried && out.mayCount() {
 			continue
 		}
 		passed := p.known.firstAbove(offset)

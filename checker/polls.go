@@ -48,7 +48,18 @@ func (p pollCheck) checkPolls() {
 
 // misses reports whether a fetch that should go on at one offset is wrong to go on at another.
 func (p pollCheck) misses(o *histories.Operation, want, got api.Offset) bool {
-	return got < want || got > want && p.lastDue(got, o.Call.Isolation) >= want
+	return got < want || got > want && p.missed(o, want, got) >= want
+}
+
+// missed returns the offset of a record that a fetch misses by a jump. It is below from if there is none.
+func (p pollCheck) missed(o *histories.Operation, from, to api.Offset) api.Offset {
+	if p.compaction == nil || o.Completed < p.compaction.since {
+		return p.lastDue(to, o.Call.Isolation)
+	}
+	if kept := p.nextKept(from, o.Completed); kept < to {
+		return kept
+	}
+	return histories.NoOffset
 }
 
 // checkNext checks that a fetch does not send its reader past a record.
@@ -58,7 +69,7 @@ func (p pollCheck) checkNext(o *histories.Operation) {
 	}
 	for j := range jumpsOf(o) {
 		if j.to == o.Answer.Next && p.misses(o, j.from, j.to) {
-			missed := p.lastDue(j.to, o.Call.Isolation)
+			missed := p.missed(o, j.from, j.to)
 			p.add(Anomaly{
 				Name: PollSkip, Offset: missed, Value: p.valueAt(missed), Witness: witness(o),
 				Message: fmt.Sprintf("%s was told to go on at offset %d, past the record at %d", describe(o), j.to, missed),

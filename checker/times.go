@@ -1,8 +1,10 @@
 package checker
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories"
@@ -16,14 +18,29 @@ type timeCheck struct{ *partition }
 // requested time stamp or a later one. This needs no order of the operations, because the record at
 // an offset never changes. Only the end of the log changes, and judgeOrder checks the end.
 func (p timeCheck) checkTimes() {
-	var known stamps
-	for _, o := range p.lists {
-		if o.Outcome == histories.Ok && o.Call.Spec == api.OffsetSpec_AT_TIME {
-			if known == nil {
-				known = p.gatherStamps()
-			}
-			p.checkTime(o, known)
+	searches := slices.DeleteFunc(slices.Clone(p.lists), func(o *histories.Operation) bool {
+		return o.Outcome != histories.Ok || o.Call.Spec != api.OffsetSpec_AT_TIME
+	})
+	if len(searches) == 0 {
+		return
+	}
+	known := newStamps(len(p.slots), func(i int) (int64, bool) {
+		stamp, known := p.timeAt(p.slotOffset(i))
+		return stamp, known && (!p.sparse || p.isDue(&p.slots[i]))
+	})
+	var leaving []int // the slots, in the order in which compaction may remove their records
+	if c := p.compaction; c != nil {
+		for i := range c.stays {
+			leaving = append(leaving, i)
 		}
+		slices.SortFunc(leaving, func(a, b int) int { return cmp.Or(cmp.Compare(c.stays[a], c.stays[b]), a-b) })
+		slices.SortFunc(searches, func(a, b *histories.Operation) int { return cmp.Compare(a.Completed, b.Completed) })
+	}
+	for _, o := range searches {
+		for ; len(leaving) > 0 && p.mayBeGone(leaving[0], o.Completed); leaving = leaving[1:] {
+			known.remove(leaving[0])
+		}
+		p.checkTime(o, known)
 	}
 }
 
@@ -54,18 +71,14 @@ type stamps []int64
 
 const noStamp = math.MinInt64
 
-func (p timeCheck) gatherStamps() stamps {
+func newStamps(slots int, stampOf func(slot int) (stamp int64, known bool)) stamps {
 	n := 1
-	for n < len(p.slots) {
+	for n < slots {
 		n *= 2
 	}
-	tree := make(stamps, 2*n)
-	for i := range n {
-		tree[n+i] = noStamp
-		if p.sparse && (i >= len(p.slots) || !p.isDue(&p.slots[i])) {
-			continue
-		}
-		if stamp, known := p.timeAt(p.slotOffset(i)); known {
+	tree := slices.Repeat(stamps{noStamp}, 2*n)
+	for i := range slots {
+		if stamp, known := stampOf(i); known {
 			tree[n+i] = stamp
 		}
 	}
@@ -73,6 +86,13 @@ func (p timeCheck) gatherStamps() stamps {
 		tree[i] = max(tree[2*i], tree[2*i+1])
 	}
 	return tree
+}
+
+func (t stamps) remove(slot int) {
+	i := len(t)/2 + slot
+	for t[i] = noStamp; i > 1; i /= 2 {
+		t[i/2] = max(t[i], t[i^1])
+	}
 }
 
 // first searches for a record that has the given time stamp or a later one. The search starts at a

@@ -78,10 +78,10 @@ func TestTransactionAnomalies(t *testing.T) {
 // judges agree.
 func TestGarbledTransactions(t *testing.T) {
 	for seed := range uint64(200) {
-		m := &txnModel{trims: seed%2 == 0}
+		m := &txnModel{trims: seed%2 == 0, compacts: seed%5 < 2}
 		h, _ := m.run(seed, 3)
 		if seed%3 == 0 {
-			m.recorder.Note(0, histories.Note{Op: histories.Jepsen})
+			m.recorder.Note(histories.Time(len(h.Events)), histories.Note{Op: histories.Jepsen})
 		}
 		for range 1 + seed%12 {
 			a := h.Events[m.below(len(h.Events))].Answer

@@ -16,6 +16,8 @@ type txnModel struct {
 	bug string
 	// trims: records are deleted, by clients in "in" and by retention in "out".
 	trims bool
+	// compacts: both topics are compacted.
+	compacts bool
 	// onlyCommitted: nobody reads uncommitted records.
 	onlyCommitted bool
 
@@ -41,6 +43,9 @@ type txnLog struct {
 type txnEntry struct {
 	value histories.Value
 	txn   histories.Txn
+	// passed is the event of the first pass over the record. gone: a pass has removed it.
+	passed histories.Index
+	gone   bool
 }
 
 func (l *txnLog) end() api.Offset { return api.Offset(len(l.entries)) }
@@ -53,7 +58,7 @@ func (l *txnLog) stable() api.Offset {
 }
 
 func (l *txnLog) shows(o api.Offset, isolation api.Isolation) bool {
-	return l.entries[o].value != 0 && (isolation == api.Isolation_READ_UNCOMMITTED || !l.aborted[l.entries[o].txn])
+	return l.entries[o].value != 0 && !l.entries[o].gone && (isolation == api.Isolation_READ_UNCOMMITTED || !l.aborted[l.entries[o].txn])
 }
 
 // run lets each client act some times, and ends with a final read.
@@ -66,6 +71,9 @@ func (m *txnModel) run(seed uint64, rounds int) (*histories.History, *checker.Fa
 	}
 	if m.trims {
 		m.recorder.Note(0, histories.Note{Op: histories.Retention, Topic: "out"})
+	}
+	if m.compacts {
+		m.recorder.Note(0, histories.Note{Op: histories.Compaction, DeleteRetention: tombstoneEvents})
 	}
 	for _, client := range []func(func()){m.transact, m.transact, m.work} {
 		repeatClient(rounds, client)
@@ -86,6 +94,9 @@ func (m *txnModel) run(seed uint64, rounds int) (*histories.History, *checker.Fa
 	}
 	m.fetchOffset(func(*histories.Answer) {})
 	m.settle()
+	for i := range m.history.Events {
+		m.history.Events[i].Time = histories.Time(i)
+	}
 	return &m.history, facts
 }
 
@@ -133,6 +144,9 @@ func (m *txnModel) produce(l *txnLog, txn histories.Txn, from []histories.Value,
 	for range n {
 		m.value++
 		c.Values = append(c.Values, m.value)
+		if c.Keys = append(c.Keys, keyOf(m.value)); isTombstone(m.value) {
+			c.Tombstones = append(c.Tombstones, m.value)
+		}
 	}
 	m.call(c, func() *histories.Answer {
 		luck, base := m.below(16), l.end()
@@ -143,7 +157,7 @@ func (m *txnModel) produce(l *txnLog, txn histories.Txn, from []histories.Value,
 			l.open, l.first[txn] = append(l.open, txn), base
 		}
 		for _, v := range c.Values {
-			l.entries = append(l.entries, txnEntry{v, txn})
+			l.entries = append(l.entries, txnEntry{value: v, txn: txn})
 		}
 		if luck == 1 {
 			return nil
@@ -273,6 +287,11 @@ func (m *txnModel) browse(done func()) {
 			l.start = max(l.start, near)
 			return &histories.Answer{LogStart: l.start}
 		}, then)
+	case luck == 19 && m.compacts:
+		m.compact(l)
+		m.later(done)
+	case luck > 15 && m.compacts:
+		m.fetch(l, histories.Call{Offset: max(l.start, near-api.Offset(m.below(40))), Isolation: isolation}, then)
 	case luck < 4:
 		m.produce(l, 0, nil, then)
 	case luck < 10:

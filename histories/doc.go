@@ -139,11 +139,20 @@
 // A fetch or list_offsets may have Kafka's "isolation": read_committed or read_uncommitted. Without
 // one it sees what gRPC shows: committed records, a high watermark that is the stable offset, and a
 // "latest" just after the last committed record. "records" never has markers. "stable" is the last
-// stable offset. "next" is where the reader goes on, if the answer ended with markers or aborted
-// records.
+// stable offset. "next" is where the reader goes on, if the answer ended with markers, or with
+// aborted or compacted records.
 //
 //	{"index":36,"time":10600,"process":4,"kind":"invoke","op":"fetch","topic":"t2","partition":0,"offset":0,"isolation":"read_committed"}
 //	{"index":37,"time":10700,"process":4,"kind":"ok","op":"fetch","records":[[0,21]],"high_watermark":2,"log_start":0,"stable":2,"next":2}
+//
+// Compaction: from this note on, the broker may compact the topic, or all topics if none is named.
+// A tombstone stays for at least "delete_retention" nanoseconds; of several notes the lowest counts.
+// "keys" has a number for the key of each value, or 0 for none. "tombstones" lists the values that
+// delete their keys. So a tombstone has a value in the history, which its record may carry in a header.
+//
+//	{"index":38,"time":10700,"process":-1,"kind":"note","op":"compaction","topic":"t3","delete_retention":5000}
+//	{"index":39,"time":10800,"process":3,"kind":"invoke","op":"produce","topic":"t3","partition":0,"values":[22,23],"acks":"all","keys":[1,2],"tombstones":[23]}
+//	{"index":40,"time":10900,"process":3,"kind":"ok","op":"produce","offset":0,"log_start":0}
 //
 // # Jepsen
 //
@@ -152,7 +161,7 @@
 // example of each. A translated history ends with this note. Its offsets may have gaps, its values
 // are unique only within a partition, and somebody must read every acknowledged record.
 //
-//	{"index":38,"time":10700,"process":-1,"kind":"note","op":"jepsen"}
+//	{"index":41,"time":10900,"process":-1,"kind":"note","op":"jepsen"}
 //
 // # Payload
 //

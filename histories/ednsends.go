@@ -42,7 +42,8 @@ func sendOutcomes(h *History, operations []Operation) map[Index]Kind {
 
 // deletions says which records may have been deleted on purpose.
 type deletions struct {
-	// topics has the deleted topics, and trimmed those that may lose their oldest records ("" for all).
+	// topics has the deleted and the compacted topics, and trimmed those that may lose their oldest
+	// records. "" stands for all.
 	topics, trimmed map[string]bool
 	// starts has the highest log start that an answer showed.
 	starts map[place]api.Offset
@@ -51,8 +52,11 @@ type deletions struct {
 func findDeletions(h *History, operations []Operation) deletions {
 	d := deletions{make(map[string]bool), make(map[string]bool), make(map[place]api.Offset)}
 	for _, e := range h.Notes() {
-		if e.Op == Retention {
+		switch e.Op {
+		case Retention:
 			d.trimmed[e.Note.Topic] = true
+		case Compaction:
+			d.topics[e.Note.Topic] = true
 		}
 	}
 	for i := range operations {
@@ -75,5 +79,5 @@ func findDeletions(h *History, operations []Operation) deletions {
 }
 
 func (d deletions) has(here place, offset api.Offset) bool {
-	return d.topics[here.topic] || (d.trimmed[""] || d.trimmed[here.topic]) && offset < d.starts[here]
+	return d.topics[""] || d.topics[here.topic] || (d.trimmed[""] || d.trimmed[here.topic]) && offset < d.starts[here]
 }

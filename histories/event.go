@@ -27,6 +27,9 @@ const Nemesis Process = -1
 // number.
 type Value int64
 
+// Key is the number of a record's key, from 1 on. It is 0 for a record without a key.
+type Key int64
+
 // Txn is the number of a transaction, from 1 on. It is unique in the history: a client that tries
 // again after an abort uses a new one.
 type Txn int64
@@ -67,7 +70,7 @@ func (k Kind) String() string { return name(kindNames[:], int(k)) }
 // Fault.
 type Op uint8
 
-// Values of Op. Those from Fault to Retention, and Jepsen, are for standalone events (Note).
+// Values of Op. Those from Fault to Retention, and from Jepsen on, are for standalone events (Note).
 const (
 	Produce Op = iota
 	Fetch
@@ -97,16 +100,18 @@ const (
 	EndTxn
 	// Jepsen: the history was translated from Jepsen's kafka workload, and is judged by its rules.
 	Jepsen
+	// Compaction: from now on the broker may compact a topic.
+	Compaction
 )
 
-func (o Op) isNote() bool { return Fault <= o && o <= Retention || o == Jepsen }
+func (o Op) isNote() bool { return Fault <= o && o <= Retention || o >= Jepsen }
 
 var opNames = [...]string{
 	Produce: "produce", Fetch: "fetch", ListOffsets: "list_offsets", DeleteRecords: "delete_records",
 	CreateTopic: "create_topic", DeleteTopic: "delete_topic", InitProducer: "init_producer",
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
-	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen",
+	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction",
 }
 
 // String returns the operation's name as it is written in a history.
@@ -189,6 +194,10 @@ type Call struct {
 	From []Value
 	// Isolation says what a Fetch or ListOffsets sees of transactions.
 	Isolation api.Isolation
+	// Keys[i] is the key of Values[i]. Keys is nil if no record has a key.
+	Keys []Key
+	// Tombstones are those of the Values that delete their keys, in the same order.
+	Tombstones []Value
 }
 
 // GroupOffset is a group's committed offset in a partition: the next record to read.
@@ -240,7 +249,7 @@ type Note struct {
 	Target string
 	Phase  Phase
 	// Topic and Partition say which partition a note is about. A Leader note without a topic is
-	// about the meta group. A Retention note without a topic is about every topic.
+	// about the meta group. A Retention or Compaction note without a topic is about every topic.
 	Topic     string
 	Partition api.Partition
 	Term      api.Term
@@ -253,6 +262,8 @@ type Note struct {
 	Offset api.Offset
 	// Committed is true if an Assigned member begins at the group's committed offset.
 	Committed bool
+	// DeleteRetention is how long Compaction keeps a tombstone at least.
+	DeleteRetention Time
 }
 
 // name gives the name of the i-th value of an enumeration.

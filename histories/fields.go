@@ -53,6 +53,7 @@ var (
 	values     = field{name: "values", put: putValues, get: getValues}
 	times      = perValue("times", func(e *Event) *[]int64 { return &e.Call.Times })
 	inputs     = perValue("from", func(e *Event) *[]Value { return &e.Call.From })
+	recordKeys = perValue("keys", func(e *Event) *[]Key { return &e.Call.Keys })
 	txn        = number("txn", 1, math.MaxInt64, func(e *Event) *Txn { return &e.Call.Txn })
 	decision   = field{name: "commit", put: putDecision, get: getDecision}
 	isolation  = optional(enum("isolation", isolationNames, func(e *Event) *api.Isolation { return &e.Call.Isolation }))
@@ -68,7 +69,7 @@ var isolationNames = []string{
 
 // calls[op] lists the fields that follow the header when op is invoked.
 var calls = [...][]field{
-	Produce:       {topic, partition, values, times, acks, producer, ofProducer(epoch), ofProducer(sequence), optional(txn), inputs},
+	Produce:       {topic, partition, values, times, acks, producer, ofProducer(epoch), ofProducer(sequence), optional(txn), inputs, recordKeys, tombstonesField()},
 	Fetch:         {topic, partition, asked, continued, final, optional(group), member, optional(txn), isolation},
 	ListOffsets:   {topic, partition, spec, sought, final, isolation},
 	DeleteRecords: {topic, partition, before},
@@ -133,14 +134,16 @@ var (
 	notePartition = number("partition", 0, math.MaxInt32, func(e *Event) *api.Partition { return &e.Note.Partition })
 	noteOffset    = number("offset", 0, math.MaxInt64, func(e *Event) *api.Offset { return &e.Note.Offset })
 	wasCommitted  = flag("committed", func(e *Event) *bool { return &e.Note.Committed })
+	tombstoneTime = optional(number("delete_retention", 1, math.MaxInt64, func(e *Event) *Time { return &e.Note.DeleteRetention }))
 	notes         = map[Op][]field{
 		Fault: {faultName, target, phase}, Leader: {ledTopic, ledPartition, term, node},
-		Assigned:  {noteGroup, noteMember, noteTopic, notePartition, noteOffset, wasCommitted},
-		Processed: {noteGroup, noteMember, noteTopic, notePartition, noteOffset},
-		Revoked:   {noteGroup, noteMember, noteTopic, notePartition},
-		Lost:      {noteGroup, noteMember, noteTopic, notePartition},
-		Retention: {ledTopic},
-		Jepsen:    {optional(target)},
+		Assigned:   {noteGroup, noteMember, noteTopic, notePartition, noteOffset, wasCommitted},
+		Processed:  {noteGroup, noteMember, noteTopic, notePartition, noteOffset},
+		Revoked:    {noteGroup, noteMember, noteTopic, notePartition},
+		Lost:       {noteGroup, noteMember, noteTopic, notePartition},
+		Retention:  {ledTopic},
+		Compaction: {ledTopic, tombstoneTime},
+		Jepsen:     {optional(target)},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)
 	failedAnother = []field{code}
@@ -299,6 +302,26 @@ func perValue[T ~int64](name string, at func(*Event) *[]T) field {
 			return nil
 		},
 	})
+}
+
+// tombstonesField makes the field of a produce's tombstones. It must follow the values.
+func tombstonesField() field {
+	f := perValue("tombstones", func(e *Event) *[]Value { return &e.Call.Tombstones })
+	f.zero = func(e *Event) bool { return len(e.Call.Tombstones) == 0 }
+	f.get = func(raw []byte, e *Event) error {
+		ok := integers(raw, &e.Call.Tombstones)
+		rest := e.Call.Tombstones
+		for _, v := range e.Call.Values {
+			if len(rest) > 0 && rest[0] == v {
+				rest = rest[1:]
+			}
+		}
+		if !ok || len(rest) > 0 {
+			return fmt.Errorf("is %s and should be a list of some of the values, in their order", shortText(raw))
+		}
+		return nil
+	}
+	return f
 }
 
 func putDecision(b []byte, e *Event) []byte { return strconv.AppendBool(b, e.Call.Commit) }

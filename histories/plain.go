@@ -19,7 +19,7 @@ type plainFields struct {
 type plainField struct{ name, value []byte }
 
 // mostFields is the most fields that parsePlain accepts in a line. Every event has fewer.
-const mostFields = 18
+const mostFields = 20
 
 // parsePlain is the fast parser for a plain line (ASCII JSON without escapes) that has only known
 // fields. For any other line, valid or not, it returns false, and the caller falls back on

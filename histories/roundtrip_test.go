@@ -120,6 +120,9 @@ func drawCall(t *rapid.T) histories.Call {
 		if rapid.Bool().Draw(t, "timed") {
 			c.Times = rapid.SliceOfN(rapid.Int64(), len(c.Values), len(c.Values)).Draw(t, "times")
 		}
+		if rapid.Bool().Draw(t, "keyed") {
+			c.Keys, c.Tombstones = make([]histories.Key, len(c.Values)), c.Values[len(c.Values)/2:]
+		}
 		c.Acks = api.Acks(rapid.IntRange(0, 1).Draw(t, "acks"))
 		c.Producer = api.ProducerID(rapid.Int64Range(0, 2).Draw(t, "producer"))
 		if c.Producer != 0 {
@@ -193,6 +196,9 @@ func drawNote(t *rapid.T) histories.Note {
 			n.Offset = offsets.Draw(t, "offset")
 		}
 		return n
+	}
+	if rapid.Bool().Draw(t, "compaction") {
+		return histories.Note{Op: histories.Compaction, Topic: rapid.String().Draw(t, "topic"), DeleteRetention: histories.Time(rapid.Int64Min(0).Draw(t, "time"))}
 	}
 	if rapid.Bool().Draw(t, "retention") {
 		return histories.Note{Op: histories.Retention, Topic: rapid.String().Draw(t, "topic")}

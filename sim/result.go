@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Result is the verdict on a run, with its reasons.
@@ -243,7 +244,7 @@ func readBatch(base api.Offset, data []byte) []histories.Record {
 	}
 	var records []histories.Record
 	for i := range all {
-		records = append(records, histories.ParsePayload(base+api.Offset(i), all[i].Value))
+		records = append(records, workloads.ParseRecord(base+api.Offset(i), all[i]))
 	}
 	return records
 }

@@ -32,7 +32,8 @@ file's own offsets and values, and the numbers of operations that 'convert' writ
 Jepsen knows no deletions, so a record that was deleted unread is written as :info. It
 cannot judge what the workloads retention, group and transactions add: deletions, consumer
 groups, and whether a transaction counts as a whole. It takes a read_uncommitted fetch of
-an aborted record for G1a.`,
+an aborted record for G1a. It knows no compaction either: it cannot tell whether the last
+record of a key stayed, and reports a reader that passes removed records as a skip.`,
 		Example: `  reprise-sim convert store/latest/history.edn history.jsonl
   reprise-sim convert --to edn failures/seed-7.history.jsonl - | head`,
 		Args: cli.Arguments(2, 2, "IN and OUT"),

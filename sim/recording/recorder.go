@@ -252,7 +252,7 @@ func (r *Recorder) Operation(e *histories.Event) {
 	switch e.Op {
 	case histories.Assigned, histories.Processed, histories.Revoked, histories.Lost:
 		kind = Owned
-	case histories.Fault, histories.Leader, histories.Retention:
+	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction:
 		return
 	}
 	if e.Kind == histories.Invoke {
