@@ -68,5 +68,10 @@ func (g groupMachine) Save() []byte { return g.machine.Save() }
 // SegmentBytes implements replica.Machine.
 func (g groupMachine) SegmentBytes() uint64 { return g.machine.SegmentBytes() }
 
-// LogStart implements replica.Machine.
-func (g groupMachine) LogStart() api.Offset { return g.machine.LogStart() }
+// LogStart implements replica.Machine. A partition needs only pieces below its clean point.
+func (g groupMachine) LogStart() api.Offset {
+	if g.hasRecords() {
+		return g.partition().state.CleanPoint()
+	}
+	return g.machine.LogStart()
+}

@@ -185,7 +185,7 @@ func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config
 		// need it at once, because they answer clients from their own state.
 		cfg.HoldCommits = k.cfg.HoldCommits
 		cfg.DirectBytes, cfg.OnlyAppends = k.cfg.DirectBytes, g.onlyAppends
-		cfg.Rolls = g.rolls
+		cfg.Rolls, cfg.OldestEntry = g.rolls, g.oldestPiece
 	}
 	return cfg
 }

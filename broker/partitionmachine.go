@@ -53,9 +53,9 @@ func (m *partitionMachine) noteAge() {
 }
 
 // Apply implements replica.Machine.
-func (m *partitionMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
+func (m *partitionMachine) Apply(index api.Index, data []byte, sum uint32) int32 {
 	stable, end := m.state.Stable(), m.state.End()
-	out := m.state.ApplySummed(data, sum)
+	out := m.state.ApplySummed(index, data, sum)
 	m.noteAge()
 	if out.Count > 0 {
 		m.readers.Appended(len(data))
@@ -64,7 +64,7 @@ func (m *partitionMachine) Apply(_ api.Index, data []byte, sum uint32) int32 {
 		m.readers.Released()
 	}
 	if r := m.group.replica; r != nil {
-		r.DropBefore(out.LogStart)
+		r.DropBefore(m.state.CleanPoint())
 	}
 	m.group.finish(out.Tag, func() *api.Response { return partitionResponse(out) })
 	return out.Count
@@ -145,8 +145,15 @@ const directLevel api.Level = 2
 
 // onlyAppends implements replica.Config.OnlyAppends.
 func (g *group) onlyAppends(data []byte) bool {
-	_, isProduce := partition.Batch(data)
-	return isProduce && g.hasRecords() && g.machine.level() >= directLevel
+	return partition.OnlyAppends(data) && g.hasRecords() && g.machine.level() >= directLevel
+}
+
+// oldestPiece implements replica.Config.OldestEntry.
+func (g *group) oldestPiece() api.Index {
+	if !g.hasRecords() {
+		return 0
+	}
+	return g.partition().state.OldestPiece()
 }
 
 // rolls implements replica.Config.Rolls.

@@ -25,6 +25,10 @@ func (r *reconciler) proposeRetention(g *group) {
 		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeSettings(tag, now, want), nil
 		}
+	} else if end, due := g.partition().state.Unstamped(); due {
+		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+			return partition.EncodeStamp(tag, now, age, end), nil
+		}
 	} else if g.partition().state.Due(age) {
 		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeAge(tag, now, age), nil
@@ -47,7 +51,9 @@ func (r *reconciler) proposeRoll(g *group) {
 	if (r.clock.ticks+uint64(g.id))/reconcileEvery%uint64(rounds) != 0 {
 		return
 	}
-	if g.machine.level() >= partition.RollLevel && g.partition().state.LogStart() > g.replica.Store().ActiveStart() {
+	state, store := g.partition().state, g.replica.Store()
+	deletedPieces := state.NewestPiece() > store.ActiveIndex() && state.LogStart() == state.CleanPoint()
+	if g.machine.level() >= partition.RollLevel && (state.LogStart() > store.ActiveStart() || deletedPieces) {
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeRoll(tag, now), nil
 		}, nil)

@@ -192,6 +192,11 @@ func SetBaseOffset(data []byte, offset api.Offset) {
 // SetLeaderEpoch writes a term into a batch that Parse accepted. The CRC does not cover it.
 func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderEpoch:], uint32(term)) }
 
+// Position returns what SetBaseOffset and SetLeaderEpoch have written.
+func Position(data []byte) (api.Offset, api.Term) {
+	return api.Offset(order.Uint64(data)), api.Term(order.Uint32(data[atLeaderEpoch:]))
+}
+
 func (info *Info) checkCount(lastDelta int32) error {
 	switch {
 	case info.Count < 1:

@@ -150,6 +150,11 @@ func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(
 	f.minBytes = min(f.minBytes, f.maxBytes)
 	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, p.reader.Limits.FetchWait)
 	if p.Serves() && f.offset < p.latest(f.isolation) && f.minBytes == 1 {
+		if p.State().Compacted() {
+			// A deposed leader could serve a value whose tombstone its successor has dropped.
+			p.Confirm(func(e *api.Error) { f.confirmed(e, 0) })
+			return
+		}
 		f.late = true
 		f.answerIfReady()
 		return
@@ -230,7 +235,7 @@ func (f *fetch) read(over func()) {
 		f.failed(store) // the log has changed while the fetch waited for its turn
 		return
 	}
-	p.readPiece(f.isolation, f.offset, f.readBytes, func(c piece, err error) {
+	p.readChunk(f.isolation, f.offset, f.readBytes, func(c chunk, err error) {
 		over()
 		f.reading = false
 		if err != nil {
@@ -274,13 +279,13 @@ func (f *fetch) failed(store *segment.Store) {
 // belong to the fetch, so a single one needs no copy.
 func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byte, next api.Offset) {
 	if len(frames) == 1 && !shared {
-		out = batchOf(frames[0])
+		out = frames[0].Data
 		batch.SetBaseOffset(out, frames[0].Base)
 		return out, endOf(frames[0])
 	}
 	out = r.joined[:0]
 	for _, frame := range frames {
-		data := batchOf(frame)
+		data := frame.Data
 		if len(out) > 0 && len(out)+len(data) > limit {
 			break
 		}
@@ -293,8 +298,8 @@ func (r *Reader) join(frames []segment.Frame, limit int, shared bool) (out []byt
 	return out, next
 }
 
-// succeedWith answers with the joined batches of a piece, which end at the offset end.
-func (f *fetch) succeedWith(c *piece, batches []byte, end api.Offset) {
+// succeedWith answers with the joined batches of a chunk, which end at the offset end.
+func (f *fetch) succeedWith(c *chunk, batches []byte, end api.Offset) {
 	frames := c.frames
 	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
 		if f.withTerms {

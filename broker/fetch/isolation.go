@@ -40,35 +40,39 @@ func (p *Partition) watermarks(i api.Isolation) (high int64, stable *int64) {
 
 // skip moves an offset past what is known to have nothing for a reader.
 func (p *Partition) skip(i api.Isolation, offset api.Offset) api.Offset {
-	if i != api.Isolation_COMMITTED_RECORDS {
-		return offset
+	if i == api.Isolation_COMMITTED_RECORDS {
+		offset = p.State().Skip(p.gaps.Skip(offset))
 	}
-	return p.State().Skip(p.gaps.Skip(offset))
+	offset, _ = p.State().Locate(offset)
+	return offset
 }
 
-// piece is what a reader may see of consecutive offsets. It is valid only during its callback.
-type piece struct {
-	// frames may be none with COMMITTED_RECORDS.
+// chunk is what a reader may see of consecutive offsets. It is valid only during its callback.
+type chunk struct {
+	// frames have a batch as their data, not a command. There are none in a gap.
 	frames []segment.Frame
-	// next is the offset after the piece.
+	// next is the offset after the chunk.
 	next api.Offset
-	// aborted are the aborted transactions that overlap the piece, by first offset.
+	// aborted are the aborted transactions that overlap the chunk, by first offset.
 	aborted []partition.Aborted
 	// shared: the data of the frames is in the log's cache, and must not change.
 	shared bool
 }
 
-// readPiece reads about maxBytes from an offset, which must be in the log and below p.latest.
-func (p *Partition) readPiece(i api.Isolation, from api.Offset, maxBytes int, done func(piece, error)) {
+// readDirty is readChunk for the batches as they were produced.
+func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
 	store := p.Store()
 	read := func(known outcomes, err error) {
 		if err != nil {
-			done(piece{}, err)
+			done(chunk{}, err)
 			return
 		}
 		shared := store.Recent(from)
 		store.Read(from, maxBytes, func(frames []segment.Frame, err error) {
-			out := piece{frames: frames, shared: shared}
+			for n := range frames {
+				frames[n].Data = batchOf(frames[n])
+			}
+			out := chunk{frames: frames, shared: shared}
 			if err == nil {
 				out.isolate(i, known)
 			}
@@ -84,8 +88,8 @@ func (p *Partition) readPiece(i api.Isolation, from api.Offset, maxBytes int, do
 
 // isolate removes the frames that a reader must not see. known is from before the disk read, so a
 // transaction that has ended meanwhile counts as open.
-func (c *piece) isolate(i api.Isolation, known outcomes) {
-	undecided := func(fr segment.Frame) bool { return fr.Base >= known.until && batch.TransactorOf(batchOf(fr)) != 0 }
+func (c *chunk) isolate(i api.Isolation, known outcomes) {
+	undecided := func(fr segment.Frame) bool { return fr.Base >= known.until && batch.TransactorOf(fr.Data) != 0 }
 	if n := slices.IndexFunc(c.frames, undecided); n >= 0 {
 		c.frames = c.frames[:n]
 	}
@@ -109,22 +113,22 @@ func overlapping(list []partition.Aborted, from, to api.Offset) []partition.Abor
 }
 
 // keepCommitted removes markers and aborted batches.
-func (c *piece) keepCommitted() {
+func (c *chunk) keepCommitted() {
 	abortedUntil := make(map[api.ProducerID]api.Offset)
 	kept := c.frames[:0]
 	for _, fr := range c.frames {
 		for ; len(c.aborted) > 0 && c.aborted[0].First <= fr.Base; c.aborted = c.aborted[1:] {
 			abortedUntil[c.aborted[0].Producer] = c.aborted[0].Marker
 		}
-		if data := batchOf(fr); !batch.IsControl(data) && fr.Base >= abortedUntil[batch.TransactorOf(data)] {
+		if data := fr.Data; !batch.IsControl(data) && fr.Base >= abortedUntil[batch.TransactorOf(data)] {
 			kept = append(kept, fr)
 		}
 	}
 	c.frames = kept
 }
 
-// abortedBelow lists for an answer the piece's aborted transactions that began below an offset.
-func (c *piece) abortedBelow(end api.Offset) (list []*api.AbortedTransaction) {
+// abortedBelow lists for an answer the chunk's aborted transactions that began below an offset.
+func (c *chunk) abortedBelow(end api.Offset) (list []*api.AbortedTransaction) {
 	for _, a := range c.aborted {
 		if a.First < end {
 			list = append(list, &api.AbortedTransaction{ProducerId: int64(a.Producer), FirstOffset: int64(a.First)})

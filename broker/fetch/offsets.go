@@ -89,10 +89,10 @@ func (s *seek) searchFrom(searchFrom api.Offset) {
 		return
 	}
 	store := s.partition.Store()
-	s.partition.readPiece(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c piece, err error) { s.read(at, store, c, err) })
+	s.partition.readChunk(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c chunk, err error) { s.read(at, store, c, err) })
 }
 
-func (s *seek) read(at api.Offset, store *segment.Store, c piece, err error) {
+func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
 	start := s.partition.State().LogStart()
 	if lost := s.partition.Lost(store); err != nil && lost != nil {
 		s.finish(nil, lost)
@@ -115,7 +115,7 @@ func (s *seek) read(at api.Offset, store *segment.Store, c piece, err error) {
 func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Offset) {
 	for i := range frames {
 		frame := &frames[i]
-		data := batchOf(*frame)
+		data := frame.Data
 		info, err := batch.Parse(data)
 		if err == nil && info.MaxTimestamp < s.time {
 			continue

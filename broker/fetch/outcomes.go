@@ -94,10 +94,10 @@ func (l *lookup) load(number int, then func(numberedLedger)) {
 	})
 }
 
-// isGone reports whether the offset can no longer be read. Its aborted transactions may then be
+// isGone reports whether the offset is deleted or cleaned. Its aborted transactions may then be
 // missing from the ledgers.
 func (l *lookup) isGone() bool {
-	return l.partition.Lost(l.store) != nil || l.offset < max(l.store.Start(), l.partition.State().LogStart())
+	return l.partition.Lost(l.store) != nil || l.offset < max(l.store.Start(), l.partition.State().CleanPoint())
 }
 
 func (l *lookup) begin(first numberedLedger) {

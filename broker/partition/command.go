@@ -16,6 +16,10 @@ const (
 	kindSettings      = 4
 	kindRoll          = 5
 	kindTransactional = 6
+	kindCompacted     = 7
+	kindPass          = 8
+	kindPiece         = 9
+	kindStamp         = 10
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -63,12 +67,15 @@ func EncodeTrim(tag Tag, now api.Milliseconds, before api.Offset) []byte {
 // EncodeAge makes the command that records the time elapsed since the log began, which is the clock
 // for retention. When a replica applies the command, it also drops the records that are too old.
 func EncodeAge(tag Tag, now, age api.Milliseconds) []byte {
-	b := command.Append(nil, command.Head{Kind: kindAge, Tag: tag, Now: now})
-	return codec.AppendUvarint(b, uint64(age))
+	return encodeWithAge(kindAge, tag, now, age)
 }
 
-// EncodeSettings makes the command that changes a partition's settings.
+// EncodeSettings makes the command that changes a partition's settings. Those of compaction need
+// api.CompactionLevel.
 func EncodeSettings(tag Tag, now api.Milliseconds, settings Settings) []byte {
+	if settings.Compaction != (Compaction{}) {
+		return settings.Compaction.append(settings.append(command.Append(nil, command.Head{Kind: kindCompacted, Tag: tag, Now: now})))
+	}
 	return settings.append(command.Append(nil, command.Head{Kind: kindSettings, Tag: tag, Now: now}))
 }
 
@@ -80,7 +87,13 @@ func EncodeRoll(tag Tag, now api.Milliseconds) []byte {
 // Rolls reports whether data is a command after which this log begins a new segment.
 func (s *State) Rolls(data []byte) bool {
 	c, ok := decode(data)
-	return ok && c.head.Kind == kindRoll && s.level >= RollLevel
+	return ok && (c.head.Kind == kindRoll || c.head.Kind == kindPass) && s.level >= levelOf(c.head.Kind)
+}
+
+// OnlyAppends reports whether data is a command with a batch, a marker or a piece.
+func OnlyAppends(data []byte) bool {
+	c, ok := decode(data)
+	return ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional || c.head.Kind == kindPiece)
 }
 
 // Batch returns the record batch or the marker of a command. It returns false if data has neither.
@@ -105,6 +118,7 @@ type decoded struct {
 	before   api.Offset
 	settings Settings
 	level    api.Level
+	piece    Piece
 }
 
 // decode reads a command. It returns the head even if the rest is malformed, because the proposer
@@ -123,8 +137,16 @@ func decode(data []byte) (decoded, bool) {
 		c.before = api.Offset(r.Uvarint()) - 1
 	case kindAge:
 		c.age = api.Milliseconds(r.Uvarint())
-	case kindSettings:
+	case kindPass, kindStamp:
+		c.age, c.before = api.Milliseconds(r.Uvarint()), api.Offset(r.Uvarint())
+	case kindPiece:
+		c.age, c.piece = api.Milliseconds(r.Uvarint()), readPiece(r)
+		ok = ok && c.piece.From >= 0
+	case kindSettings, kindCompacted:
 		settings, sound := readSettings(r)
+		if sound && head.Kind == kindCompacted {
+			settings.Compaction, sound = readCompaction(r)
+		}
 		c.settings, ok = settings, ok && sound
 	case kindRoll:
 	case command.KindLevel:
@@ -142,6 +164,8 @@ func levelOf(kind byte) api.Level {
 		return RollLevel
 	case kindTransactional:
 		return api.TransactionLevel
+	case kindCompacted, kindPass, kindPiece, kindStamp:
+		return api.CompactionLevel
 	}
 	return 0
 }

@@ -156,12 +156,17 @@ func (l *Ledger) archive() {
 	l.rolled = false
 }
 
+// forget drops the aborted transactions that lie wholly below an offset.
+func (l *Ledger) forget(below api.Offset) {
+	for len(l.aborted) > 0 && l.aborted[0].Marker < below {
+		l.aborted = l.aborted[1:]
+	}
+}
+
 // trim drops what is below a new log start. It keeps a gap that reaches the log start, because a
 // reader that waits in it has missed nothing.
 func (l *Ledger) trim(start, end api.Offset) {
-	for len(l.aborted) > 0 && l.aborted[0].Marker < start {
-		l.aborted = l.aborted[1:]
-	}
+	l.forget(start)
 	l.gaps = l.gaps.reaching(start)
 	if committedEnd, stable := l.frontier(end); committedEnd < start && start <= stable {
 		l.gaps = l.gaps.Add(Gap{committedEnd, stable})

@@ -2,7 +2,8 @@
 // package partition is the replicated state machine of a partition. It knows where the partition's
 // records begin and end, and what each idempotent producer has appended. For each command it
 // decides which offset a batch gets, whether the batch is a duplicate or its producer is fenced,
-// which transactions are open or aborted, and which records retention drops.
+// which transactions are open or aborted, which records retention drops, and which pieces of
+// compaction replace them.
 //
 // It decides from the command and the state alone, so every replica decides the same. It never
 // holds a record, reads a clock or answers a request.
@@ -25,16 +26,25 @@
 //	            uvarint  number of the transaction, at least 1
 //	            uvarint  age of the log, as the leader measured it
 //	            bytes    a transactional batch, or a marker
+//	7 compacted settings; this and the next three from cluster level 6 on
+//	            uvarint  as in settings (4 numbers); the version may also equal the state's
+//	            byte     1 if compaction is on
+//	            uvarint  delete retention, min lag, max lag, segment time, dirty ratio (5 numbers)
+//	8 pass      uvarint  age of the log, end of the pass (2 numbers); the active segment ends here
+//	9 piece     uvarint  age of the log, number of the pass, from, to (4 numbers)
+//	            uvarint  offset of its first tombstone + 1; 0: none
+//	            bytes    record batches, with their base offsets and leader epochs
+//	10 stamp    uvarint  age of the log, offset below which it is clean (2 numbers)
 //	200 level   see package command
 //
 // A saved state is
 //
-//	byte     format version: 2 at level 0, 3 at levels 1 to 4, and 4 above
+//	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, and 5 with a cleaning
 //	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
 //	uvarint  end
-//	ledger   in version 4; see below
+//	ledger   from version 4 on; see below
 //	clock    see package logclock
 //	uvarint  age of the log in milliseconds
 //	uvarint  number of spans, then for each, oldest first
@@ -43,7 +53,7 @@
 //	  uvarint  age of the log when its last batch was appended
 //	  uvarint  bytes of its batches
 //	  uvarint  latest time stamp of its records (two's complement)
-//	uvarint  in version 4: number of fences, then for each, the longest idle first
+//	uvarint  from version 4 on: number of fences, then for each, the longest idle first
 //	  uvarint  producer id, time of last use, highest ended number, lowest epoch (4 numbers)
 //	uvarint  number of producers, then for each, the longest idle first
 //	  uvarint  id
@@ -53,6 +63,20 @@
 //	  byte     number of batches known, 1 to 5, then for each, oldest first
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
+//	cleaning in version 5, which a partition has if it is compacted or has had a pass
+//
+// A cleaning is
+//
+//	         settings of compaction, as in the command (a byte and 5 numbers)
+//	uvarint  end of the log when the last pass began, clean point (2 numbers)
+//	uvarint  first tombstone kept by earlier passes, and by the running one (2 numbers); 2^63-1: none
+//	uvarint  index of the last piece
+//	uvarint  number of the last pass; its end, cursor and ripe offset, or zeros (4 numbers)
+//	uvarint  clean point and age of the log at the end of the last pass (2 numbers)
+//	uvarint  number of stamps, then for each its offset and age
+//	uvarint  number of live pieces, then for each
+//	  uvarint  first offset, as the difference from the previous one's end or from 0
+//	  uvarint  number of offsets, index, bytes, latest timestamp (4 numbers)
 //
 // A ledger is
 //
@@ -99,10 +123,11 @@ type State struct {
 	settings   Settings
 	// age is the time since the log began, as its leaders have measured it with their monotonic
 	// clocks. It never decreases.
-	age    api.Milliseconds
-	spans  spans
-	ledger Ledger
-	fences fences
+	age      api.Milliseconds
+	spans    spans
+	ledger   Ledger
+	fences   fences
+	cleaning cleaning
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at
@@ -112,6 +137,7 @@ func New(level api.Level, segmentBytes uint64) *State {
 		level:     level,
 		producers: newProducers(),
 		fences:    newFences(),
+		cleaning:  newCleaning(),
 		settings:  Settings{SegmentBytes: segmentBytes, RetentionTime: NoLimit, RetentionBytes: NoLimit},
 	}
 }
@@ -151,21 +177,26 @@ type Outcome struct {
 	Above bool
 }
 
-// Apply carries out one entry of the log. raft's own empty entries change nothing. If data is not a
-// valid command, the outcome's code is INVALID_REQUEST.
-func (s *State) Apply(data []byte) Outcome { return s.ApplySummed(data, batch.Sum(data)) }
+// Apply is ApplyAt for a caller that never asks where a piece is.
+func (s *State) Apply(data []byte) Outcome { return s.ApplyAt(0, data) }
 
-// ApplySummed is Apply for a caller that has the CRC-32C of data. That saves a pass over a batch.
-func (s *State) ApplySummed(data []byte, sum uint32) Outcome {
+// ApplyAt carries out one entry of the log. raft's own empty entries change nothing. If data is not a
+// valid command, the outcome's code is INVALID_REQUEST.
+func (s *State) ApplyAt(index api.Index, data []byte) Outcome {
+	return s.ApplySummed(index, data, batch.Sum(data))
+}
+
+// ApplySummed is ApplyAt for a caller that has the CRC-32C of data. That saves a pass over a batch.
+func (s *State) ApplySummed(index api.Index, data []byte, sum uint32) Outcome {
 	out := Outcome{Base: NoOffset}
 	if len(data) > 0 {
-		s.apply(data, sum, &out)
+		s.apply(index, data, sum, &out)
 	}
 	out.LogStart = s.start
 	return out
 }
 
-func (s *State) apply(data []byte, sum uint32, out *Outcome) {
+func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 	c, ok := decode(data)
 	out.Tag, out.Above = c.head.Tag, ok && s.level < levelOf(c.head.Kind)
 	if !ok || out.Above {
@@ -187,15 +218,35 @@ func (s *State) apply(data []byte, sum uint32, out *Outcome) {
 		s.ledger.rolled = len(s.ledger.aborted) > 0
 	case command.KindLevel:
 		s.level = max(s.level, c.level)
-	case kindSettings:
-		if c.settings.Version > s.settings.Version {
-			s.settings = c.settings
-		}
+	case kindSettings, kindCompacted:
+		s.configure(c.settings)
+	case kindPass:
+		s.beginPass(c.before, out)
+	case kindPiece:
+		s.takePiece(index, &c.piece, out)
+	case kindStamp:
+		s.addStamp(c.before)
 	}
 	s.dropOldSpans()
+	if s.cleaning.pieces.count() > 0 {
+		s.dropOldPieces()
+	}
+	s.advancePass()
 	if s.start > start {
 		s.ledger.trim(s.start, s.end)
 	}
+}
+
+// configure takes newer settings. Those of compaction may follow the rest of their version, because
+// they have to wait for the cluster level. A pass does not outlive the settings that allowed it.
+func (s *State) configure(t Settings) {
+	if t.Version < s.settings.Version || t.Version == s.settings.Version && !t.Compaction.On {
+		return
+	}
+	if t.Compaction != s.settings.Compaction {
+		s.endPass()
+	}
+	s.settings = t
 }
 
 func (s *State) trim(before api.Offset, out *Outcome) {
@@ -285,17 +336,19 @@ var ErrState = errors.New("malformed partition state")
 
 // Versions of saved states.
 const (
-	versionWithoutLevel  = 2
-	versionWithoutLedger = 3
-	stateVersion         = 4
+	versionWithoutLevel    = 2
+	versionWithoutLedger   = 3
+	versionWithoutCleaning = 4
+	stateVersion           = 5
 )
 
-// versionAt returns the version of the states that are saved at a cluster level above 0.
+// versionAt returns the version of the states that are saved at a cluster level above 0, unless
+// they have a cleaning.
 func versionAt(level api.Level) byte {
 	if level < api.TransactionLevel {
 		return versionWithoutLedger
 	}
-	return stateVersion
+	return versionWithoutCleaning
 }
 
 // Save encodes the state. Equal states give equal bytes.
@@ -318,7 +371,12 @@ func (s *State) Save() []byte {
 	if s.level >= api.TransactionLevel {
 		b = s.appendFences(b)
 	}
-	return s.producers.append(b)
+	b = s.producers.append(b)
+	if s.everCompacted() {
+		b[0] = stateVersion
+		b = s.cleaning.append(s.settings.Compaction.append(b))
+	}
+	return b
 }
 
 // Restore replaces the state with a saved one. If it returns an error, ErrState or
@@ -341,7 +399,7 @@ func (s *State) Restore(data []byte) error {
 		return ErrState
 	}
 	n.producers, ok = readProducers(r, n.end, clock.Elapsed())
-	if !ok || r.Close() != nil {
+	if !ok || data[0] == stateVersion && !n.readCleaning(r) || r.Close() != nil {
 		return ErrState
 	}
 	*s = n
@@ -356,7 +414,7 @@ func readHead(r *codec.Reader) (State, error) {
 	}
 	settings, ok := readSettings(r)
 	n := State{level: level, settings: settings, start: api.Offset(r.Uvarint()), end: api.Offset(r.Uvarint()), fences: newFences()}
-	n.ledger.committedEnd = n.end
+	n.ledger.committedEnd, n.cleaning = n.end, newCleaning()
 	if ok && level >= api.TransactionLevel {
 		n.ledger, ok = readLedger(r, n.end)
 	}
@@ -377,7 +435,8 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 		return 0, command.ErrNewer
 	}
 	level := api.Level(r.Uvarint())
-	if r.Err() != nil || level == 0 || version != versionAt(level) {
+	fits := version == versionAt(level) || version == stateVersion && level >= api.CompactionLevel
+	if r.Err() != nil || level == 0 || !fits {
 		return 0, ErrState
 	}
 	return level, nil

@@ -24,6 +24,7 @@ type Settings struct {
 	// RetentionBytes is the least number of bytes that retention by size leaves in the log. It is
 	// NoLimit, or at least 0.
 	RetentionBytes int64
+	Compaction     Compaction
 }
 
 func (t Settings) append(b []byte) []byte {
@@ -55,9 +56,9 @@ const (
 	bytesPerSpan = 24
 )
 
-// spans divide the log into pieces. Retention drops only whole spans. A new span begins when the
+// spans divide the log into ranges. Retention drops only whole spans. A new span begins when the
 // last one is as large as a segment, or has been open for an eighth of the retention time. So a log
-// that is seldom written to is dropped piece by piece, too.
+// that is seldom written to is dropped bit by bit, too.
 //
 // The age of a span does not depend on the time stamps of its records, because a producer's clock
 // may be years off. Instead, leaders measure the age of the log with their monotonic clocks. Each
@@ -67,7 +68,7 @@ type spans struct {
 	// list divides the log into consecutive offset ranges, oldest first, up to the end of the log.
 	// It is empty if there are no records. The first range may begin below the log start.
 	list []span
-	// bytes is the total size of the batches in all the listed offset ranges.
+	// bytes is the total size of the batches from the clean point on.
 	bytes int64
 }
 
@@ -76,7 +77,8 @@ type span struct {
 	// first and last are the times at which the first and last batch of this offset range were
 	// appended, measured from the log's creation (see State.Age).
 	first, last api.Milliseconds
-	bytes       int64
+	// bytes leaves out what is below the clean point, which the pieces count.
+	bytes int64
 	// latest is the greatest record time stamp in this offset range.
 	latest api.Milliseconds
 }
@@ -91,24 +93,38 @@ func (s *State) Age() api.Milliseconds { return s.age }
 // the oldest records have expired, because applying that command drops them. It also returns true
 // at intervals, because after a restart the log's age resumes from the last age written.
 func (s *State) Due(age api.Milliseconds) bool {
+	if s.compactionAwaits(age) {
+		return true
+	}
 	keep := s.settings.RetentionTime
 	if keep == NoLimit || len(s.spans.list) == 0 {
 		return false
 	}
-	return s.exceedsTime(&s.spans.list[0], age) || age-s.age >= max(keep/spansPerRetention, minAgeInterval)
+	return s.exceedsTime(&s.spans.list[0], age) || s.ageIsStale(age, keep)
+}
+
+// ageIsStale reports whether a restart would noticeably prolong a wait of the given length.
+func (s *State) ageIsStale(age, wait api.Milliseconds) bool {
+	return age-s.age >= max(wait/spansPerRetention, minAgeInterval)
 }
 
 // minAgeInterval is the shortest interval between two periodic commands that record the elapsed
 // time for retention (see EncodeAge).
 const minAgeInterval api.Milliseconds = 1000
 
-// Seek narrows down a search by time stamp. Starting at the offset from, it skips the spans (pieces
-// of the log) whose records are all older than time. It returns the offset at which to start
+// Seek narrows down a search by time stamp. Starting at the offset from, it skips the pieces and
+// spans whose records are all older than time. It returns the offset at which to start
 // reading, or false if it has skipped every span.
 func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) {
-	list := s.spans.list
-	at := max(from, s.start)
-	for i := sort.Search(len(list), func(i int) bool { return list[i].end > at }); i < len(list); i++ {
+	at, p := max(from, s.start), &s.cleaning.pieces
+	for i := p.search(at); i < p.count(); i++ {
+		if p.at(i).latest >= time {
+			return max(at, p.at(i).from), true
+		}
+	}
+	at = max(at, s.CleanPoint())
+	list := s.spans.above(at)
+	for i := range list {
 		if list[i].latest >= time {
 			return at, true
 		}
@@ -118,9 +134,12 @@ func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) 
 }
 
 // HighestTime returns the highest timestamp in the log, and at least 0. Deleted records count until
-// the rest of their span is deleted, too.
+// the rest of their span or piece is deleted, too.
 func (s *State) HighestTime() (highest api.Milliseconds) {
-	for _, p := range s.spans.list {
+	for i := range s.cleaning.pieces.count() {
+		highest = max(highest, s.cleaning.pieces.at(i).latest)
+	}
+	for _, p := range s.dirtySpans() {
 		highest = max(highest, p.latest)
 	}
 	return highest
@@ -142,10 +161,16 @@ func (s *State) extend(info batch.Info) {
 }
 
 // spansFull reports whether the span p can take no more batches: it has reached the segment size,
-// or has been open for 1/spansPerRetention of the retention time.
+// is older than a pass, or has been open too long for the retention time or the minimum lag.
 func (s *State) spansFull(p *span) bool {
-	keep := s.settings.RetentionTime
-	return uint64(p.bytes) >= s.settings.SegmentBytes || keep != NoLimit && s.age-p.first >= max(keep/spansPerRetention, 1)
+	open, lag := s.age-p.first, s.settings.Compaction.MinLag
+	return uint64(p.bytes) >= s.settings.SegmentBytes || p.end <= s.cleaning.sealed ||
+		outlasts(open, s.settings.RetentionTime) || lag > 0 && outlasts(open, lag)
+}
+
+// outlasts reports whether a span covers too much time for a limit to apply to it as a whole.
+func outlasts(open, limit api.Milliseconds) bool {
+	return limit != NoLimit && open >= max(limit/spansPerRetention, 1)
 }
 
 // dropOldSpans applies retention, one span (offset range) at a time, oldest first. It drops a span
@@ -170,9 +195,15 @@ func (s *State) exceedsTime(p *span, age api.Milliseconds) bool {
 	return keep != NoLimit && age-p.last >= keep
 }
 
+// exceedsBytes is false while there are pieces, because dropOldPieces comes first.
 func (s *State) exceedsBytes(p *span) bool {
 	keep := s.settings.RetentionBytes
-	return keep != NoLimit && s.spans.bytes-p.bytes >= keep
+	return keep != NoLimit && s.spans.bytes-p.bytes >= keep && s.cleaning.pieces.count() == 0
+}
+
+// above returns the spans that end above an offset.
+func (p *spans) above(offset api.Offset) []span {
+	return p.list[sort.Search(len(p.list), func(i int) bool { return p.list[i].end > offset }):]
 }
 
 // push appends an offset range to the list. If there are maxSpans already, it merges two of them
@@ -193,10 +224,13 @@ func (p *spans) merge() {
 			least = i
 		}
 	}
-	older, newer := &p.list[least], &p.list[least+1]
-	newer.first, newer.bytes = older.first, older.bytes+newer.bytes
-	newer.latest = max(older.latest, newer.latest)
+	p.list[least+1].absorb(&p.list[least])
 	p.list = slices.Delete(p.list, least, least+1)
+}
+
+// absorb extends a span over the one before it.
+func (p *span) absorb(older *span) {
+	p.first, p.bytes, p.latest = older.first, older.bytes+p.bytes, max(older.latest, p.latest)
 }
 
 func (p *spans) append(b []byte, start api.Offset) []byte {

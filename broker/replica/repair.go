@@ -244,7 +244,7 @@ func (r *Replica) repairOnDamage(store *segment.Store) {
 		cancelled: func() bool { return r.closed || r.store != store },
 		dropped: func(index api.Index) bool {
 			_, held := store.FileToRepair(index)
-			missing, lacks := store.Missing(r.machine.LogStart())
+			missing, lacks := store.Missing(r.keep(r.machine.LogStart()))
 			return !held && !(lacks && missing.Segment == index)
 		},
 	}
@@ -299,7 +299,7 @@ func (r *Replica) missingFile() (segment.DamagedFile, bool) {
 	if r.store == nil {
 		return segment.DamagedFile{}, false
 	}
-	return r.store.Missing(r.machine.LogStart())
+	return r.store.Missing(r.keep(r.machine.LogStart()))
 }
 
 // Scrub looks for damage in the next part of the log. It reads about the given number of bytes.

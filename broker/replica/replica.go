@@ -107,6 +107,9 @@ type Config struct {
 	// Rolls reports whether the command that was just applied ends its segment, however small that
 	// is. The answer must be the same on every replica. Rolls is nil if no command does so.
 	Rolls func(command []byte) bool
+	// OldestEntry returns the first entry that the log must keep in addition to the records from
+	// Machine.LogStart on, or 0. OldestEntry is nil if the machine never needs such an entry.
+	OldestEntry func() api.Index
 }
 
 // Timeouts of one raft group, in ticks of the node (see broker.Config).
@@ -312,6 +315,14 @@ func (r *Replica) Unreachable(peer api.ReplicaID) {
 // have agreed on this offset.
 func (r *Replica) DropBefore(offset api.Offset) { r.dropBefore = max(r.dropBefore, offset) }
 
+// keep returns what the log must keep, if it needs the records from an offset on.
+func (r *Replica) keep(from api.Offset) segment.Keep {
+	if r.cfg.OldestEntry == nil {
+		return segment.Keep{Offset: from}
+	}
+	return segment.Keep{Offset: from, Index: r.cfg.OldestEntry()}
+}
+
 // Close stops the replica. Its part of the journal and its files stay.
 func (r *Replica) Close() {
 	r.closed = true
@@ -336,7 +347,7 @@ func (r *Replica) Checkpoint() {
 		return
 	}
 	r.checkpointing = true
-	store, before := r.store, r.dropBefore
+	store, keep := r.store, r.keep(r.dropBefore)
 	store.Checkpoint(func(at segment.Position, err error) {
 		if err != nil {
 			r.cfg.Host.Fail(err)
@@ -348,7 +359,7 @@ func (r *Replica) Checkpoint() {
 		}
 		mark := journal.Checkpoint(at)
 		r.cfg.Journal.Append(journal.Update{Group: r.cfg.Group, Checkpoint: &mark}, func() {
-			r.dropSegments(store, before, func() {
+			r.dropSegments(store, keep, func() {
 				r.checkpointing = false
 				r.NeedPump() // another checkpoint may be due already
 			})
@@ -356,11 +367,11 @@ func (r *Replica) Checkpoint() {
 	})
 }
 
-// dropSegments removes the segments below the given offset. A repair may have left partly copied
+// dropSegments removes the segments with nothing to keep. A repair may have left partly copied
 // files that are older than the log's first segment. These go first, because otherwise a crash
 // could leave a gap between them and the rest of the log.
-func (r *Replica) dropSegments(store *segment.Store, before api.Offset, done func()) {
-	if r.closed || r.store != store || store.Droppable(before) == 0 {
+func (r *Replica) dropSegments(store *segment.Store, keep segment.Keep, done func()) {
+	if r.closed || r.store != store || store.Droppable(keep) == 0 {
 		done()
 		return
 	}
@@ -371,7 +382,7 @@ func (r *Replica) dropSegments(store *segment.Store, before api.Offset, done fun
 			r.cfg.Host.Fail(err)
 			return
 		default:
-			store.Drop(before)
+			store.Drop(keep)
 		}
 		done()
 	})
@@ -384,7 +395,7 @@ func (r *Replica) checkpointIfDue() {
 		return
 	}
 	held := r.image.Bytes() >= r.cfg.CheckpointBytes && r.store.Last() >= r.image.First()
-	if held || r.dropBefore > 0 && r.store.Droppable(r.dropBefore) > 0 {
+	if held || r.dropBefore > 0 && r.store.Droppable(r.keep(r.dropBefore)) > 0 {
 		r.Checkpoint()
 	}
 }

@@ -258,6 +258,11 @@ func (r *Replica) expireSnapshots() {
 	}
 }
 
+// SendsSnapshot reports whether a follower is copying this replica's log.
+func (r *Replica) SendsSnapshot() bool {
+	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool { return r.awaitsSnapshot(s.to) })
+}
+
 // awaitsSnapshot reports whether raft waits until a follower has installed a snapshot.
 func (r *Replica) awaitsSnapshot(id api.ReplicaID) (waits bool) {
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {

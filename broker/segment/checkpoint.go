@@ -105,17 +105,29 @@ func (s *Store) fail(err error) {
 	}
 }
 
-// Droppable returns how many of the oldest segments have only records below an offset. The active
-// segment never counts.
-func (s *Store) Droppable(before api.Offset) int {
-	return sort.Search(len(s.segments)-1, func(i int) bool { return s.segments[i+1].base > before })
+// Keep says what a log must keep: the records from Offset on, and the entries from Index on. Index
+// is 0 if only records are needed.
+type Keep struct {
+	Offset api.Offset
+	Index  api.Index
 }
 
-// Drop removes old segments that have only records below an offset. It keeps the segment in which
+// reachesBefore reports whether anything before a segment must be kept.
+func (k Keep) reachesBefore(g *segment) bool {
+	return g.base > k.Offset || k.Index != 0 && g.index >= k.Index
+}
+
+// Droppable returns how many of the oldest segments have nothing to keep. The active segment never
+// counts.
+func (s *Store) Droppable(keep Keep) int {
+	return sort.Search(len(s.segments)-1, func(i int) bool { return keep.reachesBefore(s.segments[i+1]) })
+}
+
+// Drop removes old segments that have nothing to keep. It keeps the segment in which
 // the last checkpoint ended, and all newer ones, because recovery starts there. Call it only after
 // the journal has synced that checkpoint.
-func (s *Store) Drop(before api.Offset) {
-	n := s.Droppable(before)
+func (s *Store) Drop(keep Keep) {
+	n := s.Droppable(keep)
 	n = min(n, sort.Search(len(s.segments), func(i int) bool { return s.segments[i].index >= s.checkpointed.Segment }))
 	if n == 0 {
 		return

@@ -322,8 +322,8 @@ func (m *machine) Drop(t *rapid.T) {
 		m.disk.Step()
 	}
 	old := m.store.Manifest()
-	n := m.store.Droppable(before)
-	m.store.Drop(before)
+	n := m.store.Droppable(Keep{Offset: before})
+	m.store.Drop(Keep{Offset: before})
 	kept := m.store.Manifest()
 	if !slices.Equal(old[n:], kept) || n == len(old) {
 		t.Fatalf("dropped %d of %v, left %v", n, old, kept)

@@ -1,15 +1,13 @@
 package segment
 
-import "github.com/reprise-mq/reprise/broker/api"
-
 // The disk may lose the oldest file of a log. The other files do not show that, because retention
-// removes the oldest files, too. So the caller has to say which offset the log must still have.
+// removes the oldest files, too. So the caller has to say what the log must still have.
 
 // Missing reports whether the log's oldest file has been lost, that is, whether the remaining files
-// begin after the given log start offset. If so, it returns the file that belongs just before them.
-func (s *Store) Missing(start api.Offset) (DamagedFile, bool) {
+// lack something that must be kept. If so, it returns the file that belongs just before them.
+func (s *Store) Missing(keep Keep) (DamagedFile, bool) {
 	first := s.segments[0]
-	if first.base <= start || first.previous == 0 {
+	if !keep.reachesBefore(first) || first.previous == 0 {
 		return DamagedFile{}, false
 	}
 	return DamagedFile{File: File{Segment: first.previous}, Last: first.index}, true

@@ -75,7 +75,10 @@ type logRead struct {
 	// frames holds the matching frames found so far, and size is their total size in bytes.
 	frames []Frame
 	size   int
-	done   func([]Frame, error)
+	// skipped is the size of the unwanted frames after the first wanted one. It ends the read early,
+	// because compaction writes long runs of large entries without records.
+	skipped int
+	done    func([]Frame, error)
 	// lends: done keeps no data of the frames, so the memory in loaded is recycled after it.
 	lends  bool
 	loaded [][]byte
@@ -86,6 +89,9 @@ func (r *logRead) addWanted(frames []Frame) bool {
 	for i := range frames {
 		fr := &frames[i]
 		if !r.wanted(fr) {
+			if len(r.frames) > 0 {
+				r.skipped += fr.bytes()
+			}
 			continue
 		}
 		if !r.fits(fr.bytes()) {
@@ -94,7 +100,7 @@ func (r *logRead) addWanted(frames []Frame) bool {
 		r.frames = append(r.frames, *fr)
 		r.size += fr.bytes()
 	}
-	return len(r.frames) == 0 || r.size < r.max
+	return len(r.frames) == 0 || r.size < r.max && r.skipped < max(r.max, r.s.limits.MinLoadBytes)
 }
 
 // fits reports whether the read has room for another frame. The first frame always fits.

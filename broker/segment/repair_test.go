@@ -204,11 +204,11 @@ func TestOldestFilesMissing(t *testing.T) {
 	}
 	d := disktest.Of(less)
 	s, _ := opened(t, d, synced)
-	if _, lacks := s.Missing(s.Start()); lacks {
+	if _, lacks := s.Missing(Keep{Offset: s.Start()}); lacks {
 		t.Error("a log that reaches down to where it must lacks a file")
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
-		file, lacks := s.Missing(0)
+		file, lacks := s.Missing(Keep{Offset: 0})
 		if !lacks || file != missing[i] {
 			t.Fatalf("missing is %v, %t; want %v", file, lacks, missing[i])
 		}
@@ -224,7 +224,7 @@ func TestOldestFilesMissing(t *testing.T) {
 			t.Fatalf("segment %d is not taken in", file.Segment)
 		}
 	}
-	if _, lacks := s.Missing(0); lacks || s.First() != 1 || s.Start() != 0 {
+	if _, lacks := s.Missing(Keep{Offset: 0}); lacks || s.First() != 1 || s.Start() != 0 {
 		t.Errorf("the log begins at entry %d, offset %d", s.First(), s.Start())
 	}
 	rightOrDamaged(t, d, s)

@@ -167,6 +167,9 @@ func (s *Store) Start() api.Offset { return s.segments[0].base }
 // ActiveStart is the first offset of the active segment.
 func (s *Store) ActiveStart() api.Offset { return s.active().base }
 
+// ActiveIndex is the index of the last entry before the active segment.
+func (s *Store) ActiveIndex() api.Index { return s.active().index }
+
 // Next is the offset that the next record takes.
 func (s *Store) Next() api.Offset { return s.next }
 

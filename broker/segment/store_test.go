@@ -182,7 +182,7 @@ func TestWhatIsBelowTheLogIsGone(t *testing.T) {
 	s.Read(0, 10, func(_ []Frame, err error) { before = append(before, err) })
 	s.Entries(2, 10, func(_ []*raftpb.Entry, err error) { before = append(before, err) })
 	s.Copy(1, 0, 10, func(_ []byte, err error) { before = append(before, err) })
-	s.Drop(s.Next())
+	s.Drop(Keep{Offset: s.Next()})
 	if s.First() != at.Segment || len(s.segments) != 1 || s.Start() == 0 {
 		t.Fatalf("first %d, start %d", s.First(), s.Start())
 	}
@@ -214,7 +214,7 @@ func TestDropKeepsWhatTheCheckpointNames(t *testing.T) {
 			s.Roll(stateOf(s))
 		}
 	}
-	s.Drop(s.Next())
+	s.Drop(Keep{Offset: s.Next()})
 	d.Run()
 	if s.First() != at.Segment {
 		t.Fatalf("first %d, checkpoint %v", s.First(), at)
@@ -230,7 +230,7 @@ func TestCrashWhileDroppingLeavesNoHole(t *testing.T) {
 		d := disktest.New(seed)
 		s := filled(d, 1000, 10_000)
 		at := checkpointed(t, d, s)
-		s.Drop(s.Next() - 100)
+		s.Drop(Keep{Offset: s.Next() - 100})
 		for range prng.New(seed).Below(40) {
 			d.Step()
 		}

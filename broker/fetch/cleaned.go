@@ -1,0 +1,79 @@
+package fetch
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// ReadCommitted reads committed batches for compaction, from an offset that is in the log and below
+// the stable one. It reads about maxBytes, or the rest of a piece.
+//
+// Each frame's Data is a batch, which must not change and is valid only during the callback. There
+// may be none. The records below from must be ignored, because a pass may have dropped them. next is
+// above from. The callback may run before ReadCommitted returns.
+func (p *Partition) ReadCommitted(from api.Offset, maxBytes int, done func(batches []segment.Frame, next api.Offset, err error)) {
+	if next := p.skip(api.Isolation_COMMITTED_RECORDS, from); next > from {
+		done(nil, next, nil)
+		return
+	}
+	p.readChunk(api.Isolation_COMMITTED_RECORDS, from, maxBytes, func(c chunk, err error) { done(c.frames, c.next, err) })
+}
+
+// readChunk reads about maxBytes from an offset, which must be in the log and below p.latest. If the
+// read fails because a pass has replaced its source meanwhile, it is repeated.
+//
+// A chunk never mixes cleaned batches with others. So an aborted transaction is listed only where
+// its marker is sure to come before the producer's next transaction.
+func (p *Partition) readChunk(i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
+	store := p.Store()
+	at, piece := p.State().Locate(from)
+	finish := func(c chunk, err error) {
+		if err != nil && p.Lost(store) == nil && p.replaced(from, piece) {
+			p.readChunk(i, from, maxBytes, done)
+			return
+		}
+		done(c, err)
+	}
+	switch {
+	case at > from:
+		done(chunk{next: at}, nil)
+	case piece == 0:
+		p.readDirty(i, from, maxBytes, finish)
+	default:
+		p.readPiece(piece, from, finish)
+	}
+}
+
+// replaced reports whether an offset is still in the log, but has another source than it had.
+func (p *Partition) replaced(offset api.Offset, was api.Index) bool {
+	at, piece := p.State().Locate(offset)
+	return offset >= p.State().LogStart() && (at > offset || piece != was)
+}
+
+// readPiece reads the batches of a piece from an offset on. They are the same in every isolation.
+func (p *Partition) readPiece(index api.Index, from api.Offset, done func(chunk, error)) {
+	p.Store().Entries(index, 1, func(entries []*raftpb.Entry, err error) {
+		if err != nil {
+			done(chunk{}, err)
+			return
+		}
+		piece, _ := partition.PieceOf(entries[0].GetData())
+		c := chunk{shared: true}
+		for data, rest := cutBatch(piece.Batches); data != nil; data, rest = cutBatch(rest) {
+			if c.next = batch.End(data); c.next > from {
+				base, term := batch.Position(data)
+				c.frames = append(c.frames, segment.Frame{Base: base, Count: int32(c.next - base), Term: term, Data: data})
+			}
+		}
+		if len(c.frames) == 0 {
+			panic(fmt.Sprintf("fetch: entry %d is no piece with a record from offset %d on", index, from))
+		}
+		done(c, nil)
+	})
+}
