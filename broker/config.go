@@ -47,6 +47,9 @@ type Config struct {
 	// them for new replicas, for replicas that were away too long, and to repair damage. 0 means no
 	// limit. The highest possible value is MaxCopyRate.
 	CopyRate int64
+	// CleanRate limits what compaction reads and writes on this node, in bytes per second. 0 means no
+	// limit. The highest possible value is MaxCopyRate.
+	CleanRate int64
 	// HoldCommits lets a partition's leader piggyback a new commit index on its next append,
 	// instead of sending it at once. The delay is at most two ticks. This halves the raft messages
 	// for produces that arrive one at a time.
@@ -105,6 +108,7 @@ func DefaultConfig() Config {
 		MemoryBytes:       defaultMemoryBytes,
 		CopyBytes:         1 << 20,
 		CopyRate:          100 << 20,
+		CleanRate:         64 << 20,
 		HoldCommits:       true,
 		QuiesceFrom:       64,
 		Tick:              50 * env.Millisecond,

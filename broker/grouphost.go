@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"go.etcd.io/raft/v3"
@@ -23,6 +24,8 @@ type groupHost struct {
 	outbox     *outbox
 	stall      *diskStall
 	quiescence *quiescence
+	space      *diskSpace
+	cleaner    *cleaner.Cleaner
 	reader     *fetch.Reader
 	pieces     *pieceRequests
 	// dirty are the replicas with raft work to do at the next flush, each once, in the order in

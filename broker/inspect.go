@@ -103,6 +103,8 @@ type PartitionView struct {
 	// Unapplied is how many committed entries are not applied here yet. On a leader, Behind is how
 	// many committed entries its slowest follower lacks.
 	Unapplied, Behind uint64
+	// Compaction is nil unless the partition is compacted, or has cleaned records.
+	Compaction *api.CompactionStatus
 }
 
 // Partitions returns the partitions with a replica on this node, ascending by group. It changes
@@ -119,6 +121,7 @@ func (n *Node) Partitions() []PartitionView {
 			s := g.replica.Status()
 			v.Leads, v.Unapplied = g.replica.Leads(), uint64(s.Commit-g.replica.Applied())
 			v.LogStart, v.LogEnd = g.bounds()
+			v.Compaction = g.compactionStatus()
 			v.Behind = followerLag(g.replica, s)
 		}
 		views = append(views, v)

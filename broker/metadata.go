@@ -48,6 +48,7 @@ func (h *handlers) describeNode(c caller) {
 		if g.id != api.MetaGroup {
 			start, end := g.bounds()
 			status.LogStart, status.LogEnd = int64(start), int64(end)
+			status.Compaction = g.compactionStatus()
 		}
 		out.Groups = append(out.Groups, status)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/liveness"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/notices"
@@ -93,6 +94,8 @@ func assemble(me *self, world World) *Node {
 		notices: notices.Notices{Tick: me.cfg.Tick, Tell: me.trace, Name: directory.partitionName},
 	}
 	h := n.host
+	h.space = n.space
+	h.cleaner = &cleaner.Cleaner{Codecs: me.cfg.Codecs, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace}
 	h.pieces = newPieceRequests(me, calls)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}
@@ -211,6 +214,7 @@ func (n *Node) tick() {
 		n.quiescence.tick(g)
 		n.reconciler.reconcile(g)
 	}
+	n.host.cleaner.Tick()
 	n.keeper.tick()
 	n.maintain()
 	n.observer.report()

@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/fetch"
+	"github.com/reprise-mq/reprise/broker/internal/cleaner"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -18,9 +19,10 @@ import (
 // before it stamped new records with the log's age. These records would then seem older than they
 // are, and expire too early.
 type partitionMachine struct {
-	group   *group
-	state   *partition.State
-	readers *fetch.Partition
+	group    *group
+	state    *partition.State
+	readers  *fetch.Partition
+	cleaning *cleaner.Partition
 	// ageOffset is added to the node's uptime to get the log's age, while the node leads.
 	ageOffset api.Milliseconds
 	// archiving: a roll by archiveAborted is under way.
@@ -30,7 +32,9 @@ type partitionMachine struct {
 }
 
 func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
-	return &partitionMachine{group: g, state: state, readers: g.host.reader.Partition(partitionLog{g})}
+	m := &partitionMachine{group: g, state: state, readers: g.host.reader.Partition(partitionLog{g})}
+	m.cleaning = g.host.cleaner.Partition(g.id, cleanerLog{m})
+	return m
 }
 
 func (m *partitionMachine) serves() bool { return m.group.replica != nil && m.group.replica.Serves() }
@@ -91,7 +95,11 @@ func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
 func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
 func (m *partitionMachine) level() api.Level   { return m.state.Level() }
 func (m *partitionMachine) lead()              {}
-func (m *partitionMachine) tick(r *reconciler) { r.proposeRetention(m.group) }
+
+func (m *partitionMachine) tick(r *reconciler) {
+	r.proposeRetention(m.group)
+	m.cleaning.Look()
+}
 
 func (m *partitionMachine) applied() {
 	m.readers.Look()
@@ -104,6 +112,7 @@ func (m *partitionMachine) applied() {
 }
 
 func (m *partitionMachine) stepDown() {
+	m.cleaning.StepDown()
 	m.readers.End(func() *api.Error { return m.group.host.directory.notLeaderError(m.group.id) })
 }
 

@@ -91,7 +91,7 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 		code, err = api.Code_INVALID_REQUEST, errors.New("a transactional batch needs a transactor with its producer id and epoch, and a plain batch must have none")
 	case err == nil && h.isTooFarAhead(g, q, info.MaxTimestamp):
 		code, err = api.Code_INVALID_TIMESTAMP, fmt.Errorf("timestamp %d is further ahead of the node's clock, %d, than message.timestamp.after.max.ms allows", info.MaxTimestamp, h.clock.now())
-	case err == nil && q.GetKafkaRules() && h.checker.Keyless() && h.isCompacted(g):
+	case err == nil && h.checker.Keyless() && h.needsKeys(g, q, info):
 		code, err = api.Code_INVALID_RECORD, errors.New("a record has no key, and the topic's cleanup.policy has compact; give each record a key")
 	case err == nil:
 		return info, nil
@@ -109,9 +109,14 @@ func (h *handlers) checkBatch(g *group, q *api.ProduceRequest) (batch.Info, *api
 	return info, api.Errorf(code, "batch of %d bytes for %s/%d: %v", len(q.GetBatch()), q.GetTopic().GetName(), q.GetPartition(), err)
 }
 
-func (h *handlers) isCompacted(g *group) bool {
-	p := h.meta.state.PartitionOf(g.id)
-	return p != nil && h.meta.state.Compacted(p.Topic)
+// needsKeys reports whether each record of a batch must have a key. The retry of a batch that was
+// appended before the topic became compacted still gets its offset.
+func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) bool {
+	if p := h.meta.state.PartitionOf(g.id); p == nil || !h.meta.state.Compacted(p.Topic) {
+		return false
+	}
+	_, decided := g.partition().state.Past(info)
+	return !decided && (q.GetKafkaRules() || h.meta.state.Level() >= api.CompactionLevel)
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.

@@ -21,7 +21,7 @@ func (r *reconciler) proposeRetention(g *group) {
 	}
 	var encode encoder
 	age := g.partition().age()
-	if want := r.settingsOf(r.meta.state.PartitionOf(g.id).Topic); want.Version > g.partition().state.Settings().Version {
+	if want, due := r.newSettings(g); due {
 		encode = func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return partition.EncodeSettings(tag, now, want), nil
 		}
@@ -63,7 +63,16 @@ func (r *reconciler) proposeRoll(g *group) {
 // rollsPerTick is how many of a node's replicas get their turn in a tick, at most, on average.
 const rollsPerTick = 4
 
-// settingsOf returns the settings that a topic gives its partitions.
+// newSettings returns the settings that a partition should have, and whether it lacks them. Those of
+// compaction also arrive without a new version: at a topic's creation, and when the level rises.
+func (r *reconciler) newSettings(g *group) (partition.Settings, bool) {
+	t := r.meta.state.PartitionOf(g.id).Topic
+	want, have := r.settingsOf(t), g.partition().state.Settings()
+	want.Compaction = r.compactionOf(t, g.machine.level())
+	return want, want.Version > have.Version || want.Version == have.Version && want.Compaction.On && !have.Compaction.On
+}
+
+// settingsOf returns the settings that a topic gives its partitions at every cluster level.
 func (r *reconciler) settingsOf(t *meta.Topic) partition.Settings {
 	segmentBytes, _ := r.meta.state.Config(t, meta.SegmentBytes)
 	retentionTime, retentionBytes := r.meta.state.Retention(t)

@@ -118,8 +118,12 @@ func (d *Decoder) Decode(r *Record) error {
 	if count := c.number(); count > 0 {
 		r.Headers = d.headers.read(c, count, int(d.info.Count-d.decoded))
 	}
+	return d.endRecord()
+}
+
+func (d *Decoder) endRecord() error {
 	d.decoded++
-	switch {
+	switch c := &d.cursor; {
 	case !c.close():
 		return invalidError("malformed record")
 	case !d.More() && c.left() > 0:

@@ -97,6 +97,16 @@ type Node struct {
 	RecentAborts int
 	// CachedOutcomes is the number of old segments whose aborted transactions a node keeps for readers.
 	CachedOutcomes int
+
+	// CleanKeys is the number of keys at which a compaction pass takes no further uncleaned batch.
+	CleanKeys int
+	// CleanStepBytes is how much a pass reads or looks at before the node does other work.
+	CleanStepBytes int
+	// CleanPieceBytes is the size from which a pass proposes the records that it has kept.
+	CleanPieceBytes int
+	// CleanRetryTicks is how long a pass may retry or wait. Then it counts as stalled, and gives way to
+	// other partitions.
+	CleanRetryTicks int
 }
 
 // DefaultNode returns the limits of real nodes.
@@ -150,6 +160,11 @@ func DefaultNode() *Node {
 		SeekBytes:      1 << 20,
 		RecentAborts:   4096,
 		CachedOutcomes: 32,
+
+		CleanKeys:       6_000_000,
+		CleanStepBytes:  64 << 10,
+		CleanPieceBytes: 256 << 10,
+		CleanRetryTicks: 100,
 	}
 }
 

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -38,6 +39,12 @@ func (s *State) Retention(t *Topic) (milliseconds, bytes int64) {
 
 // Compacted reports whether a topic's cleanup.policy has compact.
 func (s *State) Compacted(t *Topic) bool { return s.hasPolicy(t, "compact") }
+
+// DirtyRatio returns a topic's min.cleanable.dirty.ratio times scale, rounded down.
+func (s *State) DirtyRatio(t *Topic, scale int64) int64 {
+	bits, _ := s.Config(t, dirtyRatio)
+	return int64(math.Float64frombits(uint64(bits)) * float64(scale)) //detvet:allow floats a single product rounds alike on every machine
+}
 
 func (s *State) hasPolicy(t *Topic, name string) bool {
 	policy, _ := s.Config(t, cleanupPolicy)

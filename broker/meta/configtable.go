@@ -30,6 +30,13 @@ const (
 	// minInSync is the least number of replicas that have a record when it is acknowledged. Raft waits
 	// for a majority, so meta refuses numbers of replicas whose majority is smaller.
 	minInSync
+	// TombstoneTime, MinLag and MaxLag are the times of compaction, in milliseconds.
+	TombstoneTime
+	MinLag
+	MaxLag
+	dirtyRatio
+	// SegmentTime is how many milliseconds compaction waits for a segment of uncleaned records.
+	SegmentTime Config = 14
 	// TimestampAhead is how many milliseconds a record's timestamp may be ahead of the leader's clock.
 	TimestampAhead Config = 34
 )
@@ -73,13 +80,11 @@ type configKind struct {
 
 // Notes that several configs share.
 const (
-	noteCompaction = "no effect: a compacted topic keeps every record"
-	noteSynced     = "no effect: every record is synced before it is acknowledged"
-	noteRoll       = "no effect: retention does not wait for the end of a segment"
-	noteFiles      = "no effect: it tunes Kafka's files"
-	noteCodec      = "no effect: batches stay as their producer has compressed them"
-	noteTiers      = "no effect without tiered storage"
-	noteThrottle   = "the flag --copy-rate of each node limits the copying of all replicas"
+	noteSynced   = "no effect: every record is synced before it is acknowledged"
+	noteFiles    = "no effect: it tunes Kafka's files"
+	noteCodec    = "no effect: batches stay as their producer has compressed them"
+	noteTiers    = "no effect without tiered storage"
+	noteThrottle = "the flag --copy-rate of each node limits the copying of all replicas"
 )
 
 const forever = math.MaxInt64
@@ -93,18 +98,24 @@ var kinds = [...]configKind{
 	SegmentBytes:      {"segment.bytes", ints(MinSegmentBytes, MaxSegmentBytes, "bytes"), DefaultSegmentBytes, "the size at which a segment file is rolled"},
 	ReplicationFactor: {"replication.factor", ints(1, MaxReplicas, "replicas"), NoLimit, "adds or removes replicas until each partition has so many"},
 	cleanupPolicy: {"cleanup.policy", oneOf(ListConfig, "delete", "compact", "compact,delete", "delete,compact", ""), 0,
-		"retention applies only with delete; compact keeps every record, and needs keys from Kafka's clients"},
+		"retention applies only with delete; compact keeps the last record of each key, and refuses records without a key"},
 	minInSync: {"min.insync.replicas", ints(1, MaxReplicas/2+1, "replicas"), 1, "a majority of the replicas acknowledges each record, and has to be at least so many"},
 
-	{"delete.retention.ms", longs(0, "milliseconds"), 86_400_000, noteCompaction},
-	{"min.compaction.lag.ms", longs(0, "milliseconds"), 0, noteCompaction},
-	{"max.compaction.lag.ms", longs(1, "milliseconds"), forever, noteCompaction},
-	{"min.cleanable.dirty.ratio", ratio, fractionHalf, noteCompaction},
+	TombstoneTime: {"delete.retention.ms", longs(0, "milliseconds"), 86_400_000,
+		"a tombstone stays for so long after compaction has first passed it"},
+	MinLag: {"min.compaction.lag.ms", longs(0, "milliseconds"), 0,
+		"compaction leaves records alone for so long after they were appended"},
+	MaxLag: {"max.compaction.lag.ms", longs(1, "milliseconds"), forever,
+		"a record that has waited so long starts a compaction pass"},
+	dirtyRatio: {"min.cleanable.dirty.ratio", ratio, fractionHalf,
+		"a compaction pass starts when this share of the log is uncleaned, and at least segment.bytes"},
+
 	{"flush.messages", longs(1, "records"), 1, noteSynced},
 	{"flush.ms", longs(0, "milliseconds"), 0, noteSynced},
 	{"unclean.leader.election.enable", boolean, 0, "no effect: a replica that lacks acknowledged records never leads"},
-	{"segment.ms", longs(1, "milliseconds"), 604_800_000, noteRoll},
-	{"segment.jitter.ms", longs(0, "milliseconds"), 0, noteRoll},
+	SegmentTime: {"segment.ms", longs(1, "milliseconds"), 604_800_000,
+		"with compact: after so long, min.cleanable.dirty.ratio applies to less than segment.bytes, too"},
+	{"segment.jitter.ms", longs(0, "milliseconds"), 0, "no effect: retention does not wait for the end of a segment"},
 	{"segment.index.bytes", ints(4, math.MaxInt32, "bytes"), 10 << 20, noteFiles},
 	{"index.interval.bytes", ints(0, math.MaxInt32, "bytes"), 4096, noteFiles},
 	{"file.delete.delay.ms", longs(0, "milliseconds"), 60_000, noteFiles},

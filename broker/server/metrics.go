@@ -100,6 +100,10 @@ var (
 	unappliedDesc = prometheus.NewDesc("reprise_partition_unapplied_entries", "Log entries that are committed and not applied on this node.", perPartition, nil)
 	followersDesc = prometheus.NewDesc("reprise_partition_follower_lag_entries", "Committed log entries that the slowest follower lacks; on the leader only.", perPartition, nil)
 
+	cleanDesc   = prometheus.NewDesc("reprise_partition_clean_bytes", "Size of the batches that compaction has kept.", perPartition, nil)
+	dirtyDesc   = prometheus.NewDesc("reprise_partition_dirty_bytes", "Size of the batches that compaction has yet to clean.", perPartition, nil)
+	stalledDesc = prometheus.NewDesc("reprise_partition_compaction_stalled", "1 on the leader while a compaction pass is due and cannot go on.", perPartition, nil)
+
 	perGroup        = []string{"group"}
 	groupsDesc      = prometheus.NewDesc("reprise_groups", "Consumer groups that this node coordinates, by state.", []string{"state"}, nil)
 	membersDesc     = prometheus.NewDesc("reprise_group_members", "Members of the consumer group; on its coordinator only, as all of a group.", perGroup, nil)
@@ -120,7 +124,7 @@ func (c *nodeCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		servesDesc, infoDesc, metaDesc, levelDesc, freeDesc, leaderDesc, restoringDesc, startDesc, endDesc, unappliedDesc, followersDesc,
 		groupsDesc, membersDesc, generationDesc, groupLagDesc, groupUnseenDesc, kafkaConnectionsDesc, kafkaHeldDesc,
-		transactionsDesc, oldestDesc,
+		transactionsDesc, oldestDesc, cleanDesc, dirtyDesc, stalledDesc,
 	} {
 		out <- d
 	}
@@ -153,6 +157,11 @@ func (c *nodeCollector) Collect(out chan<- prometheus.Metric) {
 		gauge(startDesc, float64(p.LogStart), at...)
 		gauge(endDesc, float64(p.LogEnd), at...)
 		gauge(unappliedDesc, float64(p.Unapplied), at...)
+		if s := p.Compaction; s != nil {
+			gauge(cleanDesc, float64(s.GetCleanBytes()), at...)
+			gauge(dirtyDesc, float64(s.GetDirtyBytes()), at...)
+			gauge(stalledDesc, boolValue(s.GetStalled() != ""), at...)
+		}
 		if p.Leads {
 			gauge(followersDesc, float64(p.Behind), at...)
 		}

@@ -38,6 +38,7 @@ type serveFlags struct {
 	segmentBytes      uint64
 	reserveBytes      int64
 	copyRate          int64
+	cleanRate         int64
 	memoryBytes       int
 	balanceLeaders    bool
 	logLevel          string
@@ -87,6 +88,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.StringSliceVar(&f.join, "join", nil, "nodes of the cluster: to join it if the folder is empty, and to find it again at new addresses")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
 	flags.Int64Var(&f.reserveBytes, "reserve-bytes", broker.DefaultConfig().ReserveBytes, "room on the disk below which new records are refused with STORAGE_FULL")
+	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "bytes a second that compaction reads and writes at most; 0 is no bound")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
 	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
@@ -128,6 +130,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		return server.Config{}, cli.Usagef("--reserve-bytes %d: it is a number of bytes, 0 or more", f.reserveBytes)
 	case f.memoryBytes < minMemoryBytes:
 		return server.Config{}, cli.Usagef("--memory-bytes %d: it is a number of bytes, %d or more", f.memoryBytes, minMemoryBytes)
+	case f.cleanRate < 0 || f.cleanRate > broker.MaxCopyRate:
+		return server.Config{}, cli.Usagef("--clean-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.cleanRate, int64(broker.MaxCopyRate))
 	case f.copyRate < 0 || f.copyRate > broker.MaxCopyRate:
 		return server.Config{}, cli.Usagef("--copy-rate %d: it is a number of bytes a second, up to %d; 0 is no bound", f.copyRate, int64(broker.MaxCopyRate))
 	}
@@ -158,6 +162,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		node.Address, node.ExtraAddresses = env.Endpoint(f.advertise[0]), f.advertise[1:]
 	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
+	node.CleanRate = f.cleanRate
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0
 	}

@@ -100,6 +100,11 @@ var thresholds = []threshold{
 	{"node.QueuedFetches", 1, 4},
 	{"node.Seeks", 1, 2},
 	{"node.SeekBytes", 1, 16 * kibi},
+	{"node.CleanKeys", 1, 64},
+	{"node.CleanStepBytes", 256, 8 * kibi},
+	{"node.CleanPieceBytes", 64, 4 * kibi},
+	{"node.CleanRetryTicks", 10, 40},
+	{"node.CleanRate", 64 * kibi, 1024 * kibi},
 
 	{"client.AttemptTimeout", 200 * ms, 2_000 * ms},
 	{"client.BackoffMin", 2 * ms, 50 * ms},

@@ -70,6 +70,7 @@ var plan = map[string]int{
 	"broker/client/core/coretest": 5,
 	"broker/coordinator":          5,
 	"broker/internal/kafka":       5,
+	"broker/internal/cleaner":     5,
 	"broker/fetch":                5,
 	"broker/notices":              5,
 	"sim/planfile":                5,

@@ -1,0 +1,107 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/internal/cleaner"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// cleanerLog implements cleaner.Log.
+type cleanerLog struct{ *partitionMachine }
+
+// Plan implements cleaner.Log.
+func (l cleanerLog) Plan() (cleaner.Plan, bool) {
+	if !l.serves() {
+		return cleaner.Plan{}, false
+	}
+	pass, begun := l.state.Pass()
+	due := begun
+	if !begun {
+		pass.End, due = l.state.PassDue(l.age())
+	}
+	pass.Cursor = max(pass.Cursor, l.state.LogStart())
+	return cleaner.Plan{Pass: pass, Begun: begun, Dirty: l.state.CleanPoint()}, due
+}
+
+// Obstacle implements cleaner.Log.
+func (l cleanerLog) Obstacle() error {
+	if e := l.group.host.space.checkRoom(l.group); e != nil {
+		return e
+	}
+	if _, begun := l.state.Pass(); !begun && l.group.replica.SendsSnapshot() {
+		return errors.New("a replica is copying the files that the pass would remove; it begins after the copy")
+	}
+	return nil
+}
+
+// Read implements cleaner.Log.
+func (l cleanerLog) Read(from api.Offset, maxBytes int, done func([]byte, api.Offset, error)) {
+	l.readers.ReadCommitted(from, maxBytes, func(frames []segment.Frame, next api.Offset, err error) {
+		size := 0
+		for _, f := range frames {
+			size += len(f.Data)
+		}
+		batches := make([]byte, 0, size)
+		for _, f := range frames {
+			at := len(batches)
+			batches = append(batches, f.Data...)
+			batch.SetBaseOffset(batches[at:], f.Base)
+			batch.SetLeaderEpoch(batches[at:], f.Term)
+		}
+		done(batches, next, err)
+	})
+}
+
+// Begin implements cleaner.Log.
+func (l cleanerLog) Begin(end api.Offset, done func(*api.Response)) {
+	l.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodePass(tag, now, l.age(), end), nil
+	}, done)
+}
+
+// Replace implements cleaner.Log.
+func (l cleanerLog) Replace(piece partition.Piece, done func(*api.Response)) {
+	l.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodePiece(tag, now, l.age(), piece), nil
+	}, done)
+}
+
+// compactionOf returns the settings of compaction that a topic gives a partition at a cluster level.
+func (r *reconciler) compactionOf(t *meta.Topic, level api.Level) partition.Compaction {
+	state := r.meta.state
+	if level < api.CompactionLevel || !state.Compacted(t) {
+		return partition.Compaction{}
+	}
+	time := func(c meta.Config) api.Milliseconds {
+		value, _ := state.Config(t, c)
+		return api.Milliseconds(value)
+	}
+	return partition.Compaction{
+		On: true, DeleteRetention: time(meta.TombstoneTime), MinLag: time(meta.MinLag), MaxLag: time(meta.MaxLag),
+		SegmentTime: time(meta.SegmentTime), DirtyRatio: state.DirtyRatio(t, partition.RatioScale),
+	}
+}
+
+// compactionStatus returns nil unless the group is a partition that is compacted, or has cleaned
+// records.
+func (g *group) compactionStatus() *api.CompactionStatus {
+	if !g.hasRecords() {
+		return nil
+	}
+	state := g.partition().state
+	if !state.Compacted() {
+		return nil
+	}
+	status := &api.CompactionStatus{CleanOffset: int64(state.CleanPoint()), Stalled: g.partition().cleaning.Stalled()}
+	status.CleanBytes, status.DirtyBytes = state.Sizes()
+	if pass, begun := state.Pass(); begun {
+		status.PassOffset, status.PassEnd = int64(pass.Cursor), int64(pass.End)
+	}
+	return status
+}
