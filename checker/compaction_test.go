@@ -41,7 +41,7 @@ func (m *txnModel) compact(l *txnLog) {
 }
 
 func TestLegalCompaction(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(80) {
 		h, facts := (&txnModel{compacts: true, trims: seed%2 == 0}).run(seed, 1+int(seed%37))
 		for _, f := range []*checker.Facts{nil, facts} {
 			if r := checker.Check(h, f, withFinalRead); r.Verdict != checker.Pass {

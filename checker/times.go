@@ -24,10 +24,7 @@ func (p timeCheck) checkTimes() {
 	if len(searches) == 0 {
 		return
 	}
-	known := newStamps(len(p.slots), func(i int) (int64, bool) {
-		stamp, known := p.timeAt(p.slotOffset(i))
-		return stamp, known && (!p.sparse || p.isDue(&p.slots[i]))
-	})
+	known := p.gatherStamps()
 	var leaving []int // the slots, in the order in which compaction may remove their records
 	if c := p.compaction; c != nil {
 		for i := range c.stays {
@@ -70,6 +67,13 @@ func (p timeCheck) checkTime(o *histories.Operation, all stamps) {
 type stamps []int64
 
 const noStamp = math.MinInt64
+
+func (p timeCheck) gatherStamps() stamps {
+	return newStamps(len(p.slots), func(i int) (int64, bool) {
+		stamp, known := p.timeAt(p.slotOffset(i))
+		return stamp, known && (!p.sparse || p.isDue(&p.slots[i]))
+	})
+}
 
 func newStamps(slots int, stampOf func(slot int) (stamp int64, known bool)) stamps {
 	n := 1
