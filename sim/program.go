@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -15,6 +16,9 @@ func runProgram(p *plan.Plan, o Options, user program.Program) *Result {
 	r := &run{asked: o, program: user}
 	r.setUp(p, world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r}), o)
 	r.Program = &testbed.Program{Configure: user.Configure}
+	config := broker.Config{Codecs: r.Oracle.Codecs}
+	user.Configure(&config)
+	r.Oracle.Codecs = config.Codecs // the oracle must read whatever the nodes accept
 	for _, phase := range []func(){r.bootNodes, r.playProgram, r.heal, r.awaitAlarmsEnd, r.lastRestart} {
 		if phase(); r.Over() {
 			break

@@ -34,6 +34,9 @@ func (c *Check) missingInGroups() testbed.Unmet {
 		if what := c.run.Oracle.PendingRetention(id); what != "" && id != api.MetaGroup {
 			return testbed.Unmet{About: oracle.About(oracle.Retention).In(id), Text: what}
 		}
+		if what := c.run.Oracle.PendingCompaction(id); what != "" {
+			return testbed.Unmet{About: oracle.About(oracle.Compaction).In(id), Text: what}
+		}
 		for _, r := range all[id] {
 			if what := c.run.Oracle.PendingRemoval(id, oracle.Place{Host: r.node.Host.Name, Folder: r.Folder}); what != "" {
 				return testbed.Unmet{About: oracle.About(oracle.Retention).In(id).On(r.node.Host.Name).File(r.Folder), Text: what}

@@ -64,12 +64,11 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 	}
 }
 
-// checkFirstFile checks that the files of a replica reach down to the log start.
+// checkFirstFile checks that the files of a replica reach down to all that the log still needs.
 func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 	if g.machine.meta() != nil {
 		return
 	}
-	start, _ := g.machine.bounds(o.ShardCommands)
 	if slices.ContainsFunc(h.disk.Incomplete(), func(name string) bool { return strings.HasPrefix(name, v.Folder) }) {
 		return // the disk has lost some of the files
 	}
@@ -78,28 +77,29 @@ func (o *Oracle) checkFirstFile(h *host, g *group, v *broker.GroupView) {
 			continue
 		}
 		f, _, err := segment.DecodeFrame(v.Group, h.disk.Contents(name))
-		if err == nil && f.Base > start {
-			o.fail(RecordsMissing, h.about(g.id).File(v.Folder),
-				"%s: the files of replica %d of group %d begin at offset %d, but must reach back to the log start, offset %d",
-				h.name, v.Replica, v.Group, f.Base, start)
+		if what := o.lacks(g, &f); err == nil && what != "" {
+			about := h.about(g.id).File(v.Folder)
+			if g.clean.point > 0 {
+				about = about.With(Compaction)
+			}
+			o.fail(RecordsMissing, about, "%s: the files of replica %d of group %d %s", h.name, v.Replica, v.Group, what)
 		}
 		return // the first file is the oldest
 	}
 }
 
 // Needed reports whether a host must restore a segment that its disk has lost. The host must do so
-// if its log now has a gap, or begins after the log start. If the host has deleted the whole log,
+// if its log now has a gap, or lacks its oldest records. If the host has deleted the whole log,
 // it need not restore anything.
 func (o *Oracle) Needed(host env.Endpoint, file string) bool {
 	d := o.hosts.byName[host].disk
 	id, _ := segmentOf(file)
-	start, _ := o.group(id).machine.bounds(o.ShardCommands)
 	for _, name := range d.Names() {
 		if path.Dir(name) != path.Dir(file) {
 			continue
 		}
 		f, _, err := segment.DecodeFrame(id, d.Contents(name))
-		return name <= file || err != nil || f.Base > start // the first file is the oldest
+		return name <= file || err != nil || o.lacks(o.group(id), &f) != "" // the first file is the oldest
 	}
 	return false
 }

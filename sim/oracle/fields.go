@@ -26,7 +26,9 @@ func fields(id api.GroupID, data []byte) ([]field, error) {
 	case consumergroup.IsState(data):
 		r.shard()
 	default:
-		r.partition()
+		if r.partition(); len(data) > 0 && data[0] >= cleaningVersion {
+			r.cleaning()
+		}
 	}
 	return r.list, r.in.Close()
 }
@@ -134,6 +136,23 @@ func (r *fieldReader) partition() {
 		for i := range r.count("remembered batches" + of) {
 			r.numbers(fmt.Sprintf(" of remembered batch %d%s", i+1, of), "record count", "offset")
 		}
+	}
+}
+
+// cleaningVersion is the format version of a partition's state that ends with a cleaning.
+const cleaningVersion = 5
+
+func (r *fieldReader) cleaning() {
+	r.flags("", `"compaction is on"`)
+	r.millis("", "setting delete.retention.ms", "setting min.compaction.lag.ms", "setting max.compaction.lag.ms", "setting segment.ms")
+	r.numbers("", "dirty ratio", "end of the log at the last pass", "clean point", "first tombstone", "first tombstone of the pass", "newest piece")
+	r.numbers(" of the pass", "number", "end", "cursor", "end of the expired tombstones")
+	r.numbers(" after the last pass", "clean point", "age")
+	for i := range r.count("stamps") {
+		r.numbers(fmt.Sprintf(" of stamp %d", i+1), "offset", "age")
+	}
+	for i := range r.count("pieces") {
+		r.numbers(fmt.Sprintf(" of piece %d", i+1), "distance from the previous piece", "length", "index", "size", "latest timestamp")
 	}
 }
 

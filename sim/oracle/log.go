@@ -35,6 +35,8 @@ type logs struct {
 	disturbed env.Time
 	// ShardCommands is the limit of that name that the nodes have.
 	ShardCommands int
+	// Codecs decode the batches of compacted partitions.
+	Codecs batch.Codecs
 }
 
 // group is the state of one raft group.
@@ -51,6 +53,12 @@ type group struct {
 	// records lists the entries that have records, by base offset in ascending order.
 	records []located
 	kept    retained
+	// commits says of each transaction with a marker in this log whether it committed.
+	commits map[transactionID]bool
+	// compacted: the log has had compaction turned on. pass is its latest pass.
+	compacted bool
+	pass      partition.Pass
+	clean     cleanLog
 	// homes has the host of every replica that the group has had.
 	homes map[api.ReplicaID]env.Endpoint
 }
@@ -76,7 +84,12 @@ type located struct {
 	base  api.Offset
 	count int32
 	index api.Index
+	// age is the log's age after the entry. transaction is zero for a plain batch.
+	age         api.Milliseconds
+	transaction transactionID
 }
+
+func (l located) end() api.Offset { return l.base + api.Offset(l.count) }
 
 // firstIndex is the log index of every group's initial state. Entries begin after it.
 const firstIndex api.Index = 1
@@ -85,7 +98,7 @@ func (l *logs) group(id api.GroupID) *group {
 	g := l.groups[id]
 	if g == nil {
 		g = &group{id: id, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame)}
-		g.homes = make(map[api.ReplicaID]env.Endpoint)
+		g.homes, g.commits = make(map[api.ReplicaID]env.Endpoint), make(map[transactionID]bool)
 		l.groups[id] = g
 	}
 	return g
@@ -134,7 +147,7 @@ func (g *group) stateAfter(index api.Index) []byte {
 	}
 	for i := firstIndex + 1; i <= index; i++ {
 		if f := &g.at(i).frame; f.Type == raftpb.EntryNormal {
-			m.apply(f.Data)
+			m.apply(i, f.Data)
 		}
 	}
 	return m.Save()
@@ -146,7 +159,7 @@ func (g *group) find(offset api.Offset) (api.Index, bool) {
 		switch {
 		case o < l.base:
 			return 1
-		case o >= l.base+api.Offset(l.count):
+		case o >= l.end():
 			return -1
 		}
 		return 0
@@ -273,11 +286,11 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	l.settle()
 	kept := *f
 	kept.Data = bytes.Clone(f.Data)
-	_, base := g.machine.bounds(l.ShardCommands)
+	start, base := g.machine.bounds(l.ShardCommands)
 	conf := g.conf(g.last())
 	var did effect
 	if f.Type == raftpb.EntryNormal {
-		if did = g.machine.apply(kept.Data); did.above {
+		if did = g.machine.apply(f.Index, kept.Data); did.above {
 			l.fail(AboveLevel, h.about(g.id, Levels).At(f.Index),
 				"%s: entry %d of group %d is a command of a higher level than the log's, which is %d", h.name, f.Index, g.id, g.machine.Level())
 		}
@@ -298,9 +311,10 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 			h.name, f.Index, g.id, f.Count, f.Base, count, base, g.lostBySaving())
 	}
 	if count > 0 {
-		g.records = append(g.records, located{base: base, count: count, index: f.Index})
+		g.records = append(g.records, located{base: base, count: count, index: f.Index, age: did.age, transaction: did.transaction})
 	}
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.Save()), conf: conf})
+	l.checkCompaction(g, &kept, did, start)
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
 	// Batch sizes are normally checked in append messages, but a group with one replica sends none.

@@ -33,7 +33,7 @@ type reference interface {
 	Save() []byte
 	Restore([]byte) error
 	Level() api.Level
-	apply(data []byte) effect
+	apply(index api.Index, data []byte) effect
 	offsets(shardCommands int) (start, next api.Offset)
 }
 
@@ -48,6 +48,9 @@ type effect struct {
 	marker, commit bool
 	// decided is the transaction whose decision the entry logs, or nil.
 	decided *transaction.Status
+	// piece is set if a partition took the entry as one. age is the partition's age afterwards.
+	piece *partition.Piece
+	age   api.Milliseconds
 }
 
 func (m *machine) isNew() bool { return m.reference == nil }
@@ -102,15 +105,20 @@ func (m *machine) groups() *consumergroup.State {
 
 type metaReference struct{ *meta.State }
 
-func (r metaReference) apply(data []byte) effect             { return effect{above: r.Apply(data).Above} }
+func (r metaReference) apply(_ api.Index, data []byte) effect {
+	return effect{above: r.Apply(data).Above}
+}
 func (r metaReference) offsets(int) (start, next api.Offset) { return 0, 0 }
 
 type partitionReference struct{ *partition.State }
 
-func (r partitionReference) apply(data []byte) effect {
-	out := r.Apply(data)
+func (r partitionReference) apply(index api.Index, data []byte) effect {
+	out := r.ApplyAt(index, data)
 	records, _ := partition.Batch(data)
-	e := effect{count: out.Count, above: out.Above || batch.CompressionOf(records).Level() > r.Level()}
+	e := effect{count: out.Count, above: out.Above || batch.CompressionOf(records).Level() > r.Level(), age: r.Age()}
+	if piece, ok := partition.PieceOf(data); ok && out.Code == api.Code_OK {
+		e.piece = &piece
+	}
 	if number := partition.TransactionNumber(data); number != 0 {
 		marker, ok := batch.ParseMarker(records)
 		e.transaction, e.marker, e.commit = transactionID{batch.TransactorOf(records), api.TransactionNumber(number)}, ok, marker.Commit
@@ -122,7 +130,7 @@ func (r partitionReference) offsets(int) (start, next api.Offset) { return r.Log
 
 type shardReference struct{ *consumergroup.State }
 
-func (r shardReference) apply(data []byte) effect {
+func (r shardReference) apply(_ api.Index, data []byte) effect {
 	out := r.Apply(data)
 	e := effect{count: out.Count, decided: out.Decided}
 	if m := out.Marker; m != nil {

@@ -21,6 +21,7 @@
 //   - topics: their configs, partitions and replicas are as clients have asked;
 //   - transactions: a marker follows the logged decision, no batch follows its marker, and an
 //     acknowledged end has all its markers;
+//   - compaction: each pass and piece fits the uncleaned log, and files keep every live piece;
 //   - files: the segments of two replicas are equal, byte for byte.
 //
 // It never changes the cluster. Only the first violation is kept, because it ends the run.
@@ -78,7 +79,7 @@ const (
 	BatchTooLarge Name = "batch-too-large"
 	// CommitRegress: a replica's commit or applied index went back.
 	CommitRegress Name = "commit-regress"
-	// RecordsMissing: a replica's files begin above the log start.
+	// RecordsMissing: a replica's files begin above the log start, or lack a live piece.
 	RecordsMissing Name = "records-missing"
 	// AgeLeapt: the clock that a log keeps for retention has advanced by more than the time since
 	// its raft group was created.

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -24,6 +25,10 @@ const (
 	partitionCount = "the number of partitions"
 	// cleanupPolicy is 1 for a policy that suspends retention, and 0 for one with "delete".
 	cleanupPolicy = "cleanup.policy"
+	// compacts is 1 for a policy with "compact", and 0 for any other.
+	compacts      = "compacts"
+	tombstoneTime = "delete.retention.ms"
+	minLag        = "min.compaction.lag.ms"
 	// moved is 1 for a command that may add or remove replicas of a partition, and 0 for one that moves one.
 	moved = "moved"
 )
@@ -69,7 +74,7 @@ func newOrders() orders {
 		byTopic: make(map[string][]*order), waiting: make(map[callKey]*order),
 		defaults: map[string]int64{
 			retentionTime: unlimited, retentionBytes: unlimited, segmentBytes: unlimited, messageBytes: 1 << 20,
-			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0,
+			replicaCount: unlimited, partitionCount: unlimited, cleanupPolicy: 0, compacts: 0, tombstoneTime: 86_400_000, minLag: 0,
 		},
 	}
 }
@@ -106,7 +111,7 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	case *api.Request_CreateTopic:
 		c, values := body.CreateTopic, make(map[string]int64)
 		given := map[string]int64{partitionCount: int64(c.GetPartitions()), replicaCount: int64(c.GetReplicationFactor()), segmentBytes: int64(c.GetSegmentBytes())}
-		for _, subject := range []string{retentionTime, retentionBytes, segmentBytes, messageBytes, replicaCount, partitionCount, cleanupPolicy} {
+		for _, subject := range slices.Sorted(maps.Keys(s.defaults)) {
 			if values[subject] = given[subject]; values[subject] <= 0 {
 				values[subject] = s.defaults[subject]
 			}
@@ -118,7 +123,9 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 		}
 		values := make(map[string]int64)
 		for _, name := range body.AlterTopic.GetUnset() {
-			values[name] = s.defaults[name]
+			if values[name] = s.defaults[name]; name == cleanupPolicy {
+				values[compacts] = 0
+			}
 		}
 		return body.AlterTopic.GetTopic(), withConfigs(values, body.AlterTopic.GetSet())
 	case *api.Request_AddPartitions:
@@ -140,10 +147,12 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string]int64 {
 	for _, c := range configs {
 		switch value, err := strconv.ParseInt(c.GetValue(), 10, 64); {
-		case c.GetName() == cleanupPolicy && strings.Contains(c.GetValue(), "delete"):
-			values[cleanupPolicy] = 0
 		case c.GetName() == cleanupPolicy:
-			values[cleanupPolicy] = 1
+			has := func(word string) int64 { return int64(min(strings.Count(c.GetValue(), word), 1)) }
+			values[cleanupPolicy], values[compacts] = 1-has("delete"), has("compact")
+		case strings.HasSuffix(c.GetName(), ".ratio"):
+			ratio, _ := strconv.ParseFloat(c.GetValue(), 64) // a node refuses any other text
+			values[c.GetName()] = int64(math.Round(100 * ratio))
 		case err == nil:
 			values[c.GetName()] = orUnlimited(value)
 		}
@@ -229,8 +238,9 @@ func (l *logs) checkTopics() {
 		l.checkOrdered(t, partitionCount, int64(len(have.Partitions)))
 		l.checkOrdered(t, cleanupPolicy, withConfigs(map[string]int64{}, l.Meta().Configs(have))[cleanupPolicy]) // listed only when set
 		for _, c := range l.Meta().Configs(have) {
-			if c.GetName() != replicaCount && c.GetName() != cleanupPolicy {
-				l.checkOrdered(t, c.GetName(), withConfigs(map[string]int64{}, []*api.TopicConfig{c})[c.GetName()])
+			value, isNumber := withConfigs(map[string]int64{}, []*api.TopicConfig{c})[c.GetName()]
+			if isNumber && c.GetName() != replicaCount && c.GetName() != cleanupPolicy {
+				l.checkOrdered(t, c.GetName(), value)
 			}
 		}
 		// A command for one replica overrides the factor, and a move may cancel a change of the factor.

@@ -1,10 +1,12 @@
 package oracle
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"path"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -82,9 +84,14 @@ func (l *logs) Disturbed() { l.disturbed = l.world.Now() }
 // rules returns the extremes of the limits that a partition may have: the strictest, which deletes
 // first, and the mildest. The partition's own settings only say which orders have reached it.
 func (l *logs) rules(t *Topic, p *partition.State) (strictest, mildest rule, segments int64) {
-	known := func(o *order) bool { return o.settled && o.version <= p.Settings().Version }
+	known := knownTo(p)
 	times, sizes := l.limits(t, retentionTime, known), l.limits(t, retentionBytes, known)
 	return rule{times[0], sizes[0]}, rule{slices.Max(times), slices.Max(sizes)}, slices.Max(l.possible(t, segmentBytes, known))
+}
+
+// knownTo returns a function that tells whether an order has reached a partition.
+func knownTo(p *partition.State) func(*order) bool {
+	return func(o *order) bool { return o.settled && o.version <= p.Settings().Version }
 }
 
 // limits is possible for a limit of retention, which the topic's cleanup.policy may suspend.
@@ -130,15 +137,29 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	if f.Term != k.term || p.Settings().Version != k.version {
 		k.term, k.version, k.steady = f.Term, p.Settings().Version, now
 	}
-	if what := k.tooLate(mildest, max(k.steady, l.disturbed), now); what != "" {
+	if what := cmp.Or(k.tooLate(mildest, max(k.steady, l.disturbed), now), g.tooLarge(mildest)); what != "" {
 		l.fail(Overdue, about, "after entry %d, group %d %s", f.Index, g.id, what)
 	}
 	k.start, k.age = p.LogStart(), p.Age()
 }
 
-// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted.
+// resize changes the size of the batch that had the record at an offset.
+func (k *retained) resize(offset api.Offset, by int64) {
+	if rest := k.above(offset); len(rest) > 0 {
+		rest[0].bytes += by
+		k.bytes += by
+	}
+}
+
+// above returns the batches that end above an offset.
+func (k *retained) above(offset api.Offset) []retainedBatch {
+	return k.batches[sort.Search(len(k.batches), func(i int) bool { return k.batches[i].end > offset }):]
+}
+
+// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted. A batch
+// without bytes is one that compaction has removed.
 func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time) string {
-	if millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
+	if b.bytes == 0 || millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
 		return ""
 	}
 	byTime, bySize := "retention.ms sets no limit", "retention.bytes sets no limit"
@@ -166,10 +187,25 @@ func (k *retained) tooLate(want rule, calm, now env.Time) string {
 	} else if now-k.late > catchUp {
 		return fmt.Sprintf("still has records that are %d ms old, although retention.ms is %d", millis(now-k.batches[0].applied), want.millis)
 	}
-	if k.bytes > want.bytes {
-		if rest := k.bytes - k.oldestSpan(); rest > 0 && rest >= want.bytes {
-			return fmt.Sprintf("still has %d bytes, and %d without its oldest segment, although retention.bytes is %d", k.bytes, rest, want.bytes)
-		}
+	return ""
+}
+
+// tooLarge describes a log that exceeds its limit of size, or returns "".
+func (g *group) tooLarge(want rule) string {
+	k := &g.kept
+	if k.bytes <= want.bytes {
+		return ""
+	}
+	rest, dirty := k.bytes, k.above(g.clean.point)
+	if g.clean.point > 0 && len(dirty) > 0 {
+		rest, dirty = rest-dirty[0].bytes, dirty[1:] // a half-cleaned batch may have grown
+	}
+	rest -= oldestSpan(dirty)
+	if start := g.machine.partition().LogStart(); g.clean.point > start {
+		rest -= g.clean.uncounted(start) + k.batches[0].bytes // the first batch may be partly deleted
+	}
+	if rest > 0 && rest >= want.bytes {
+		return fmt.Sprintf("still has %d bytes, and %d without its oldest segment, although retention.bytes is %d", k.bytes, rest, want.bytes)
 	}
 	return ""
 }
@@ -178,10 +214,10 @@ func (k *retained) tooLate(want rule, calm, now env.Time) string {
 // younger by an eighth of the retention time.
 func expired(age int64, want rule) bool { return age-want.millis/8 > want.millis }
 
-// oldestSpan returns the most bytes that the oldest span can have. A span is the piece of a log that
+// oldestSpan returns the most bytes that the oldest span can have. A span is the part of a log that
 // retention deletes at once, and ends when it has the size of a segment.
-func (k *retained) oldestSpan() (bytes int64) {
-	for _, b := range k.batches {
+func oldestSpan(batches []retainedBatch) (bytes int64) {
+	for _, b := range batches {
 		if bytes >= b.segmentBytes {
 			break
 		}
@@ -211,12 +247,12 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	return ""
 }
 
-// PendingRemoval describes deleted records that a replica must still remove from its disk. It
+// PendingRemoval describes deleted or compacted records that a replica must still remove. It
 // returns "" if there are none. Such records may stay only in a closed segment that has other
 // records too. Below partition.RollLevel they may also stay in the active segment.
 func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
 	p, d := o.group(id).machine.partition(), o.hosts.byName[at.Host].disk
-	if p == nil || p.LogStart() == 0 {
+	if p == nil || p.LogStart() == 0 && o.group(id).clean.point == 0 {
 		return ""
 	}
 	// previous is the file before the one that is looked at, and base is its first offset.
@@ -229,8 +265,8 @@ func (o *Oracle) PendingRemoval(id api.GroupID, at Place) string {
 		if err != nil {
 			return "" // damage is judged elsewhere
 		}
-		if previous != "" && f.Base <= p.LogStart() {
-			return fmt.Sprintf("group %d: %s still has %s, although all its records are deleted", id, at.Host, previous)
+		if previous != "" && o.lacks(o.group(id), &f) == "" {
+			return fmt.Sprintf("group %d: %s still has %s, although all its records are deleted or compacted", id, at.Host, previous)
 		}
 		previous, base = path.Base(name), f.Base
 	}

@@ -47,6 +47,7 @@ const (
 	SavedState   Aspect = "saved-state"   // the state frame with which a segment begins
 	Replicas     Aspect = "replicas"      // the voters and learners of a raft group
 	Retention    Aspect = "retention"     // the deletion of old records
+	Compaction   Aspect = "compaction"    // passes and their pieces
 	Levels       Aspect = "levels"        // the cluster level
 	Releases     Aspect = "releases"      // the release that a node runs
 	Leaders      Aspect = "leaders"       // whether the preferred leader leads

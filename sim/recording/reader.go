@@ -287,6 +287,9 @@ func (r *reader) entries(group api.GroupID, list []*raftpb.Entry) Part {
 		}
 		if group == api.MetaGroup {
 			p.Text += confReport(e)
+		} else if piece, ok := partition.PieceOf(e.GetData()); ok && e.GetType() == raftpb.EntryNormal {
+			p.Text += fmt.Sprintf(" (the piece of compaction pass %d for offsets %d to %d)", piece.Pass, piece.From, piece.To-1)
+			p.Cleans = append(p.Cleans, [2]api.Offset{piece.From, piece.To})
 		}
 		in := codec.NewReader(e.GetData())
 		if head, ok := command.Read(in); ok && head.Kind == command.KindLevel && e.GetType() == raftpb.EntryNormal {
@@ -357,7 +360,7 @@ func (r *reader) values(data []byte) []histories.Value {
 	var values []histories.Value
 	if all, err := batch.Records(data, r.codecs); err == nil {
 		for i := range all {
-			values = append(values, histories.ParsePayload(0, all[i].Value).Value)
+			values = append(values, workloads.ParseRecord(0, all[i]).Value)
 		}
 	}
 	r.batches[sum] = values

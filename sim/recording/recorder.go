@@ -110,7 +110,8 @@ func (r *Recorder) Called(host env.Endpoint, op disk.Operation) {
 	text := fmt.Sprintf("%s %s", op.Kind, op.Name)
 	if op.Kind == disk.Write {
 		text = fmt.Sprintf("%s, %d bytes at %d", text, len(op.Data), op.Position)
-		if _, isProduce := partition.Batch(op.Data); isProduce {
+		_, isPiece := partition.PieceOf(op.Data)
+		if _, isProduce := partition.Batch(op.Data); isProduce || isPiece {
 			r.direct[crc32.Checksum(op.Data, crc32.MakeTable(crc32.Castagnoli))] = op.Data
 		}
 	}

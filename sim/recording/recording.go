@@ -125,6 +125,8 @@ type Part struct {
 	Values []histories.Value `json:"values,omitempty"`
 	// Writes are the entries that belong to transactions.
 	Writes []Write `json:"writes,omitempty"`
+	// Cleans has the first offset and the end of each entry that is a piece of a compaction pass.
+	Cleans [][2]api.Offset `json:"cleans,omitempty"`
 }
 
 // State is the state of one replica. Written, Synced, Committed and Applied are indexes of log

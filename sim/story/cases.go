@@ -73,6 +73,8 @@ var Cases = []Case{
 	{"stuck", oracle.Votes, Meaning{"a raft group did not elect a leader in time", "the election timer, and what wakes a quiescent group"}},
 	{"stuck", oracle.Levels, Meaning{"a log did not reach the level that all nodes support", "who raises the cluster's level, and the leader, which then raises that of its log"}},
 	{"stuck", oracle.Retention, Meaning{"retention did not delete records or files in time", "how the leader learns a topic's configs and looks for expired records, and when a replica removes segments"}},
+	{"records-missing", oracle.Compaction, Meaning{"a replica's files lack a live piece, or records that are not compacted yet", "which segments a replica drops after a pass, and which ones a snapshot includes"}},
+	{"stuck", oracle.Compaction, Meaning{"a compaction pass did not begin or end in time", "when a pass is due, who writes the log's age, and how a pass goes on after a failure or a new leader"}},
 	{"stuck", oracle.Consumers, Meaning{"the consumer group did not finish its work in time", "a coordinator that must expire members and grant their partitions, or a member that must give one up, commit or close"}},
 	{"stuck", oracle.Clients, Meaning{"a client got no answer in time", "a request that a node never answers, or a client that does not try again or keeps old metadata"}},
 }

@@ -109,6 +109,9 @@ func (d *dispatcher) describePart(e *recording.Event, p *recording.Part) (string
 		return d.partition.segment(e, p)
 	case e.Kind == recording.Wrote:
 		d.replicas.noteWrite(e.Host, p)
+		if text, worth := d.partition.piece(e, p); worth > 0 {
+			return text, worth
+		}
 	}
 	if name := d.record.nameIn(e, p); name != "" {
 		return d.record.step(e, p, name)

@@ -9,7 +9,7 @@ type Meaning struct {
 // Seen maps the name of each failure that the checker finds in the clients' history to its
 // explanation.
 var Seen = map[string]Meaning{
-	"lost-write":               {"an acknowledged record is not in the log, another is at its offset, or readers got past it without it", "whose disks had the record when it was acknowledged"},
+	"lost-write":               {"an acknowledged record is not in the log, another is at its offset, or readers got past it without it", "whose disks had the record when it was acknowledged; in a compacted topic, the pieces that cover its offset"},
 	"unseen":                   {"an acknowledged record is missing from the last read of everything", "whose disks had the record when it was acknowledged, and what was deleted"},
 	"duplicate":                {"one record stands at two offsets, or an input has two committed outputs", "whether a new owner waited for staged offsets; what the client sends again, and how the table of producers recognizes it; also after a restart or a snapshot"},
 	"swapped":                  {"two records were seen at each other's offset", "reads that put records together; logs that parted"},
@@ -71,6 +71,8 @@ var Inside = map[string]Meaning{
 	"wrong-marker":       {"a transaction's marker has no decision in the coordinator's log, or the opposite one", "markers that are sent before the decision is applied, and the number that they carry"},
 	"marker-missing":     {"the end of a transaction was acknowledged before every participant had applied its marker", "when the coordinator answers an end or its repeat, and which answers to a marker it takes for success"},
 	"write-after-marker": {"a partition appends a batch of a transaction that its marker has ended, so nothing will end it again", "the fence that a marker leaves, also without records, and whether the saved state has it"},
+	"wrong-pass":         {"a compaction pass covers an open transaction, records younger than min.compaction.lag.ms, or a topic that is not compacted", "how the end of a pass is chosen, and how the leader learns the topic's configs"},
+	"wrong-piece":        {"a piece of a compaction pass lacks or changes a record that must stay, or has one that must go", "which records enter the key map, which ranges count as aborted, when a tombstone expires, and what follows a failed read"},
 	"mark-not-durable":   {"the journal relies on segments that were not synced", "a checkpoint or a direct write, which has to sync the segments and their folder before it writes to the journal"},
 	"voted-twice":        {"a replica voted for two candidates in one term", "what the journal had of the first vote after a restart"},
 	"two-leaders":        {"two replicas lead in one term", "what the journal had of the first vote after a restart, and configurations that do not overlap"},

@@ -2,7 +2,9 @@ package story
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -13,6 +15,8 @@ type partitionLog struct {
 	*facts
 	replicas *replicas
 	told     tally
+	// pieceEntry is the last entry that piece has described.
+	pieceEntry api.Index
 }
 
 func newPartitionLog(f *facts, r *replicas) *partitionLog {
@@ -49,6 +53,23 @@ func (l *partitionLog) background(e *recording.Event, p *recording.Part) (string
 		return l.vote(e, p)
 	}
 	return "", 0
+}
+
+// piece describes the first write of a piece, if the failure is about compaction or about one of the
+// piece's offsets.
+func (l *partitionLog) piece(e *recording.Event, p *recording.Part) (string, int) {
+	concerns := func(c [2]api.Offset) bool {
+		return l.about.Has(oracle.Compaction) || c[0] <= l.about.offset && l.about.offset < c[1]
+	}
+	if p.Last <= l.pieceEntry || !slices.ContainsFunc(p.Cleans, concerns) {
+		return "", 0
+	}
+	l.pieceEntry = p.Last
+	text := fmt.Sprintf("%s writes %s to %s", e.Host, p.Text, p.Partition)
+	if p.First <= l.about.Index && l.about.Index <= p.Last {
+		return text, most
+	}
+	return text, aLot
 }
 
 // vote returns a description and a relevance score for a step of an election.

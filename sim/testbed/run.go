@@ -55,7 +55,7 @@ type Program struct {
 func New(p *plan.Plan, w *world.World, o *oracle.Oracle) *Run {
 	r := &Run{Plan: p, World: w, Oracle: o, Counts: newCounts(), Phases: Phases{agenda: w.Agenda}}
 	r.History = newHistory(w)
-	o.ShardCommands = r.NodeLimits().ShardCommands
+	o.ShardCommands, o.Codecs = r.NodeLimits().ShardCommands, NewCodecs()
 	return r
 }
 

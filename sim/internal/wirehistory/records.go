@@ -12,6 +12,7 @@ import (
 
 // records numbers the records that clients send, and recognizes them in logs and fetches.
 type records struct {
+	contents
 	last histories.Value
 	// senders has the produces of the batches with one key, oldest first.
 	senders map[batchKey][]*operation
@@ -43,10 +44,16 @@ type fetch struct {
 	batches []location
 	// records shares its memory with the event in the history.
 	records []histories.Record
+	// log is set if the partition is compacted. sums then has the checksums of the records.
+	log  map[api.Offset]histories.Value
+	sums []uint32
 }
 
-func newRecords() records {
-	return records{senders: map[batchKey][]*operation{}, placed: map[location]*operation{}, bySum: map[uint32][]histories.Value{}}
+func newRecords(codecs batch.Codecs) records {
+	return records{
+		contents: contents{codecs, map[string]histories.Key{}, map[histories.Value]uint32{}, map[checker.Key]map[api.Offset]histories.Value{}},
+		senders:  map[batchKey][]*operation{}, placed: map[location]*operation{}, bySum: map[uint32][]histories.Value{},
+	}
 }
 
 func keyOf(partition checker.Key, info batch.Info, data []byte) batchKey {
@@ -78,6 +85,7 @@ func (r *records) sent(o *operation, data []byte) *operation {
 		r.last++
 		o.Values = append(o.Values, r.last)
 	}
+	r.describe(o, data)
 	r.senders[o.batch] = append(r.senders[o.batch], o)
 	r.bySum[checksum(data)] = o.Values
 	if info.Transactional {
@@ -104,7 +112,7 @@ func (r *records) place(o *operation, base api.Offset) {
 // fetched returns room for the records in the answer to a fetch. identifyFetched fills it. If a gap
 // follows the records, next is where it ends.
 func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []histories.Record, next api.Offset) {
-	f, filter := fetch{from: o.Offset}, abortFilter{answer.GetAborted(), map[api.ProducerID]bool{}}
+	f, filter := fetch{from: o.Offset, log: r.logs[o.partition()]}, abortFilter{answer.GetAborted(), map[api.ProducerID]bool{}}
 	for batches := answer.GetBatches(); len(batches) > 0; {
 		data, rest, _ := batch.Next(batches) // after an error, Parse fails too
 		info, err := batch.Parse(data)
@@ -114,6 +122,9 @@ func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []historie
 		if batches, next = rest, 0; filter.drops(info) {
 			next = info.BaseOffset + api.Offset(info.Count)
 			continue
+		}
+		if f.log != nil {
+			f.sums = append(f.sums, r.sumsOf(data, f.from)...)
 		}
 		f.batches = append(f.batches, location{keyOf(o.partition(), info, data), info.BaseOffset})
 		for offset := max(info.BaseOffset, f.from); offset < info.BaseOffset+api.Offset(info.Count); offset++ {
@@ -126,6 +137,10 @@ func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []historie
 
 func (r *records) identifyFetched() {
 	for _, f := range r.fetches {
+		if f.log != nil {
+			r.identify(f)
+			continue
+		}
 		list := f.records[:0]
 		for _, at := range f.batches {
 			list = r.appendBatch(list, at, f.from)

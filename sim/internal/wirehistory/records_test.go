@@ -26,7 +26,7 @@ func TestValuesOfEqualBatches(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRecords()
+		r := newRecords(batch.NewCodecs())
 		var last *operation
 		for range test.sends {
 			last = r.sent(&operation{}, data)

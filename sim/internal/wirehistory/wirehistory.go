@@ -37,6 +37,7 @@ type operation struct {
 	histories.Call
 	client  env.Endpoint
 	process histories.Process
+	group   api.GroupID
 	// placed: the batch of this produce is known to be at some offset.
 	placed bool
 	batch  batchKey
@@ -47,7 +48,7 @@ type operation struct {
 // New begins the history of a run whose cluster is ready.
 func New(run *testbed.Run) *Recorder {
 	r := &Recorder{
-		run: run, asked: make(map[testbed.RequestKey]*operation), open: make(map[histories.Process]*operation), records: newRecords(),
+		run: run, asked: make(map[testbed.RequestKey]*operation), open: make(map[histories.Process]*operation), records: newRecords(run.Oracle.Codecs),
 		transactions: make(map[batch.Producer]*transaction),
 	}
 	// A program may delete records or set a retention at any time. The oracles judge what is deleted.
@@ -82,7 +83,8 @@ func (r *Recorder) Request(client env.Endpoint, q *api.Request) {
 	default:
 		return
 	}
-	if o.Topic, o.Partition = r.nameOf(topic, partition), api.Partition(partition); o.Topic == "" || o.Offset < 0 {
+	o.Partition = api.Partition(partition)
+	if o.Topic, o.group = r.nameOf(topic, partition); o.Topic == "" || o.Offset < 0 {
 		return
 	}
 	first := o
@@ -96,8 +98,9 @@ func (r *Recorder) Request(client env.Endpoint, q *api.Request) {
 	r.asked[testbed.RequestKey{Client: client, ID: q.Id}] = first
 }
 
-// nameOf returns the name of a topic in the history, or "" if the partition does not exist.
-func (r *Recorder) nameOf(ref *api.TopicRef, partition int32) string {
+// nameOf returns the name of a topic in the history, or "" if the partition does not exist. It also
+// returns the partition's raft group.
+func (r *Recorder) nameOf(ref *api.TopicRef, partition int32) (string, api.GroupID) {
 	for _, t := range slices.Backward(r.run.Oracle.Topics()) {
 		if t.ID != api.TopicID(ref.GetId()) && (ref.GetId() != 0 || t.Name != ref.GetName()) {
 			continue
@@ -105,9 +108,9 @@ func (r *Recorder) nameOf(ref *api.TopicRef, partition int32) string {
 		if partition < 0 || int(partition) >= len(t.Groups) || t.Name == api.GroupsTopic {
 			break
 		}
-		return r.run.RecordedTopic(t.Name, t.Nth)
+		return r.run.RecordedTopic(t.Name, t.Nth), t.Groups[partition]
 	}
-	return ""
+	return "", 0
 }
 
 func (r *Recorder) invoke(o *operation) {
@@ -134,6 +137,7 @@ func (r *Recorder) Response(client env.Endpoint, a *api.Response) {
 	case o == nil || r.open[o.process] != o:
 		return
 	case a.Error == nil && (o.Op != histories.Produce || o.Acks != api.Acks_NONE):
+		r.noteCompaction(o)
 		r.run.Recorder.Ok(r.run.Now(), o.process, r.answer(o, a))
 	case o.reads():
 		r.run.Recorder.Fail(r.run.Now(), o.process, a.Error.Code)
@@ -197,6 +201,7 @@ func (r *Recorder) Logs() *checker.Facts {
 			}
 			r.run.Oracle.Batches(group, add)
 			r.run.Oracle.Unwritten(group, add)
+			r.records.learn(log)
 			facts.Logs = append(facts.Logs, log)
 		}
 	}

@@ -1,0 +1,167 @@
+package oracle
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// cleanLog is a simple model of compaction. It keeps every record, and shares no code with the cleaner.
+type cleanLog struct {
+	// records[o] is the record at offset o. The list reaches at least to the end of the last pass.
+	records []cleanRecord
+	// latest has the offset of each key's last committed record in that list.
+	latest map[string]api.Offset
+	// point is the highest end of a piece.
+	point api.Offset
+	// pieces are those with a record that no later piece covers, oldest first.
+	pieces []livePiece
+}
+
+type cleanRecord struct {
+	batch.Record
+	status status
+	// successor is the offset of the next committed record with the same key, or 0.
+	successor api.Offset
+	// bytes is the record's share of the batch that holds it now.
+	bytes int64
+	// passed is when a piece first covered the record, or 0. passedAge is the log's age then.
+	passed    env.Time
+	passedAge api.Milliseconds
+}
+
+// status says whether a record counts. It completes the words "the record is".
+type status string
+
+const (
+	committed status = "committed"
+	undecided status = "part of an open transaction"
+	aborted   status = "aborted"
+	control   status = "a marker"
+	removed   status = "gone since an earlier pass"
+)
+
+type livePiece struct {
+	index api.Index
+	// The piece begins at from, and its last record is just below end.
+	from, end api.Offset
+	bytes     int64
+	// split: a later piece has replaced a part of it.
+	split bool
+}
+
+// passRules say what a piece must keep.
+type passRules struct {
+	// end is the end of the pass, and last the offset of the log's last committed record.
+	end, last          api.Offset
+	age, tombstoneTime api.Milliseconds
+}
+
+func (c *cleanLog) add(r cleanRecord) {
+	if c.latest == nil {
+		c.latest = make(map[string]api.Offset)
+	}
+	if offset := api.Offset(len(c.records)); r.status == committed && r.Key != nil {
+		if before, ok := c.latest[string(r.Key)]; ok {
+			c.records[before].successor = offset
+		}
+		c.latest[string(r.Key)] = offset
+	}
+	c.records = append(c.records, r)
+}
+
+func (r *cleanRecord) isTombstone() bool {
+	return r.status == committed && r.Key != nil && r.Value == nil
+}
+
+// whyNotKept returns why a piece must not have kept in the record's place, or "".
+func (r *cleanRecord) whyNotKept(kept batch.Record, rules passRules) string {
+	switch {
+	case r.status != committed:
+		return fmt.Sprint("it is ", r.status)
+	case r.successor != 0 && r.successor < rules.end:
+		return fmt.Sprintf("the record at offset %d has the same key", r.successor)
+	case !sameRecord(r.Record, kept):
+		return "its key, value, headers or timestamp have changed"
+	}
+	return ""
+}
+
+// whyNotRemoved returns why a piece must not leave out the record, or "".
+func (r *cleanRecord) whyNotRemoved(offset api.Offset, rules passRules) string {
+	switch {
+	case r.status != committed || r.successor != 0 && r.successor < rules.end:
+	case r.Key == nil:
+		return "it has no key"
+	case r.Value != nil:
+		return fmt.Sprintf("no later committed record of the pass has its key %.40q", r.Key)
+	case offset == rules.last:
+		return "it is the last committed record, which readers need to reach the end"
+	case rules.age-r.passedAge < rules.tombstoneTime:
+		return fmt.Sprintf("it is a tombstone that compaction first passed %d ms ago, and delete.retention.ms is %d", rules.age-r.passedAge, rules.tombstoneTime)
+	}
+	return ""
+}
+
+func sameRecord(a, b batch.Record) bool {
+	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
+	return same(a.Key, b.Key) && same(a.Value, b.Value) && a.Timestamp == b.Timestamp &&
+		slices.EqualFunc(a.Headers, b.Headers, func(a, b batch.Header) bool { return a.Key == b.Key && same(a.Value, b.Value) })
+}
+
+// replace puts a piece in place of a range of offsets.
+func (c *cleanLog) replace(from, to api.Offset, next livePiece) {
+	c.pieces = slices.DeleteFunc(c.pieces, func(p livePiece) bool { return from < p.end && p.end <= to })
+	for i := range c.pieces {
+		p := &c.pieces[i]
+		p.split = p.split || p.from < to && to < p.end
+	}
+	if c.point = max(c.point, to); next.end > 0 {
+		c.pieces = append(c.pieces, next)
+	}
+}
+
+// uncounted returns how many bytes of pieces retention.bytes may leave beyond its limit. It deletes
+// whole pieces, and does not count those that are partly replaced.
+func (c *cleanLog) uncounted(start api.Offset) int64 {
+	var largest, split int64
+	for _, p := range c.pieces {
+		if p.end > start && p.split {
+			split += p.bytes
+		} else if p.end > start {
+			largest = max(largest, p.bytes)
+		}
+	}
+	return largest + split
+}
+
+// decodeBatches returns the records of some batches by their offsets, which must ascend.
+func decodeBatches(data []byte, codecs batch.Codecs) (map[api.Offset]cleanRecord, error) {
+	all, next := make(map[api.Offset]cleanRecord), api.Offset(0)
+	for len(data) > 0 {
+		first, rest, _ := batch.Next(data) // after an error, Parse fails too
+		info, err := batch.Parse(first)
+		if err != nil {
+			return nil, err
+		}
+		if info.Transactional || info.BaseOffset < next {
+			return nil, fmt.Errorf("the batch at offset %d is transactional or out of order", info.BaseOffset)
+		}
+		records, err := batch.Records(first, codecs)
+		if err != nil {
+			return nil, err
+		}
+		for i, r := range records {
+			all[info.BaseOffset+api.Offset(i)] = cleanRecord{Record: r, bytes: share(len(first), i, len(records))}
+		}
+		data, next = rest, info.BaseOffset+api.Offset(info.Count)
+	}
+	return all, nil
+}
+
+// share returns the i-th of n nearly equal parts of a size.
+func share(size, i, n int) int64 { return int64(size*(i+1)/n - size*i/n) }

@@ -1,0 +1,216 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// Violations of compaction.
+const (
+	// WrongPass: a compaction pass covers records that it must leave alone.
+	WrongPass Name = "wrong-pass"
+	// WrongPiece: a piece lacks or changes a record that must stay, or has one that must go.
+	WrongPiece Name = "wrong-piece"
+)
+
+// Compacted reports whether a partition's log has ever had compaction turned on.
+func (l *logs) Compacted(id api.GroupID) bool {
+	return l.groups[id] != nil && l.groups[id].compacted
+}
+
+// checkCompaction checks a group's newest entry. The log began at start before it.
+func (l *logs) checkCompaction(g *group, f *segment.Frame, e effect, start api.Offset) {
+	p := g.machine.partition()
+	if p == nil {
+		return
+	}
+	g.compacted = g.compacted || p.Settings().Compaction.On
+	if _, ended := g.commits[e.transaction]; e.marker && !ended {
+		g.commits[e.transaction] = e.commit
+	}
+	about := About(Compaction).In(g.id).At(f.Index)
+	if piece := e.piece; piece != nil {
+		if what := l.applyPiece(g, piece, start); what != "" {
+			l.fail(WrongPiece, about, "entry %d of group %d is the piece of pass %d for offsets %d to %d. It %s", f.Index, g.id, piece.Pass, piece.From, piece.To-1, what)
+		}
+	} else if pass, runs := p.Pass(); runs && pass.Number != g.pass.Number {
+		g.pass = pass
+		if what := l.beginPass(g); what != "" {
+			l.fail(WrongPass, about, "entry %d of group %d begins pass %d over the offsets below %d, although %s", f.Index, g.id, pass.Number, pass.End, what)
+		}
+	}
+}
+
+// ordered returns the values that a config may have in a partition, ascending.
+func (l *logs) ordered(g *group, subject string) []int64 {
+	t, _ := l.topicOf(g.id)
+	if t == nil {
+		return []int64{0, unlimited} // a faulty disk has hidden the topic's creation
+	}
+	return l.possible(t, subject, knownTo(g.machine.partition()))
+}
+
+// batchesFrom returns the entries that have records at or above an offset.
+func (g *group) batchesFrom(offset api.Offset) []located {
+	return g.records[sort.Search(len(g.records), func(i int) bool { return g.records[i].end() > offset }):]
+}
+
+func (g *group) batchOf(b located) []byte {
+	data, _ := partition.Batch(g.at(b.index).frame.Data) // an entry with offsets is a batch
+	return data
+}
+
+func (g *group) statusOf(b located) status {
+	switch commit, ended := g.commits[b.transaction]; {
+	case batch.IsControl(g.batchOf(b)):
+		return control
+	case b.transaction == transactionID{} || commit:
+		return committed
+	case ended:
+		return aborted
+	}
+	return undecided
+}
+
+// committedEnd returns the offset after the last committed record that no open transaction holds back.
+// Records below the clean point count as committed.
+func (g *group) committedEnd(start api.Offset) api.Offset {
+	end := max(start, g.clean.point)
+	for _, b := range g.batchesFrom(end) {
+		switch g.statusOf(b) {
+		case undecided:
+			return end
+		case committed:
+			end = b.end()
+		}
+	}
+	return end
+}
+
+// beginPass adds the records of a new pass to the model. It returns why the pass is wrong, or "".
+func (l *logs) beginPass(g *group) (wrong string) {
+	p, lag := g.machine.partition(), api.Milliseconds(l.ordered(g, minLag)[0])
+	if slices.Max(l.ordered(g, compacts)) == 0 {
+		wrong = "the topic's cleanup.policy lacks compact"
+	}
+	for _, b := range g.batchesFrom(api.Offset(len(g.clean.records))) {
+		if b.base >= g.pass.End {
+			break
+		}
+		data, status := g.batchOf(b), g.statusOf(b)
+		records, err := batch.Records(data, l.Codecs)
+		if err != nil {
+			records = make([]batch.Record, b.count) // no piece can equal these, or leave them out
+		}
+		for i, r := range records {
+			g.clean.add(cleanRecord{Record: r, status: status, bytes: share(len(data), i, len(records))})
+		}
+		switch {
+		case wrong != "" || b.end() <= p.LogStart():
+		case status == undecided:
+			wrong = fmt.Sprintf("%v is open at offset %d", b.transaction, b.base)
+		case p.Age()-b.age < lag:
+			wrong = fmt.Sprintf("the batch at offset %d is only %d ms old, and min.compaction.lag.ms is %d", b.base, p.Age()-b.age, lag)
+		}
+	}
+	return wrong
+}
+
+// applyPiece holds a piece against the uncleaned log. It returns what the piece does wrong, or "".
+func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (wrong string) {
+	c := &g.clean
+	kept, err := decodeBatches(piece.Batches, l.Codecs)
+	switch {
+	case err != nil:
+		return fmt.Sprintf("is malformed: %v", err)
+	case piece.From > max(start, g.pass.Cursor) || piece.To > min(g.pass.End, api.Offset(len(c.records))):
+		return fmt.Sprintf("does not fit the pass, which is at offset %d and ends at %d", g.pass.Cursor, g.pass.End)
+	}
+	rules := passRules{g.pass.End, g.committedEnd(start) - 1, g.machine.partition().Age(), api.Milliseconds(l.ordered(g, tombstoneTime)[0])}
+	live := livePiece{index: g.last(), from: piece.From, bytes: int64(len(piece.Batches))}
+	for offset := max(start, piece.From); offset < piece.To; offset++ {
+		r := &c.records[offset]
+		if r.passed == 0 {
+			r.passed, r.passedAge = l.world.Now(), rules.age
+		}
+		now, stays := kept[offset]
+		verb, why := "has", ""
+		if stays {
+			why, live.end = r.whyNotKept(now.Record, rules), offset+1
+		} else {
+			verb, why = "lacks", r.whyNotRemoved(offset, rules)
+			r.status = removed
+		}
+		if why != "" && wrong == "" {
+			wrong = fmt.Sprintf("%s the record at offset %d, although %s", verb, offset, why)
+		}
+		g.kept.resize(offset, now.bytes-r.bytes)
+		r.bytes = now.bytes
+	}
+	g.pass.Cursor = piece.To
+	c.replace(piece.From, piece.To, live)
+	return wrong
+}
+
+// lacks describes what a replica lacks if its files begin with a state frame, or returns "".
+func (l *logs) lacks(g *group, first *segment.Frame) string {
+	start, _ := g.machine.bounds(l.ShardCommands)
+	switch {
+	case first.Base > start && g.clean.point <= start:
+		return fmt.Sprintf("begin at offset %d, but must reach back to the log start, offset %d", first.Base, start)
+	case first.Base > max(start, g.clean.point):
+		return fmt.Sprintf("begin at offset %d, but must reach back to the clean point, offset %d", first.Base, g.clean.point)
+	}
+	for _, p := range g.clean.pieces {
+		if p.index <= first.Index && p.end > start {
+			return fmt.Sprintf("begin after entry %d, but only the piece in entry %d has the record at offset %d", first.Index, p.index, p.end-1)
+		}
+	}
+	return ""
+}
+
+// PendingCompaction describes what compaction still has to do in a partition, or returns "". Together
+// with PendingRemoval it bounds the files of a partition at rest.
+func (l *logs) PendingCompaction(id api.GroupID) string {
+	g := l.groups[id]
+	if !l.Compacted(id) || !g.machine.partition().Settings().Compaction.On {
+		return ""
+	}
+	if pass, runs := g.machine.partition().Pass(); runs {
+		return fmt.Sprintf("group %d is at offset %d of compaction pass %d, which ends at %d", id, pass.Cursor, pass.Number, pass.End)
+	}
+	return l.overdue(g)
+}
+
+// overdue says why a pass is long due, or returns "". It doubles each limit, because the broker keeps
+// sizes and ages only for whole spans.
+func (l *logs) overdue(g *group) string {
+	p := g.machine.partition()
+	want, end := p.Settings().Compaction, g.committedEnd(p.LogStart())
+	exceeds := func(age int64, limit api.Milliseconds) bool { return (api.Milliseconds(age)-ageSlack)/2 > limit }
+	for offset := p.LogStart(); offset < min(g.clean.point, end-1); offset++ {
+		if r := &g.clean.records[offset]; r.isTombstone() && exceeds(millis(l.world.Now()-r.passed), want.DeleteRetention) {
+			return fmt.Sprintf("group %d still has the tombstone at offset %d after %d ms, although delete.retention.ms is %d", g.id, offset, millis(l.world.Now()-r.passed), want.DeleteRetention)
+		}
+	}
+	dirty := int64(0)
+	for _, b := range g.kept.batches {
+		age := millis(l.world.Now() - b.applied)
+		if b.end <= g.clean.point || b.end > end || want.MinLag > 0 && !exceeds(age, want.MinLag) {
+			continue
+		}
+		if dirty += b.bytes; exceeds(age, want.MaxLag) {
+			return fmt.Sprintf("group %d has not compacted offset %d after %d ms, although max.compaction.lag.ms is %d", g.id, b.end-1, age, want.MaxLag)
+		}
+	}
+	if half := dirty / 2; half > int64(p.Settings().SegmentBytes) && half*partition.RatioScale > (g.kept.bytes-half)*want.DirtyRatio {
+		return fmt.Sprintf("group %d begins no compaction pass, although %d of its %d bytes are uncleaned", g.id, dirty, g.kept.bytes)
+	}
+	return ""
+}
