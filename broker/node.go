@@ -95,7 +95,7 @@ func assemble(me *self, world World) *Node {
 	}
 	h := n.host
 	h.space = n.space
-	h.cleaner = &cleaner.Cleaner{Codecs: me.cfg.Codecs, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace}
+	h.cleaner = &cleaner.Cleaner{Codecs: me.cfg.Codecs, Limits: me.limits, Rate: me.cfg.CleanRate, After: me.clock.callAfter, Trace: me.trace, Salt: h.nonce}
 	h.pieces = newPieceRequests(me, calls)
 	h.directory, h.local, h.meta, h.outbox, h.reader, h.stall = directory, local, meta, n.outbox, n.reader, n.stall
 	n.keeper = &replicaKeeper{self: me, files: n.disk, directory: directory, host: h, local: local, meta: meta, space: n.space, serve: n.serve}

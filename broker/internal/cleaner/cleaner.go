@@ -49,6 +49,8 @@ type Cleaner struct {
 	// After calls a function when some time has passed, and the node has handled other events.
 	After func(wait env.Time, do func())
 	Trace trace.Sink
+	// Salt is a random number for the key map. No result depends on it.
+	Salt uint64
 
 	ticks int
 	// running is nil between passes, which frees their memory.

@@ -2,6 +2,7 @@ package cleaner
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"math"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -19,17 +20,89 @@ func digestOf(key []byte) digest {
 	return digest(sum[:])
 }
 
-// keyMap has the last offset of each key from base on. A Go map grows by splitting small tables, so
-// it takes memory by need, and no insert takes long.
+// keyMap has the last offset of each key from base on. It consists of hash tables with linear
+// probing. Each grows by itself, so that no insert takes long.
+//
+// A Go map would cost several cache misses in a row for each key, so a large pass would take nearly
+// twice as long for each record as a small one. Here it is one miss, and prefetch overlaps them.
 type keyMap struct {
 	base api.Offset
-	last map[digest]uint32
+	// salt keeps producers from choosing keys that crowd into one place.
+	salt   uint64
+	tables [1 << tableBits]table
+	count  int
+	// prefetched only keeps the compiler from removing the loads of prefetch.
+	prefetched uint32
 }
 
-func (m *keyMap) put(key []byte, offset api.Offset) { m.last[digestOf(key)] = uint32(offset - m.base) }
+const tableBits = 8
+
+type table struct {
+	// slots are at most three quarters used. Their number is 0 or a power of two.
+	slots []slot
+	used  int
+}
+
+type slot struct {
+	key digest
+	// end is the offset after the key's last record, counted from the base. It is 0 in a free slot.
+	end uint32
+}
+
+func (m *keyMap) put(key digest, offset api.Offset) {
+	t, _ := m.home(key)
+	if 4*t.used >= 3*len(t.slots) {
+		m.grow(t)
+	}
+	s := m.find(key)
+	if s.end == 0 {
+		t.used++
+		m.count++
+	}
+	*s = slot{key, uint32(offset + 1 - m.base)}
+}
 
 // hasLater reports whether the key has a record above the offset.
-func (m *keyMap) hasLater(key []byte, offset api.Offset) bool {
-	last, ok := m.last[digestOf(key)]
-	return ok && m.base+api.Offset(last) > offset
+func (m *keyMap) hasLater(key digest, offset api.Offset) bool {
+	s := m.find(key)
+	return s != nil && s.end != 0 && m.base+api.Offset(s.end) > offset+1
+}
+
+// prefetch loads the slots of some records into the CPU's cache, all at the same time.
+func (m *keyMap) prefetch(records []record) {
+	for i := range records {
+		if t, at := m.home(records[i].digest); t.slots != nil {
+			m.prefetched += t.slots[at].end
+		}
+	}
+}
+
+// home returns where the search for a key begins.
+func (m *keyMap) home(key digest) (*table, int) {
+	hash := binary.LittleEndian.Uint64(key[:]) * (m.salt | 1)
+	t := &m.tables[hash>>(64-tableBits)]
+	return t, int(hash>>32) & (len(t.slots) - 1)
+}
+
+// find returns the slot of a key, or the free one that it would get. It returns nil if the key's
+// table has no slots.
+func (m *keyMap) find(key digest) *slot {
+	t, at := m.home(key)
+	if t.slots == nil {
+		return nil
+	}
+	for t.slots[at].end != 0 && t.slots[at].key != key {
+		at = (at + 1) & (len(t.slots) - 1)
+	}
+	return &t.slots[at]
+}
+
+func (m *keyMap) grow(t *table) {
+	old := t.slots
+	t.slots = make([]slot, max(2*len(old), 4))
+	for _, s := range old {
+		if s.end != 0 {
+			*m.find(s.key) = s
+		}
+	}
 }

@@ -36,7 +36,7 @@ func (p *Partition) start() {
 		c.Trace(trace.Event{Level: trace.Mark, Name: "compaction pass resumed", Group: p.group})
 	}
 	c.running = &pass{Partition: p, begun: plan.Begun, sieve: sieve{
-		codecs: c.Codecs, limits: c.Limits, keys: keyMap{base: plan.Dirty, last: make(map[digest]uint32)},
+		codecs: c.Codecs, limits: c.Limits, keys: keyMap{base: plan.Dirty, salt: c.Salt},
 		at: plan.Dirty, end: plan.End, mayShorten: !plan.Begun,
 	}}
 	c.running.step()

@@ -13,7 +13,7 @@ const (
 	// These charge a step for work that does not depend on size, in bytes: hashing a key and looking
 	// it up, and setting up a compressor.
 	recordCost   = 64
-	compressCost = 4 << 10
+	compressCost = 2 << 10
 )
 
 // sieve does the computing of a pass. It goes through the batches that it is fed twice: first to map
@@ -32,10 +32,13 @@ type sieve struct {
 	ripe    api.Offset
 	dropped int
 
-	// batches has the committed records between those of decoder and the offset fed.
+	// The committed records below the offset fed are in ahead, decoder and batches, in that order.
+	// buffer is the memory of ahead.
+	ahead   []record
+	decoder batch.Decoder
 	batches []byte
 	fed     api.Offset
-	decoder batch.Decoder
+	buffer  [32]record
 	// codec and term are those of the decoder's batch.
 	codec batch.Codec
 	term  api.Term
@@ -47,9 +50,14 @@ type sieve struct {
 	work int
 }
 
+type record struct {
+	batch.Raw
+	digest digest
+}
+
 // seek drops the input, and goes on at an offset.
 func (s *sieve) seek(offset api.Offset) {
-	s.at, s.fed, s.batches, s.decoder = offset, offset, nil, batch.Decoder{}
+	s.at, s.fed, s.ahead, s.batches, s.decoder = offset, offset, nil, nil, batch.Decoder{}
 }
 
 // keepFrom ends the mapping, and begins a piece at an offset.
@@ -74,8 +82,10 @@ func (s *sieve) done() bool {
 func (s *sieve) step() (err error) {
 	for s.work = 0; err == nil && s.work < s.limits.CleanStepBytes && !s.done() && !s.needsInput(); {
 		switch {
+		case len(s.ahead) > 0:
+			s.nextRecord()
 		case s.decoder.More():
-			err = s.nextRecord()
+			err = s.decodeAhead()
 		case len(s.batches) > 0:
 			err = s.nextBatch()
 		default:
@@ -98,35 +108,44 @@ func (s *sieve) nextBatch() error {
 	}
 	s.batches, s.codec = rest, s.codecs.Get(batch.CompressionOf(data))
 	_, s.term = batch.Position(data)
-	s.work += s.decoder.Decompressed()
 	s.at = min(max(s.at, s.decoder.Offset()), s.end)
-	if s.mayShorten && (len(s.keys.last) >= s.limits.CleanKeys || batch.End(data)-s.keys.base > maxOffsets) {
+	if s.mayShorten && (s.keys.count >= s.limits.CleanKeys || batch.End(data)-s.keys.base > maxOffsets) {
 		s.end = s.at
 	}
 	return nil
 }
 
-func (s *sieve) nextRecord() error {
-	r, err := s.decoder.DecodeRaw()
-	s.work += recordCost + r.Size()
-	if err != nil || r.Offset < s.at {
-		return err
+func (s *sieve) decodeAhead() error {
+	s.ahead = s.buffer[:0]
+	for s.decoder.More() && len(s.ahead) < len(s.buffer) && s.work < s.limits.CleanStepBytes {
+		r, err := s.decoder.DecodeRaw()
+		if err != nil {
+			return err
+		}
+		if s.work += recordCost + r.Size(); r.Offset >= s.at {
+			s.ahead = append(s.ahead, record{r, digestOf(r.Key)})
+		}
 	}
-	s.at = r.Offset + 1
+	s.keys.prefetch(s.ahead)
+	return nil
+}
+
+func (s *sieve) nextRecord() {
+	r := &s.ahead[0]
+	s.ahead, s.at = s.ahead[1:], r.Offset+1
 	switch {
 	case s.keeping:
 		s.sift(r)
 	case r.Key != nil:
-		s.keys.put(r.Key, r.Offset)
+		s.keys.put(r.digest, r.Offset)
 	}
-	return nil
 }
 
-func (s *sieve) sift(r batch.Raw) {
+func (s *sieve) sift(r *record) {
 	switch {
 	case r.Key == nil: // it is older than the topic's policy
-		s.run.Add(r)
-	case s.keys.hasLater(r.Key, r.Offset):
+		s.run.Add(r.Raw)
+	case s.keys.hasLater(r.digest, r.Offset):
 		s.endRun()
 	case r.Tombstone && r.Offset < s.ripe:
 		s.dropped++
@@ -135,7 +154,7 @@ func (s *sieve) sift(r batch.Raw) {
 		if r.Tombstone && s.kept.FirstTombstone == partition.NoOffset {
 			s.kept.FirstTombstone = r.Offset
 		}
-		s.run.Add(r)
+		s.run.Add(r.Raw)
 	}
 }
 
