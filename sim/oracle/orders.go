@@ -150,9 +150,7 @@ func withConfigs(values map[string]int64, configs []*api.TopicConfig) map[string
 		case c.GetName() == cleanupPolicy:
 			has := func(word string) int64 { return int64(min(strings.Count(c.GetValue(), word), 1)) }
 			values[cleanupPolicy], values[compacts] = 1-has("delete"), has("compact")
-		case strings.HasSuffix(c.GetName(), ".ratio"):
-			ratio, _ := strconv.ParseFloat(c.GetValue(), 64) // a node refuses any other text
-			values[c.GetName()] = int64(math.Round(100 * ratio))
+		case strings.HasSuffix(c.GetName(), ".ratio"): // a fraction, even if it is 0 or 1
 		case err == nil:
 			values[c.GetName()] = orUnlimited(value)
 		}

@@ -129,6 +129,9 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	for len(k.batches) > 0 && k.batches[0].end <= p.LogStart() {
 		b := k.batches[0]
 		k.batches, k.bytes = k.batches[1:], k.bytes-b.bytes
+		if b.bytes == 0 {
+			continue // compaction has removed its records
+		}
 		asked := func(before int64) bool { return before >= int64(b.end) }
 		if what := k.tooEarly(b, strictest, now); what != "" && !slices.ContainsFunc(l.possible(t, trimmed(number), noneKnown), asked) {
 			l.fail(GivenUp, about, "entry %d of group %d deletes the records below offset %d too early: %s", f.Index, g.id, b.end, what)
@@ -156,10 +159,9 @@ func (k *retained) above(offset api.Offset) []retainedBatch {
 	return k.batches[sort.Search(len(k.batches), func(i int) bool { return k.batches[i].end > offset }):]
 }
 
-// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted. A batch
-// without bytes is one that compaction has removed.
+// tooEarly returns the reason why a batch must still be kept, or "" if it may be deleted.
 func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time) string {
-	if b.bytes == 0 || millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
+	if millis(now-b.sent+leap)*fastest/1000 >= want.millis || k.bytes >= want.bytes && len(k.batches) > 0 {
 		return ""
 	}
 	byTime, bySize := "retention.ms sets no limit", "retention.bytes sets no limit"
