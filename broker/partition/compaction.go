@@ -86,7 +86,7 @@ func (s *State) compactionAwaits(age api.Milliseconds) bool {
 	switch {
 	case !t.On:
 		return false
-	case s.hasTombstones() && awaits(s.cleaning.ended.age, t.DeleteRetention):
+	case s.hasTombstones() && !s.tombstonesDue(s.age) && s.ageIsStale(age, t.DeleteRetention):
 		return true
 	case s.CleanPoint() >= s.CommittedEnd():
 		return false

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -49,9 +50,14 @@ func TestGolden(t *testing.T) {
 		{"trim", EncodeTrim(Tag{Origin: 1, Number: 2}, 1000, 9), "01020102e8070a"},
 		{"trim to the end", EncodeTrim(Tag{Origin: 1, Number: 2}, 1000, -1), "01020102e80700"},
 		{"age", EncodeAge(Tag{Origin: 1, Number: 2}, 1000, 300), "01030102e807ac02"},
-		{"settings", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, 5, 6}), "01040102e80703040607"},
-		{"no limits", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, NoLimit, NoLimit}), "01040102e80703040000"},
+		{"settings", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, 5, 6, Compaction{}}), "01040102e80703040607"},
+		{"no limits", EncodeSettings(Tag{Origin: 1, Number: 2}, 1000, Settings{3, 4, NoLimit, NoLimit, Compaction{}}), "01040102e80703040000"},
 		{"transactional", EncodeTransactional(Tag{Origin: 1, Number: 2}, 1000, 200, Write{9, []byte("batch")}), "01060102e80709c801056261746368"},
+		{"compacted", EncodeSettings(Tag{}, 0, Settings{3, 4, 5, 6, Compaction{true, 2, 3, 4, 5, 6}}), "0107000000" + "03040607" + "010203040506"},
+		{"pass", EncodePass(Tag{}, 0, 3, 4), "01080000000304"},
+		{"piece", EncodePiece(Tag{}, 0, 3, Piece{4, 5, 9, 6, []byte("b")}), "0109000000" + "0304050907" + "0162"},
+		{"stamp", EncodeStamp(Tag{}, 0, 3, 4), "010a0000000304"},
+		{"cleaning", apply(compactionExample()...).cleaning.append(nil), "090603ffffffffffffffff7f00" + "02090206" + "0602" + "010603" + "02" + "0101003d00" + "0002000000"},
 		{"ledger", apply(transactionExample()...).ledger.append(nil), "010100" + "01" + "07010216010118" + "01" + "071514" + "01" + "0116"},
 		{"fences", apply(transactionExample()...).appendFences(nil), "01" + "07000101"},
 		{"new state", New(0, 1<<20).Save(), "02" + "00808040" + "0000" + "0000" + "0000" + "00" + "00" + "00"},
@@ -187,11 +193,13 @@ func TestFullTable(t *testing.T) {
 // FuzzApply cuts its input into entries, and applies them to two replicas. One never restarts, and
 // the other restarts after each entry. Both must have the same state.
 func FuzzApply(f *testing.F) {
-	var history []byte
-	for _, c := range append(example(), transactionExample()...) {
-		history = codec.AppendBytes(history, c)
+	for _, commands := range [][][]byte{append(example(), transactionExample()...), compactionExample()} {
+		var history []byte
+		for _, c := range commands {
+			history = codec.AppendBytes(history, c)
+		}
+		f.Add(history)
 	}
-	f.Add(history)
 	f.Add([]byte{0, 1, 1, 3, 1, 1, 0})
 	f.Add(codec.AppendBytes(nil, EncodeTrim(Tag{}, 0, -9)))
 	f.Fuzz(func(t *testing.T, history []byte) {
@@ -224,6 +232,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 0).Save())
 	f.Add(apply(example()...).Save())
 	f.Add(apply(transactionExample()...).Save())
+	f.Add(apply(compactionExample()...).Save())
 	f.Add([]byte{versionWithoutLevel, 0, 9, 0, 0, 0, 10, 0, 5, 3, 1, 10, 1, 2, 5, 0, 1, 1, 5, 0, 0, 1, 1, 9})
 	f.Add([]byte{versionWithoutLevel, 1, 9, 3, 9, 0, 10, 0, 5, 3, 2, 7, 1, 2, 5, 0, 3, 2, 3, 1, 9, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -234,7 +243,7 @@ func FuzzRestore(f *testing.F) {
 		if again := s.Save(); !bytes.Equal(again, data) {
 			t.Fatalf("%x is saved again as %x", data, again)
 		}
-		for _, c := range append(example(), transactionExample()...) {
+		for _, c := range slices.Concat(compactionExample(), example(), transactionExample()) {
 			s.Apply(c)
 		}
 		if err := New(0, 0).Restore(s.Save()); err != nil {

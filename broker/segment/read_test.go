@@ -121,3 +121,20 @@ func TestOldSegmentsAreIndexedByReading(t *testing.T) {
 		t.Errorf("%d loads in a segment that was read before", d.Loads)
 	}
 }
+
+func TestReadDoesNotLoadARunOfPieces(t *testing.T) {
+	const pieceBytes = 256 << 10
+	d := disktest.New(1)
+	s := Create(logOn(d), firstState)
+	appendData(s, []byte("before"))
+	for range 40 {
+		s.Append(Frame{Kind: KindEntry, Index: s.Last() + 1, Term: 1, Base: s.Next(), Data: make([]byte, pieceBytes)})
+	}
+	appendData(s, []byte("after"))
+	s.tail.empty()
+	for from := range s.Next() {
+		if got := read(t, d, s, from, 2*pieceBytes); got[0].Base != from || d.LoadedBytes > 6*pieceBytes {
+			t.Errorf("offset %d was read for %d, after loading %d bytes", got[0].Base, from, d.LoadedBytes)
+		}
+	}
+}
