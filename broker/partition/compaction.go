@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 )
 
 // RatioScale is the Compaction.DirtyRatio that stands for 1.
@@ -51,9 +52,13 @@ func (s *State) dirtyDue(end api.Offset, age api.Milliseconds) bool {
 	for _, bytes := range s.spans.within(s.CleanPoint(), end) {
 		dirty += bytes
 	}
+	// A pass splits batches. Their many headers must not make room for as much more dirty data. But
+	// half of the bytes count in any case, which bounds the cost of passes.
+	p := &s.cleaning.pieces
+	clean := max(p.bytes-p.batches*batch.Overhead, p.bytes/2)
 	t, waited := &s.settings.Compaction, age-s.dirtySpans()[0].first
 	enough := uint64(dirty) >= s.settings.SegmentBytes || waited >= t.SegmentTime
-	return waited >= t.MaxLag || enough && dirty >= share(dirty+s.cleaning.pieces.bytes, t.DirtyRatio, RatioScale)
+	return waited >= t.MaxLag || enough && dirty >= share(dirty+clean, t.DirtyRatio, RatioScale)
 }
 
 // tombstonesDue reports whether ripe tombstones call for a pass. It waits until all are ripe, so that

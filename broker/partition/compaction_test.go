@@ -86,15 +86,15 @@ func TestPassIsDueBySize(t *testing.T) {
 	l := newCompactedLog(t, nil)
 	l.add(0, 1)
 	l.expectDue(0, 0)
-	l.add(0, 4)
-	l.expectDue(0, 5)
-	l.clean(0, 1)
+	l.add(0, 8)
+	l.expectDue(0, 9)
+	l.clean(0, 1) // 8 batches of only a header count as 4
 	l.add(0, 3)
 	l.expectDue(0, 0)
 	l.add(0, 1)
 	l.must(write(1, batch.Producer{ID: 7}, 1))
 	l.add(0, 9)
-	l.expectDue(0, 9)
+	l.expectDue(0, 13)
 }
 
 func TestPassIsDueByLag(t *testing.T) {

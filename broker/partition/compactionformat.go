@@ -88,6 +88,7 @@ func (c *cleaning) append(b []byte) []byte {
 	for i := range c.pieces.count() {
 		l := c.pieces.at(i)
 		b = codec.AppendUvarint(appendOffsets(b, l.from-previous, l.to-l.from), uint64(l.index))
+		b = codec.AppendUvarint(b, uint64(l.batches))
 		b = appendTimes(codec.AppendUvarint(b, uint64(l.bytes)), l.latest)
 		previous = l.to
 	}
@@ -127,14 +128,14 @@ func (c *cleaning) fits(start api.Offset) bool {
 }
 
 func (r *rangeReader) pieces(point, cursor api.Offset) pieces {
-	p := pieces{behind: make([]livePiece, r.Count(5))}
+	p := pieces{behind: make([]livePiece, r.Count(6))}
 	previous := api.Offset(0)
 	for i := range p.behind {
 		l := livePiece{from: previous + r.offset(0, point-previous)}
 		l.to, l.index = l.from+r.offset(1, point-l.from), api.Index(r.Uvarint())
-		l.bytes, l.latest = int64(r.offset(0, math.MaxInt32)), api.Milliseconds(r.Uvarint())
+		l.size, l.latest = size{int64(r.offset(0, math.MaxInt32)), int64(r.offset(0, math.MaxInt32))}, api.Milliseconds(r.Uvarint())
 		p.behind[i], previous = l, l.to
-		p.bytes += l.bytes
+		p.add(l.size)
 	}
 	p.rewind()
 	n := p.search(cursor)

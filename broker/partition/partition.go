@@ -76,7 +76,7 @@
 //	uvarint  number of stamps, then for each its offset and age
 //	uvarint  number of live pieces, then for each
 //	  uvarint  first offset, as the difference from the previous one's end or from 0
-//	  uvarint  number of offsets, index, bytes, latest timestamp (4 numbers)
+//	  uvarint  number of offsets, index, batches, bytes, latest timestamp (5 numbers)
 //
 // A ledger is
 //

@@ -27,12 +27,17 @@ type livePiece struct {
 	index    api.Index
 	// oldest is the lowest index of this piece and those after it in pieces.ahead.
 	oldest api.Index
-	// bytes is the size of its batches. It is 0 once a part is replaced, because retention must not
-	// count that part twice.
-	bytes int64
+	// size is zero once a part is replaced, because retention must not count that part twice.
+	size
 	// latest is the highest timestamp of its records.
 	latest api.Milliseconds
 }
+
+// size counts batches and their bytes.
+type size struct{ batches, bytes int64 }
+
+func (s *size) add(n size)      { *s = size{s.batches + n.batches, s.bytes + n.bytes} }
+func (s *size) subtract(n size) { *s = size{s.batches - n.batches, s.bytes - n.bytes} }
 
 // describe checks the batches of a piece, and sums them up.
 func (p *Piece) describe(index api.Index) (livePiece, bool) {
@@ -48,7 +53,7 @@ func (p *Piece) describe(index api.Index) (livePiece, bool) {
 			l.from, l.latest = info.BaseOffset, info.MaxTimestamp
 		}
 		l.to, l.latest = info.BaseOffset+api.Offset(info.Count), max(l.latest, info.MaxTimestamp)
-		l.bytes += int64(info.Length)
+		l.add(size{1, int64(info.Length)})
 	}
 	return l, l.to <= p.To && (p.FirstTombstone == NoOffset || p.From <= p.FirstTombstone && p.FirstTombstone < l.to)
 }
@@ -58,7 +63,7 @@ func (p *Piece) describe(index api.Index) (livePiece, bool) {
 type pieces struct {
 	// behind has the pieces of the running pass, and ahead has all others.
 	behind, ahead []livePiece
-	bytes         int64
+	size
 }
 
 func (p *pieces) count() int { return len(p.behind) + len(p.ahead) }
@@ -79,12 +84,12 @@ func (p *pieces) search(offset api.Offset) int {
 func (p *pieces) replace(l livePiece, to api.Offset) {
 	p.ahead = p.without(p.ahead, to)
 	if len(p.ahead) > 0 && p.ahead[0].from < to {
-		p.bytes -= p.ahead[0].bytes
-		p.ahead[0].from, p.ahead[0].bytes = to, 0
+		p.subtract(p.ahead[0].size)
+		p.ahead[0].from, p.ahead[0].size = to, size{}
 	}
 	if l.bytes > 0 {
 		p.behind = append(p.behind, l)
-		p.bytes += l.bytes
+		p.add(l.size)
 	}
 }
 
@@ -95,7 +100,7 @@ func (p *pieces) trim(start api.Offset) {
 
 func (p *pieces) without(list []livePiece, below api.Offset) []livePiece {
 	for ; len(list) > 0 && list[0].to <= below; list = list[1:] {
-		p.bytes -= list[0].bytes
+		p.subtract(list[0].size)
 	}
 	return list
 }
