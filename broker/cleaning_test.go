@@ -151,3 +151,17 @@ func TestFullDisksStallThePass(t *testing.T) {
 		t.Errorf("the status is %v", s)
 	}
 }
+
+// A follower with a full disk ignores the snapshots that it is offered, so no pass waits for its copy.
+func TestFullFollowerDoesNotStopCompaction(t *testing.T) {
+	c := newCleaningCluster(t)
+	leader, want := c.reachMidPass()
+	follower := three[(slices.Index(three, leader)+1)%3]
+	c.fillDisk(follower, broker.DefaultConfig().ReserveBytes/4)
+	for i := range 5 {
+		c.update("a=1")
+		c.expectLog(15, fmt.Sprintf("%s %d:a=1", want, 40+i))
+	}
+	c.fillDisk(follower, 1<<40)
+	c.waitFor("snapshot", func() bool { return len(c.says(follower, "snapshot installed", 0)) > 0 })
+}

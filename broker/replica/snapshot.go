@@ -56,6 +56,8 @@ type copiedLog struct {
 type sentSnapshot struct {
 	to    api.ReplicaID
 	ticks int
+	// copying: the follower has asked for a file. One with a full disk never does.
+	copying bool
 }
 
 const (
@@ -228,7 +230,7 @@ func (r *Replica) snapshotDone(to api.ReplicaID) {
 func (r *Replica) ReadSegment(file api.Index, at int64, length int, asks func(api.ReplicaID) bool, done func([]byte, error)) {
 	for i := range r.snapshots.sent {
 		if s := &r.snapshots.sent[i]; asks(s.to) {
-			s.ticks = 0
+			s.ticks, s.copying = 0, true
 		}
 	}
 	r.store.Copy(file, at, length, func(data []byte, err error) {
@@ -260,7 +262,7 @@ func (r *Replica) expireSnapshots() {
 
 // SendsSnapshot reports whether a follower is copying this replica's log.
 func (r *Replica) SendsSnapshot() bool {
-	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool { return r.awaitsSnapshot(s.to) })
+	return slices.ContainsFunc(r.snapshots.sent, func(s sentSnapshot) bool { return s.copying && r.awaitsSnapshot(s.to) })
 }
 
 // awaitsSnapshot reports whether raft waits until a follower has installed a snapshot.
