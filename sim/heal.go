@@ -137,7 +137,7 @@ func (r *run) blackout() {
 
 // endRetention ends all retention, so that no record is deleted during the final reads.
 func (r *run) endRetention() {
-	if !r.Plan.Workload.Retains() || r.Plan.Unrestricted {
+	if len(r.Plan.RetainingTopics()) == 0 || r.Plan.Unrestricted {
 		return
 	}
 	done := false

@@ -33,3 +33,19 @@ func TestTransactionSeeds(t *testing.T) {
 		t.Errorf("%d commits, %d aborts, %d refused commits, %d outputs", committed, aborted, refused, outputs)
 	}
 }
+
+// Runs with a compacted topic pass, and have many passes that drop tombstones.
+func TestCompactionSeeds(t *testing.T) {
+	var passes, tombstones int
+	for seed := uint64(1); seed <= 3; seed++ {
+		r := Run(planOf(t, workloads.Compaction, seed), Options{})
+		if report(t, r); r.Verdict != checker.Pass {
+			t.Errorf("seed %d is %s: %v", seed, r.Verdict, r.Reasons)
+		}
+		passes += r.Counts.Marks["compaction pass ended"]
+		tombstones += r.Counts.Marks["compaction dropped a tombstone"]
+	}
+	if passes < 15 || tombstones == 0 {
+		t.Errorf("%d passes, %d dropped tombstones", passes, tombstones)
+	}
+}

@@ -196,8 +196,8 @@ func nodeCount(n int) string {
 
 // injectFaults runs the phase in which clients work and faults happen.
 func (r *run) injectFaults() {
-	if r.Plan.Workload.Retains() {
-		r.Recorder.Note(r.Now(), histories.Note{Op: histories.Retention, Topic: r.Plan.Workload.Topic})
+	for _, topic := range r.Plan.RetainingTopics() {
+		r.Recorder.Note(r.Now(), histories.Note{Op: histories.Retention, Topic: topic})
 	}
 	r.nemesis.Schedule()
 	r.clients.Start()

@@ -3,12 +3,16 @@ package workloads
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"strconv"
 
 	"github.com/reprise-mq/reprise/histories"
 )
 
 // forgedSize is the size of a forged record's value. It covers several sectors of a journal.
 const forgedSize = 3000
+
+// Key returns a key for record i that no other record has.
+func (o *Op) Key(i int) []byte { return strconv.AppendInt(nil, int64(o.Value(i)), 36) }
 
 // Payload is the value of the i-th record that an operation produces.
 func (o *Op) Payload(i int) []byte {

@@ -14,10 +14,12 @@ const (
 	Mixed = "mixed"
 	// Transactions: chained steps read, process and write in transactions, on topics of their own.
 	Transactions = "transactions"
+	// Compaction: clients overwrite and delete keys of a compacted topic, with and without transactions.
+	Compaction = "compaction"
 )
 
 // Kinds are all kinds of workloads except the standard one.
-var Kinds = []string{Retention, Group, Membership, Mixed, Transactions}
+var Kinds = []string{Retention, Group, Membership, Mixed, Transactions, Compaction}
 
 // Retains reports whether the topic has retention limits. If it has, its configs change during the
 // run, and it gets more partitions.

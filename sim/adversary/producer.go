@@ -226,6 +226,9 @@ func (p *rogueProducer) batch(producer batch.Producer, count int64) ([]byte, []h
 	for i := range int(count) {
 		values = append(values, op.Value(i))
 		records = append(records, batch.Record{Value: histories.Payload(op.Value(i), histories.MinPayload)})
+		if p.run.Plan.NeedsKeys() {
+			records[i].Key = op.Key(i)
+		}
 	}
 	data, err := batch.Encode(records, producer, batch.Plain{})
 	if err != nil {

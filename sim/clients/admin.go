@@ -1,11 +1,13 @@
 package clients
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
 	"github.com/reprise-mq/reprise/workloads"
@@ -55,7 +57,23 @@ func (a *Admin) CreateTopic(done func()) {
 	for _, name := range a.run.Plan.Pipeline.Topics() {
 		all = append(all, &api.CreateTopicRequest{Name: name, Partitions: int32(a.run.Plan.Pipeline.Width())})
 	}
+	if l := &a.run.Plan.Pipeline; l.Compacts() {
+		all[len(all)-1].Configs = compactionConfigs(&l.Compaction)
+	}
 	a.create(all, done)
+}
+
+func compactionConfigs(c *plan.Compaction) []*api.TopicConfig {
+	list := []*api.TopicConfig{
+		testbed.TopicConfig(plan.CleanupPolicy, int64(slices.Index(plan.Policies, c.Policy))),
+		testbed.TopicConfig(plan.DeleteRetention, int64(c.DeleteRetention)),
+		testbed.TopicConfig(plan.MinLag, int64(c.MinLag)),
+		testbed.TopicConfig(plan.DirtyRatio, c.DirtyRatio),
+	}
+	if c.MaxLag > 0 {
+		list = append(list, testbed.TopicConfig(plan.MaxLag, int64(c.MaxLag)))
+	}
+	return list
 }
 
 func (a *Admin) create(all []*api.CreateTopicRequest, done func()) {
@@ -78,17 +96,22 @@ func (a *Admin) create(all []*api.CreateTopicRequest, done func()) {
 	})
 }
 
-// EndRetention removes the retention limits of the workload's main topic. It retries until it
-// succeeds.
-func (a *Admin) EndRetention(done func()) {
+// EndRetention removes the retention limits of all topics. It retries until it succeeds.
+func (a *Admin) EndRetention(done func()) { a.endRetention(a.run.Plan.RetainingTopics(), done) }
+
+func (a *Admin) endRetention(topics []string, done func()) {
+	if len(topics) == 0 {
+		done()
+		return
+	}
 	q := &api.AlterTopicRequest{Unset: []string{testbed.RetentionTime, testbed.RetentionBytes}}
 	a.Do(func(c *core.Client) {
-		c.AlterTopic(a.run.Plan.Workload.Topic, q, testbed.AdminTimeout, func(result core.Result) {
+		c.AlterTopic(topics[0], q, testbed.AdminTimeout, func(result core.Result) {
 			if result.Err == nil {
-				done()
+				a.endRetention(topics[1:], done)
 				return
 			}
-			a.run.World.Agenda.After(adminPause, func() { a.EndRetention(done) })
+			a.run.World.Agenda.After(adminPause, func() { a.endRetention(topics, done) })
 		})
 	})
 }

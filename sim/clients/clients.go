@@ -155,6 +155,7 @@ func (c *Clients) Add() {
 		one.scans = i < w.Scanners && !c.run.Plan.Unrestricted
 		one.runner = runner.New(runner.Config{
 			Log: c.logOf(one.Host), Ops: ops, Window: w.Window(i), There: c.exists, Timeout: timeout, Done: func() { one.done = true },
+			Keyed: c.run.Plan.NeedsKeys(),
 		})
 	}
 	if c.Group != nil {

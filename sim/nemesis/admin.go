@@ -1,8 +1,6 @@
 package nemesis
 
 import (
-	"strconv"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
@@ -53,13 +51,6 @@ func (a administration) elect(f *plan.Fault) bool {
 // ignore is a callback that does nothing. It is for requests that the cluster may refuse.
 func ignore(core.Result) {}
 
-// configNames says which config of a topic each kind of fault changes.
-var configNames = map[plan.Kind]string{
-	plan.RetainTime: testbed.RetentionTime, plan.RetainBytes: testbed.RetentionBytes,
-	plan.SegmentBytes: testbed.SegmentBytes, plan.MessageBytes: testbed.MessageBytes,
-	plan.SetReplicas: "replication.factor", plan.CleanupPolicy: "cleanup.policy",
-}
-
 // changeTopic changes a config of a topic, or adds partitions.
 func (a administration) changeTopic(f *plan.Fault) bool {
 	m := a.run.Oracle.Meta()
@@ -76,19 +67,11 @@ func (a administration) changeTopic(f *plan.Fault) bool {
 	return true
 }
 
-// alterationOf returns the change of configs that a fault stands for. A policy comes with a config
-// that is only stored.
+// alterationOf returns the change of configs that a fault stands for.
 func alterationOf(f *plan.Fault) *api.AlterTopicRequest {
-	name := configNames[f.Kind]
-	switch {
-	case f.Strength == 0:
-		return &api.AlterTopicRequest{Unset: []string{name}}
-	case f.Kind != plan.CleanupPolicy:
-		return &api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: name, Value: strconv.FormatInt(f.Strength, 10)}}}
+	config := testbed.TopicConfig(f.Kind, f.Strength)
+	if f.Strength == 0 {
+		return &api.AlterTopicRequest{Unset: []string{config.Name}}
 	}
-	policy := "compact"
-	if f.Strength > 1 {
-		policy += ",delete"
-	}
-	return &api.AlterTopicRequest{Set: []*api.TopicConfig{{Name: name, Value: policy}, {Name: "delete.retention.ms", Value: strconv.FormatInt(int64(f.At), 10)}}}
+	return &api.AlterTopicRequest{Set: []*api.TopicConfig{config}}
 }

@@ -44,7 +44,7 @@ func (d damage) randomSource(label string, parts ...uint64) func(purpose uint64,
 
 // damageSegments flips bits in a node's segments or makes sectors unreadable, and reports whether
 // it damaged anything. The node may be down. An edited or shrunk plan may name a node that must
-// stay undamaged; then damageSegments does nothing.
+// stay undamaged; then damageSegments does nothing. If the target names a partition, only its segments are hit.
 func (d damage) damageSegments(f *plan.Fault) bool {
 	if f.Target.Node > len(d.cluster.Nodes) || !d.canDamage(d.cluster.Nodes[f.Target.Node-1]) {
 		return false
@@ -54,6 +54,9 @@ func (d damage) damageSegments(f *plan.Fault) bool {
 		number = uint64(f.At) // so that simultaneous faults hit the same place on each node
 	}
 	segments := segmentsOn(n.Host.Disk)
+	if p := d.run.Partition(f.Target); p != nil {
+		segments = slices.DeleteFunc(segments, func(name string) bool { return groupOf(name) != p.Group })
+	}
 	hit := false
 	for i := range f.Strength {
 		if len(segments) == 0 {
@@ -80,6 +83,13 @@ func (d damage) damageSegments(f *plan.Fault) bool {
 // segmentsOn are the segment files on a disk.
 func segmentsOn(d *disk.Disk) []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !strings.HasSuffix(name, ".seg") })
+}
+
+// groupOf returns the raft group of a segment file.
+func groupOf(name string) api.GroupID {
+	number, _, _ := strings.Cut(strings.TrimPrefix(name, "groups/"), "/")
+	group, _ := strconv.ParseUint(number, 10, 64) // every segment is in the folder of a group
+	return api.GroupID(group)
 }
 
 // loseSegments kills a node, and removes or truncates segments while it is down. It reports whether
@@ -129,11 +139,10 @@ func cutsBetweenEntries(f *plan.Fault, d *disk.Disk) (cuts []truncation) {
 		return nil
 	}
 	for _, name := range segmentsOn(d) {
-		number, _, _ := strings.Cut(strings.TrimPrefix(name, "groups/"), "/")
-		group, err := strconv.ParseUint(number, 10, 64)
+		var err error
 		data := d.Platter(name)
 		for rest := data; err == nil; {
-			if _, rest, err = segment.DecodeFrame(api.GroupID(group), rest); err == nil && len(rest) > 0 {
+			if _, rest, err = segment.DecodeFrame(groupOf(name), rest); err == nil && len(rest) > 0 {
 				cuts = append(cuts, truncation{name, int64(len(data) - len(rest))})
 			}
 		}

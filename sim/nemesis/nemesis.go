@@ -117,7 +117,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.changeReplicas(f)
 	case plan.Reassign:
 		return n.admin.reassign(f)
-	case plan.RetainTime, plan.RetainBytes, plan.CleanupPolicy, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas:
+	case plan.RetainTime, plan.RetainBytes, plan.CleanupPolicy, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas,
+		plan.DeleteRetention, plan.MinLag, plan.MaxLag, plan.DirtyRatio:
 		return n.admin.changeTopic(f)
 	case plan.Permit:
 		return n.operator.Permit(f)

@@ -66,6 +66,9 @@ func Generate(seed uint64) *Plan {
 	if g.seed.Split(workloads.Transactions).Chance(1, 5) {
 		return g.transactions()
 	}
+	if g.seed.Split(workloads.Compaction).Chance(1, 5) {
+		return g.compaction()
+	}
 	g.drawLength()
 	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
 	return g.standard()

@@ -19,6 +19,8 @@ type Pipeline struct {
 	KafkaReaders int `json:"kafka_readers,omitempty"`
 	// Bystander: one more client writes to these topics without transactions, and deletes records of the last.
 	Bystander bool `json:"bystander,omitempty"`
+	// Compaction, if set, makes the last topic a compacted one.
+	Compaction Compaction `json:"compaction,omitzero"`
 }
 
 // Step is a step of a Pipeline.
@@ -59,6 +61,9 @@ func (p *Pipeline) Topics() (names []string) {
 	return names
 }
 
+// LastTopic is the topic of the last step.
+func (p *Pipeline) LastTopic() string { return StepName(len(p.Steps) - 1) }
+
 // Workers is the number of all workers, rivals included.
 func (p *Pipeline) Workers() (n int) {
 	for _, s := range p.Steps {
@@ -93,7 +98,7 @@ func (p *Plan) CheckPipeline() error {
 	switch most := max(l.Partitions, l.Readers, l.KafkaReaders); {
 	case min(l.Partitions, l.Readers, l.KafkaReaders) < 0 || max(most, len(l.Steps)) > maxPipeline:
 		return fmt.Errorf("a pipeline's numbers of steps, partitions and readers are from 0 to %d", maxPipeline)
-	case (most > 0 || l.Bystander) && !l.Used():
+	case (most > 0 || l.Bystander || l.Compacts()) && !l.Used():
 		return fmt.Errorf("a pipeline needs from 1 to %d steps", maxPipeline)
 	case slices.Contains(l.Topics(), p.Workload.Topic):
 		return fmt.Errorf("a step writes the topic %q, so the workload's topic needs another name", p.Workload.Topic)
@@ -103,7 +108,7 @@ func (p *Plan) CheckPipeline() error {
 			return fmt.Errorf("step %d: %w", i, err)
 		}
 	}
-	return nil
+	return p.checkCompaction()
 }
 
 func (s Step) check() error {

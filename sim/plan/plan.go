@@ -115,7 +115,7 @@ type Config struct {
 }
 
 // Families says which families of faults are on. Two families have no field: "topics" comes with
-// workloads that use retention, and "groups" with workloads that have a consumer group or a pipeline.
+// workloads that use retention or compaction, and "groups" with workloads that have a consumer group or a pipeline.
 type Families struct {
 	Process    bool `json:"process"`
 	Disk       bool `json:"disk"`
@@ -282,7 +282,7 @@ var Kinds = []Kind{
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
 	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
-	AbortTransactions, DeleteGroup, LateRequests,
+	AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -301,7 +301,7 @@ func (k Kind) Family() string {
 		return "load"
 	case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests:
 		return "groups"
-	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions:
+	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions, DeleteRetention, MinLag, MaxLag, DirtyRatio:
 		return "topics"
 	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, Reassign:
 		return "membership"

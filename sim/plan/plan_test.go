@@ -25,7 +25,7 @@ func TestSwarm(t *testing.T) {
 			"network": p.Families.Network, "membership": p.Families.Membership,
 			"clock": p.Families.Clock, "load": p.Families.Load,
 			"groups": p.Workload.Grouped() || p.Pipeline.Used(),
-			"topics": p.Workload.Retains(),
+			"topics": p.Workload.Retains() || p.Pipeline.Compacts(),
 		}
 		if p.Config.DirectBytes > 0 {
 			direct++
@@ -64,7 +64,7 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
 		case DropReplica, RenewReplica:
 			least /= 3 // only by scenarios, and only in plans that damage no disk
-		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests:
+		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio:
 			least /= 2 // these need a consumer group or a pipeline
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults

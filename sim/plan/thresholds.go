@@ -178,7 +178,8 @@ func (g *generator) drawThresholds() {
 	sixths := []int64{0, 1, 2, 4}[all.Below(4)]
 	p.Thresholds = Thresholds{}
 	for _, t := range thresholds {
-		if s := all.Split(t.name); s.Chance(sixths, 6) {
+		// Small passes would take too long over a log in which every key is unique.
+		if s := all.Split(t.name); s.Chance(sixths, 6) && !t.limitsPasses() {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}

@@ -23,13 +23,10 @@ const (
 // run out, and readers get records and aborted transactions from the disk.
 var transactionThresholds = []string{"node.TransactionEpochs", "node.RecentAborts", "node.CachedOutcomes", "node.TailBytes"}
 
-// transactions makes a plan of the workload of that name. A transaction costs as much as ten
-// produces, so the plan is short, and the ordinary clients have little to do.
+// transactions makes a plan of the workload of that name.
 func (g *generator) transactions() *Plan {
 	p, s := g.plan, g.seed.Split("pipeline")
-	w := &p.Workload
-	w.Kind, w.Clients, w.Partitions, w.Ops = workloads.Transactions, 1, 1, w.Ops/4
-	g.setLength(15_000)
+	g.beginPipeline(workloads.Transactions)
 	g.shards = s.Between(1, 3)
 	p.Pipeline = Pipeline{Partitions: int(s.Between(1, 3)), Readers: 1, Bystander: s.Chance(1, 2)}
 	if s.Split("readers").Chance(1, 2) {
@@ -39,6 +36,24 @@ func (g *generator) transactions() *Plan {
 		p.Pipeline.Steps = append(p.Pipeline.Steps, drawStep(s.Split(StepName(int(i)))))
 	}
 	g.drawFamilies()
+	g.drawPipelineRun(s)
+	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
+	p.Liveness += p.Pipeline.ExtraLiveness()
+	g.finish(workloads.Generate(p.Seed, p.Workload))
+	return p
+}
+
+// beginPipeline sets the workload. A transaction costs as much as ten produces, so the plan is short,
+// and the ordinary clients have little to do.
+func (g *generator) beginPipeline(kind string) {
+	w := &g.plan.Workload
+	w.Kind, w.Clients, w.Partitions, w.Ops = kind, 1, 1, w.Ops/4
+	g.setLength(15_000)
+}
+
+// drawPipelineRun draws the faults and the thresholds.
+func (g *generator) drawPipelineRun(s *prng.Stream) {
+	p := g.plan
 	g.drawFaults()
 	g.drawThresholds()
 	p.Thresholds = p.Thresholds.with(groupShards, g.shards)
@@ -47,10 +62,6 @@ func (g *generator) transactions() *Plan {
 			p.Thresholds[t.name] = logBetween(s, t.low, min(t.high, 16*t.low))
 		}
 	}
-	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
-	p.Liveness += p.Pipeline.ExtraLiveness()
-	g.finish(workloads.Generate(p.Seed, p.Workload))
-	return p
 }
 
 func drawStep(s *prng.Stream) Step {
@@ -64,10 +75,10 @@ func drawStep(s *prng.Stream) Step {
 	return step
 }
 
-// participant chooses a partition of the pipeline, or a shard.
+// participant chooses a partition of the pipeline, or a shard. With compaction, it is always a partition.
 func (g *generator) participant(s *prng.Stream) Target {
 	l := &g.plan.Pipeline
-	if s.Chance(1, 2) {
+	if s.Chance(1, 2) && !l.Compacts() {
 		return Target{Topic: api.GroupsTopic, Partition: int32(s.Below(g.shards))}
 	}
 	return Target{Topic: StepName(int(s.Below(int64(len(l.Steps))))), Partition: int32(s.Below(int64(l.Width())))}
@@ -111,8 +122,8 @@ func (g *generator) thinFaults(s *prng.Stream) {
 	g.plan.Faults = append(g.plan.Faults[:0], kept...)
 }
 
-// addPipelineFaults adds the operator's acts, and aims faults at the requests of transactions. Some
-// workers are away for longer than their timeouts and sessions.
+// addPipelineFaults adds the operator's acts, and aims faults at passes or at the requests of transactions.
+// Some workers are away for longer than their timeouts and sessions.
 func (g *generator) addPipelineFaults() {
 	p, s := g.plan, g.seed.Split("pipeline faults")
 	if !p.Pipeline.Used() {
@@ -122,6 +133,10 @@ func (g *generator) addPipelineFaults() {
 	g.maybeAddFaults(AbortTransactions, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 200, 3_000) })
 	g.maybeAddFaults(LateRequests, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 1_000, 6_000) })
 	g.maybeAddFaults(DeleteGroup, 2, 8, func(*prng.Stream, *Fault) {})
+	if p.Pipeline.Compacts() {
+		g.addCompactionFaults()
+		return
+	}
 	aim := func(kinds []Kind, requests []string) {
 		for range g.faultCount(s.Between(4, 12)) {
 			f := g.sudden(s, kinds)

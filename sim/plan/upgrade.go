@@ -21,7 +21,7 @@ func (g script) rollingUpgrade(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	g.plan.Config.Older = true
-	if g.seed.Split("older level").Chance(1, 3) { // the release before, instead of the first one
+	if g.seed.Split("older level").Chance(1, 3) || g.plan.Pipeline.Compacts() { // the release before, instead of the first one
 		g.plan.Config.OlderLevel = int(api.HighestLevel) - 1
 	}
 	nodes := int64(g.plan.Nodes)

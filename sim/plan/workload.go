@@ -30,7 +30,7 @@ func New(seed uint64) *Plan {
 func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
 
 // GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
-// Except with transactions, it has FullLength.
+// Except with transactions or compaction, it has FullLength.
 func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
 	switch kind {
@@ -40,6 +40,8 @@ func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 		return direct(seed), nil
 	case workloads.Transactions:
 		return g.transactions(), nil
+	case workloads.Compaction:
+		return g.compaction(), nil
 	}
 	if !slices.Contains(Workloads(), kind) {
 		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -90,13 +91,17 @@ func (d *decoder) completeWorkload() error {
 	return nil
 }
 
-// completePipeline gives the workload of transactions two steps and a reader.
+// completePipeline gives the workload of transactions two steps and a reader, and that of compaction one step.
 func (d *decoder) completePipeline() error {
 	l := &d.plan.Pipeline
-	if d.plan.Workload.Kind != workloads.Transactions && !d.given("pipeline") {
+	switch kind := d.plan.Workload.Kind; {
+	case kind == workloads.Compaction || d.given("pipeline.compaction"):
+		d.fillCompaction()
+	case kind == workloads.Transactions || d.given("pipeline"):
+		fill(d, "pipeline.steps", &l.Steps, make([]plan.Step, 2))
+	default:
 		return nil
 	}
-	fill(d, "pipeline.steps", &l.Steps, make([]plan.Step, 2))
 	fill(d, "pipeline.partitions", &l.Partitions, 2)
 	fill(d, "pipeline.readers", &l.Readers, 1)
 	for i := range l.Steps {
@@ -106,6 +111,19 @@ func (d *decoder) completePipeline() error {
 	}
 	fill(d, "recovery", &d.plan.Liveness, d.plan.Liveness+l.ExtraLiveness())
 	return d.blame("pipeline", d.plan.CheckPipeline())
+}
+
+func (d *decoder) fillCompaction() {
+	l, c := &d.plan.Pipeline, &d.plan.Pipeline.Compaction
+	fill(d, "pipeline.steps", &l.Steps, make([]plan.Step, 1))
+	fill(d, "pipeline.bystander", &l.Bystander, true)
+	fill(d, "pipeline.compaction.keys", &c.Keys, 8)
+	fill(d, "pipeline.compaction.cold", &c.Cold, 10)
+	fill(d, "pipeline.compaction.tombstones", &c.Tombstones, 20)
+	fill(d, "pipeline.compaction.policy", &c.Policy, "compact")
+	fill(d, "pipeline.compaction.delete_retention", &c.DeleteRetention, 2_000)
+	fill(d, "config.segment_bytes", &d.plan.Config.SegmentBytes, meta.MinSegmentBytes)
+	fill(d, "config.older_level", &d.plan.Config.OlderLevel, int(api.TransactionLevel))
 }
 
 // completeLength makes the run long enough for all that the plan lists, and the clients busy throughout.

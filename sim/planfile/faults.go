@@ -57,6 +57,7 @@ func (d *decoder) fillFault(f *plan.Fault, at path) {
 }
 
 // fillTarget aims at the leader of the workload's first partition, unless the moment picks the node.
+// A compacted topic takes the place of the workload's.
 func (d *decoder) fillTarget(f *plan.Fault, at path) {
 	t, hits := &f.Target, usages[f.Kind].hits
 	partition := d.given(at.field("partition")) || d.given(at.field("topic"))
@@ -70,6 +71,9 @@ func (d *decoder) fillTarget(f *plan.Fault, at path) {
 	inPartition := t.Role == plan.Leader || t.Role == plan.Follower || t.Role == "" && slices.Contains(raftMoments, f.Moment)
 	if t.Topic == "" && (partition || inPartition || hits == aPartition || hits == aTopic) {
 		t.Topic = d.plan.Workload.Topic
+		if l := &d.plan.Pipeline; l.Compacts() && stepAdmits(l, f.Kind, l.LastTopic()) {
+			t.Topic = l.LastTopic()
+		}
 	}
 	if t.Topic == api.GroupsTopic {
 		shard := d.plan.KafkaCoordinator()

@@ -80,7 +80,7 @@ func (f planned) lacks() string {
 		return `"workload: group" or mixed`
 	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup || f.Kind == plan.LateRequests) && !p.Pipeline.Used():
 		return `"workload: transactions"`
-	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains():
+	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains() && !p.Pipeline.IsCompacted(f.Target.Topic):
 		return `"workload: retention" or mixed`
 	case f.Kind == plan.Move && p.Nodes == p.ReplicationFactor() && f.after(plan.Join, plan.DropReplica, plan.SetReplicas)+f.after(losses...) == 0:
 		return "more nodes than replicas, or an earlier join"
@@ -120,7 +120,7 @@ func (f planned) checkTargetExists() error {
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
 	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep:
 		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
-	case ofStep && (f.Kind.Family() == "topics" || f.Kind == plan.RogueProducer):
+	case ofStep && !stepAdmits(&f.in.Pipeline, f.Kind, t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)
 	case int(t.Partition) >= partitions:
 		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
@@ -128,6 +128,14 @@ func (f planned) checkTargetExists() error {
 		return fmt.Errorf("there is no follower %d; the partition has %d, counted from 0", t.Nth, followers)
 	}
 	return nil
+}
+
+// stepAdmits reports whether a kind of fault may hit the topic of a step.
+func stepAdmits(l *plan.Pipeline, kind plan.Kind, topic string) bool {
+	if kind == plan.RogueProducer || kind == plan.AddPartitions || kind == plan.MessageBytes {
+		return false
+	}
+	return kind.Family() != "topics" || l.IsCompacted(topic)
 }
 
 // checkTargetFits refuses a target of which the fault would ignore a part.

@@ -114,6 +114,11 @@ var usages = map[plan.Kind]usage{
 	plan.SegmentBytes:  {aTopic, "", number(8<<10, 0, 64<<20)},
 	plan.MessageBytes:  {aTopic, "", number(2<<10, 0, 1<<20)},
 	plan.AddPartitions: {aTopic, "", number(1, 1, 100)},
+
+	plan.DeleteRetention: {aTopic, "", span{1_000, 0, 24 * hour, time.Millisecond}},
+	plan.MinLag:          {aTopic, "", span{1_000, 0, 24 * hour, time.Millisecond}},
+	plan.MaxLag:          {aTopic, "", span{1_000, 0, 24 * hour, time.Millisecond}},
+	plan.DirtyRatio:      {aTopic, "", number(10, 0, 100)},
 }
 
 // fields lists the fields that a fault takes. A moment gives any fault a target, whose events count.

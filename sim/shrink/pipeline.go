@@ -16,6 +16,9 @@ func (s *shrinker) shortenPipeline() {
 	s.try(func(p *plan.Plan) { p.Pipeline.KafkaReaders = 0 })
 	s.try(func(p *plan.Plan) { p.Pipeline.Bystander = false })
 	s.try(func(p *plan.Plan) { p.Pipeline.Partitions = 0 })
+	for _, change := range plainerCompaction {
+		s.try(func(p *plan.Plan) { change(&p.Pipeline.Compaction) })
+	}
 	for i := range s.best.Pipeline.Steps {
 		for _, change := range plainerStep {
 			s.try(func(p *plan.Plan) { change(&p.Pipeline.Steps[i]) })
@@ -30,4 +33,14 @@ var plainerStep = []func(*plan.Step){
 	func(s *plan.Step) { s.Stalls = 0 },
 	func(s *plan.Step) { s.Quits = 0 },
 	func(s *plan.Step) { s.Aborts = 0 },
+}
+
+// plainerCompaction never turns compaction off, because faults of the plan may rely on the keys.
+var plainerCompaction = []func(*plan.Compaction){
+	func(c *plan.Compaction) { c.Keys = min(c.Keys, 2) },
+	func(c *plan.Compaction) { c.Cold = 0 },
+	func(c *plan.Compaction) { c.Tombstones = 0 },
+	func(c *plan.Compaction) { c.MinLag = 0 },
+	func(c *plan.Compaction) { c.MaxLag = 0 },
+	func(c *plan.Compaction) { c.DirtyRatio = 0 },
 }

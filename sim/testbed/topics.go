@@ -18,6 +18,25 @@ const (
 	MessageBytes   = "max.message.bytes"
 )
 
+// configNames says which config of a topic each kind of fault changes.
+var configNames = map[plan.Kind]string{
+	plan.RetainTime: RetentionTime, plan.RetainBytes: RetentionBytes, plan.SegmentBytes: SegmentBytes, plan.MessageBytes: MessageBytes,
+	plan.SetReplicas: "replication.factor", plan.CleanupPolicy: "cleanup.policy", plan.DeleteRetention: "delete.retention.ms",
+	plan.MinLag: "min.compaction.lag.ms", plan.MaxLag: "max.compaction.lag.ms", plan.DirtyRatio: "min.cleanable.dirty.ratio",
+}
+
+// TopicConfig returns the config that a kind of fault changes, with the value that a strength stands for.
+func TopicConfig(kind plan.Kind, strength int64) *api.TopicConfig {
+	value := fmt.Sprint(strength)
+	switch kind {
+	case plan.CleanupPolicy:
+		value = plan.Policies[min(int(strength), len(plan.Policies)-1)]
+	case plan.DirtyRatio:
+		value = fmt.Sprintf("%d.%02d", strength/100, strength%100)
+	}
+	return &api.TopicConfig{Name: configNames[kind], Value: value}
+}
+
 // Partition returns the metadata of a fault's target partition, or nil for an unknown partition.
 func (r *Run) Partition(t plan.Target) *meta.Partition {
 	m := r.Oracle.Meta()

@@ -91,6 +91,9 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 	for i := range op.Count {
 		call.Values = append(call.Values, op.Value(i))
 		records = append(records, batch.Record{Value: op.Payload(i), Timestamp: op.Time(i)})
+		if r.config.Keyed {
+			records[i].Key = op.Key(i)
+		}
 		if op.Stamp != 0 {
 			call.Times = append(call.Times, int64(op.Time(i)))
 		}
@@ -196,7 +199,7 @@ func fetchAnswer(result core.Result) histories.Answer {
 		HighWatermark: api.Offset(body.GetHighWatermark()), LogStart: api.Offset(body.GetLogStart()),
 	}
 	for _, record := range result.Records {
-		answer.Records = append(answer.Records, histories.ParsePayload(record.Offset, record.Value))
+		answer.Records = append(answer.Records, workloads.ParseRecord(record.Offset, record.Record))
 	}
 	return answer
 }

@@ -50,6 +50,8 @@ type Config struct {
 	// There reports whether a partition of a shared topic exists yet. Operations on a missing
 	// partition are skipped. If There is nil, all partitions exist.
 	There func(topic string, p api.Partition) bool
+	// Keyed gives each record a key of its own.
+	Keyed bool
 	// Timeout of each operation.
 	Timeout env.Time
 	// Done is called when the last operation has ended.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // The timestamps by which ListOffsets asks for the ends of a log.
@@ -126,7 +127,7 @@ func (r *consumer) decode(at reading, p *kmsg.FetchResponseTopicPartition) (reco
 	records, next = []histories.Record{}, at.offset
 	take := func(offset api.Offset, record batch.Record) {
 		if offset >= at.offset {
-			records = append(records, histories.ParsePayload(offset, record.Value))
+			records = append(records, workloads.ParseRecord(offset, record))
 		}
 	}
 	filter := abortFilter{ahead: p.AbortedTransactions}

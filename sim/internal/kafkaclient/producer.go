@@ -53,7 +53,10 @@ func (r *producer) produce(op *workloads.Op, done func()) {
 	b, call, partition := &pending{done: done, offset: histories.NoOffset}, histories.Call{Op: histories.Produce}, int32(op.Partition)
 	for i := range op.Count {
 		stamp := cmp.Or(op.Time(i), api.Milliseconds(r.clock.Wall()))
-		b.records = append(b.records, batch.Record{Key: []byte{}, Value: op.Payload(i), Timestamp: stamp}) // a compacted topic needs a key
+		b.records = append(b.records, batch.Record{Key: []byte{}, Value: op.Payload(i), Timestamp: stamp})
+		if r.Run.Plan.NeedsKeys() {
+			b.records[i].Key = op.Key(i)
+		}
 		call.Values, call.Times = append(call.Values, op.Value(i)), append(call.Times, int64(stamp))
 	}
 	if op.Action == workloads.ProduceNone {

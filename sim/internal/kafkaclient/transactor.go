@@ -91,10 +91,13 @@ func (t *transactor) Poll(limit int, wait env.Time, done func([]pipeline.Polled,
 	t.input.poll(limit, wait, func(polled []pipeline.Polled) { done(polled, pipeline.Outcome{}) })
 }
 
-func (t *transactor) Produce(p api.Partition, payloads [][]byte, done func(api.Offset, pipeline.Outcome)) {
+func (t *transactor) Produce(p api.Partition, records []batch.Record, done func(api.Offset, pipeline.Outcome)) {
 	b := &pending{offset: histories.NoOffset}
-	for _, payload := range payloads {
-		b.records = append(b.records, batch.Record{Key: []byte{}, Value: payload, Timestamp: api.Milliseconds(t.clock.Wall())})
+	for _, r := range records {
+		if r.Timestamp = api.Milliseconds(t.clock.Wall()); r.Key == nil {
+			r.Key = []byte{}
+		}
+		b.records = append(b.records, r)
 	}
 	b.done = func() {
 		t.gap = t.gap || b.failure != none

@@ -84,10 +84,10 @@ func (d *deletion) begin(c *core.Client) {
 }
 
 func (d *deletion) produce() {
-	call, payloads := d.newBatch(d.stream(d.name), plan.StepName(0), 1)
+	call, records := d.newBatch(d.stream(d.name), plan.StepName(0), 1)
 	call.Txn = d.txn
 	ended, done := d.history.produce(call), d.then(d.stage)
-	d.tx.Produce(call.Topic, call.Partition, recordsOf(payloads), errandTimeout, func(r core.Result) {
+	d.tx.Produce(call.Topic, call.Partition, records, errandTimeout, func(r core.Result) {
 		ended(r.Offset, outcomeOf(r))
 		done(outcomeOf(r))
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Own returns our own client as a Library. random draws its timeouts.
@@ -104,9 +105,9 @@ func (s *ownSession) Poll(limit int, wait env.Time, done func([]Polled, Outcome)
 	}, func(o Outcome) { done(nil, o) })
 }
 
-func (s *ownSession) Produce(p api.Partition, payloads [][]byte, done func(api.Offset, Outcome)) {
+func (s *ownSession) Produce(p api.Partition, records []batch.Record, done func(api.Offset, Outcome)) {
 	s.within(func() {
-		s.tx.Produce(s.job.Output, p, recordsOf(payloads), s.timeout, func(r core.Result) { done(r.Offset, outcomeOf(r)) })
+		s.tx.Produce(s.job.Output, p, records, s.timeout, func(r core.Result) { done(r.Offset, outcomeOf(r)) })
 	}, func(o Outcome) { done(histories.NoOffset, o) })
 }
 
@@ -162,16 +163,9 @@ func outcomeOf(r core.Result) Outcome {
 	return Outcome{Code: r.Err.GetCode(), Unknown: r.Err != nil && !r.Definite}
 }
 
-func recordsOf(payloads [][]byte) (records []batch.Record) {
-	for _, payload := range payloads {
-		records = append(records, batch.Record{Value: payload})
-	}
-	return records
-}
-
 func parse(records []core.Record) (parsed []histories.Record) {
 	for _, r := range records {
-		parsed = append(parsed, histories.ParsePayload(r.Offset, r.Value))
+		parsed = append(parsed, workloads.ParseRecord(r.Offset, r.Record))
 	}
 	return parsed
 }

@@ -1,5 +1,5 @@
-// Package pipeline runs the workload of transactions: chained steps that read, process and write, readers
-// of what they commit, and an operator who interferes. See plan.Pipeline.
+// Package pipeline runs the workloads of transactions and compaction: chained steps that read, process and
+// write, readers of what they commit, and an operator who interferes. See plan.Pipeline.
 //
 // The package records their operations, and decides when all work is done. It owns no machine, and
 // leaves what a history shows to the checker.
@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -70,9 +71,16 @@ func (p *Pipeline) Clients(done func(name string)) (all []Client) {
 	return all
 }
 
-// Start starts the bystander, if the plan has one.
+// Start notes the compacted topic in the history and starts the bystander, if the plan has them.
 func (p *Pipeline) Start() {
-	if p.run.Plan.Pipeline.Bystander {
+	l := &p.run.Plan.Pipeline
+	if l.Compacts() {
+		p.run.Recorder.Note(p.run.Now(), histories.Note{Op: histories.Compaction, Topic: l.LastTopic(), DeleteRetention: tombstoneTime(p.run.Plan)})
+	}
+	switch {
+	case l.Bystander && l.Compacts():
+		p.overwrite(p.stream("bystander"))
+	case l.Bystander:
 		p.standBy(p.stream("bystander"))
 	}
 }
@@ -83,7 +91,7 @@ func (p *Pipeline) stream(purpose string) *prng.Stream {
 
 func (p *Pipeline) isServed() bool { return p.run.Oracle.Level(api.MetaGroup) >= api.TransactionLevel }
 
-func (p *Pipeline) lastTopic() string { return plan.StepName(len(p.run.Plan.Pipeline.Steps) - 1) }
+func (p *Pipeline) lastTopic() string { return p.run.Plan.Pipeline.LastTopic() }
 
 func (p *Pipeline) anyPartition(s *prng.Stream) api.Partition {
 	return api.Partition(s.Below(int64(p.run.Plan.Pipeline.Width())))
@@ -91,17 +99,29 @@ func (p *Pipeline) anyPartition(s *prng.Stream) api.Partition {
 
 // logEnd is the true end of a partition, with markers and open transactions.
 func (p *Pipeline) logEnd(topic string, partition api.Partition) api.Offset {
-	return p.run.Oracle.LogEnd(p.run.Partition(plan.Target{Topic: topic, Partition: int32(partition)}).Group)
+	return p.run.Oracle.LogEnd(p.groupOf(topic, partition))
 }
 
-// newBatch returns a produce of new values to some partition of a topic, and their payloads.
-func (p *Pipeline) newBatch(s *prng.Stream, topic string, count int) (call histories.Call, payloads [][]byte) {
+func (p *Pipeline) groupOf(topic string, partition api.Partition) api.GroupID {
+	return p.run.Partition(plan.Target{Topic: topic, Partition: int32(partition)}).Group
+}
+
+// newBatch returns a produce of new values to some partition of a topic, and their records.
+func (p *Pipeline) newBatch(s *prng.Stream, topic string, count int) (call histories.Call, records []batch.Record) {
+	call, records = p.newKeylessBatch(s, topic, count)
+	if p.run.Plan.Pipeline.IsCompacted(topic) {
+		p.addKeys(s, &call, records)
+	}
+	return call, records
+}
+
+func (p *Pipeline) newKeylessBatch(s *prng.Stream, topic string, count int) (call histories.Call, records []batch.Record) {
 	call = histories.Call{Op: histories.Produce, Topic: topic, Partition: p.anyPartition(s)}
 	for range count {
 		p.last++
-		call.Values, payloads = append(call.Values, p.last), append(payloads, histories.Payload(p.last, int(s.Below(300))))
+		call.Values, records = append(call.Values, p.last), append(records, batch.Record{Value: histories.Payload(p.last, int(s.Below(300)))})
 	}
-	return call, payloads
+	return call, records
 }
 
 // process is what workers and readers have in common.

@@ -7,7 +7,7 @@ import (
 )
 
 // reader reads the committed records of all partitions until the heal. It mostly waits at the stable
-// offset. Now and then it falls behind, or goes back.
+// offset. Now and then it falls behind, or goes back: in a compacted topic, often to the start.
 type reader struct {
 	process
 	kafka bool
@@ -48,7 +48,10 @@ func (r *reader) read(at histories.GroupOffset) {
 }
 
 func (r *reader) readOn(at histories.GroupOffset, next api.Offset, o Outcome) {
+	compacted := r.run.Plan.Pipeline.IsCompacted(at.Topic)
 	switch {
+	case compacted && (o.Code == api.Code_OFFSET_OUT_OF_RANGE || r.random.Chance(1, 12)):
+		at.Offset = r.run.Oracle.LogStart(r.groupOf(at.Topic, at.Partition))
 	case o.Code == api.Code_OFFSET_OUT_OF_RANGE && at.Topic == r.lastTopic():
 		at.Offset = r.deleted[at.Partition]
 	case !o.OK():

@@ -194,12 +194,12 @@ func (w *worker) produce(inputs []histories.Value, done func(Outcome)) {
 	batches := slices.Collect(slices.Chunk(inputs, int(w.random.Between(2, batchRecords))))
 	left, worst := len(batches), Outcome{}
 	for _, from := range batches {
-		call, payloads := w.newBatch(w.random, w.job.Output, len(from))
+		call, records := w.newBatch(w.random, w.job.Output, len(from))
 		if call.Txn = w.txn; w.step > 0 {
 			call.From = from
 		}
 		ended := w.history.produce(call)
-		w.session.Produce(call.Partition, payloads, func(offset api.Offset, o Outcome) {
+		w.session.Produce(call.Partition, records, func(offset api.Offset, o Outcome) {
 			if ended(offset, o); worst.OK() || o.Fatal {
 				worst = o
 			}

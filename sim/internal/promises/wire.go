@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
@@ -117,7 +118,7 @@ func changesOf(q *api.Request) (list []change, at place) {
 		// A batch that cannot be read gets CORRUPT_BATCH, which checkResult reports.
 		info, _ := batch.Parse(body.Produce.GetBatch())
 		_ = batch.Visit(body.Produce.GetBatch(), testbed.NewCodecs(), func(_ api.Offset, r batch.Record) {
-			list = append(list, change{op: histories.Produce, number: int64(histories.ParsePayload(0, r.Value).Value)})
+			list = append(list, change{op: histories.Produce, number: int64(workloads.ParseRecord(0, r).Value)})
 		})
 		producer := batch.Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: info.Sequence}
 		at = place{body.Produce.GetTopic().GetId(), body.Produce.GetPartition(), producer, info.Count}
