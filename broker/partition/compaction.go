@@ -76,7 +76,7 @@ func (s *State) hasTombstones() bool {
 
 // ripe returns the offset below which tombstones may be dropped.
 func (s *State) ripe(age api.Milliseconds) api.Offset {
-	return min(s.cleaning.stampedBy(age-s.settings.Compaction.DeleteRetention), s.lastRecord())
+	return min(s.cleaning.stampedBy(age-s.settings.Compaction.DeleteRetention), max(s.lastRecord(), 0))
 }
 
 // lastRecord is the offset of the last committed record. It stays even if it is a tombstone, so that
