@@ -13,6 +13,9 @@ import (
 )
 
 // Record is a record to produce. A timestamp of 0 becomes the time of the call.
+//
+// A compacted topic refuses a nil Key. There a nil Value is a tombstone, which deletes its key. An
+// empty Key or Value is not nil, for readers either.
 type Record = batch.Record
 
 // Header is a named value of a record.

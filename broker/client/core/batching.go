@@ -98,3 +98,14 @@ func (w *partitionWriter) split(b *inflightBatch) {
 	w.returnToQueue(b)
 	w.client.cluster.topics[w.key.topic].forget(w.topic)
 }
+
+// failKeyless fails the calls for which a compacted topic has refused a batch. The other calls
+// return to the queue, because they shared the batch only by chance.
+func (w *partitionWriter) failKeyless(b *inflightBatch) {
+	for _, p := range b.calls {
+		if p.lacksKey() {
+			p.finish(Result{Err: b.last, Definite: true, Attempts: b.attempts, Topic: w.topic})
+		}
+	}
+	w.returnToQueue(b)
+}

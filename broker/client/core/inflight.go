@@ -216,6 +216,8 @@ func (w *partitionWriter) handleResponse(b *inflightBatch, from env.Endpoint, r 
 		w.handleGap(b)
 	case code == api.Code_BATCH_TOO_LARGE && b.canSplit():
 		w.split(b)
+	case code == api.Code_INVALID_RECORD && b.notAppended() && slices.ContainsFunc(b.calls, (*produceCall).lacksKey):
+		w.failKeyless(b)
 	case w.client.cluster.isFinal(r.Error), b.doubt != nil && w.key.mode == Plain:
 		w.failBatch(b, r.Error)
 	}

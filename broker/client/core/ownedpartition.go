@@ -159,8 +159,12 @@ func (p *ownedPartition) giveNext(to *pollResult) error {
 	if err := p.fetched.decode(&r); err != nil {
 		return err
 	}
-	// The first batch may begin below the position. Offsets must ascend even if an answer is damaged.
-	if r.Offset >= p.delivered && !(p.isBounded && r.Offset >= p.end) {
+	switch {
+	case r.Offset < p.delivered:
+		// The first batch may begin below the position. Offsets must ascend even if an answer is damaged.
+	case p.isBounded && r.Offset >= p.end:
+		p.delivered = r.Offset // the end lies in a gap
+	default:
 		to.records = append(to.records, ConsumedRecord{p.key, r, p.epoch})
 		to.parts += 1 + len(r.Headers)
 		p.delivered = r.Offset + 1

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 )
@@ -20,6 +22,10 @@ type produceCall struct {
 	batchLimit int
 	ended      bool
 	done       func(Result)
+}
+
+func (p *produceCall) lacksKey() bool {
+	return slices.ContainsFunc(p.records, func(r batch.Record) bool { return r.Key == nil })
 }
 
 // encodedSize returns an upper bound for the size of encoded records, in bytes.

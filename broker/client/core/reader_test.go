@@ -228,3 +228,27 @@ func TestReaderUnderFaults(t *testing.T) {
 		}
 	}
 }
+
+// Compaction removes records after a reader has fixed its end, and the last one is among them.
+func TestReaderEndsInAGap(t *testing.T) {
+	s := newScene(t, core.Config{})
+	s.put(0, "a", "b", "c", "d", "e")
+	s.script(func(id api.NodeID, q *api.Request) (*api.Response, bool) {
+		if q.GetFetch() == nil && q.GetListOffsets() == nil {
+			return nil, false
+		}
+		r := s.world.Answer(id, q)
+		if listed := r.GetListOffsets(); listed != nil {
+			listed.Offset = min(listed.Offset, 3)
+		}
+		var kept []byte
+		for rest := r.GetFetch().GetBatches(); len(rest) > 0; r.GetFetch().Batches = kept {
+			var first []byte
+			if first, rest, _ = batch.Next(rest); batch.End(first) == 2 || batch.End(first) == 5 {
+				kept = append(kept, first...)
+			}
+		}
+		return r, true
+	})
+	s.expectRead(s.client.Read(core.ReadRequest{Topic: "t", UntilEnd: true}), "b END")
+}
