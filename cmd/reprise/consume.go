@@ -19,10 +19,10 @@ import (
 
 type consumeFlags struct {
 	connection
-	topic, group, from, fromTime, format string
-	partition                            int32
-	max                                  int64
-	untilEnd                             bool
+	topic, group, from, fromTime, format, null string
+	partition                                  int32
+	max                                        int64
+	untilEnd                                   bool
 }
 
 func newConsume() *cobra.Command {
@@ -31,7 +31,8 @@ func newConsume() *cobra.Command {
 		Use:   "consume --topic T",
 		Short: "Print records as they come",
 		Long: `Print the records of a topic, and wait for more. Within a partition they come in order.
-Records of transactions come when these have committed, so offsets may have gaps.
+Records of transactions come when these have committed. Transactions and compaction leave
+gaps in the offsets.
 
 --until-end ends with the last record that there is now, and begins with the first one
 unless told otherwise.
@@ -40,11 +41,15 @@ unless told otherwise.
 where the group has committed; --from then counts where it has committed nothing.
 
 --format is json, or a text with %v for the value, %k the key, %h the headers, %o the
-offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.`,
+offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.
+A tombstone's value is null in JSON. In a text it is empty, unless --null is given.`,
 		Example: `  reprise consume --topic orders --from -10
-  reprise consume --topic orders --until-end --format '%p/%o %k=%v\n'`,
+  reprise consume --topic orders --until-end --format '%p/%o %k=%v\n' --null DELETED`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkNull(f.null, f.format); err != nil {
+				return err
+			}
 			if cmd.Flags().Changed("group") {
 				reset, err := f.checkGroup(cmd.Flags().Changed)
 				if err != nil {
@@ -77,6 +82,7 @@ offset, %p the partition, %t the topic, %T the time in milliseconds, \n and \t.`
 	flags.BoolVar(&f.untilEnd, "until-end", false, "end after the last record that there is now")
 	flags.Int64Var(&f.max, "max", 0, "stop after so many records (0: never)")
 	flags.StringVar(&f.format, "format", `%v\n`, "how to print a record, or json")
+	flags.StringVar(&f.null, "null", "", "print this `TEXT` as the value of a tombstone")
 	return cmd
 }
 

@@ -61,6 +61,9 @@ func (f *produceFlags) input() (input, error) {
 		if f.key != "" {
 			r.Key = []byte(f.key)
 		}
+		if f.tombstone || f.null != "" && string(r.Value) == f.null {
+			r.Value = nil
+		}
 		r.Headers = append(r.Headers, headers...)
 		return r, err
 	}

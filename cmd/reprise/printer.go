@@ -16,17 +16,21 @@ type printer struct {
 	out          *bufio.Writer
 	asJSON       bool
 	format       recordFormat
-	max, printed int64 // max is 0 if there is no limit
+	null         []byte // what a text format prints for a null value
+	max, printed int64  // max is 0 if there is no limit
 	stop         func()
 }
 
 func (f *consumeFlags) newPrinter(out io.Writer, stop func()) *printer {
-	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: parseFormat(f.format), max: f.max, stop: stop}
+	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: parseFormat(f.format), null: []byte(f.null), max: f.max, stop: stop}
 }
 
 // print returns nil only if the whole record was written.
 func (p *printer) print(r client.GroupRecord) error {
 	if !p.asJSON {
+		if r.Value == nil {
+			r.Value = p.null
+		}
 		p.format.print(p.out, r)
 	} else if err := json.NewEncoder(p.out).Encode(viewRecord(r)); err != nil {
 		return err

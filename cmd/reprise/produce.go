@@ -23,6 +23,8 @@ const maxUnderWay = 4096
 type produceFlags struct {
 	connection
 	topic, key, acks, compression, format string
+	null                                  string
+	tombstone                             bool
 	headers                               []string
 	partition                             int32
 	transaction                           client.TransactorOptions
@@ -39,19 +41,25 @@ before it counts as acknowledged; with --acks none nobody learns what became of 
 A line is a value, unless --format says more: a text with %k for the key, %v the value,
 %h headers and %T the time in milliseconds; or json, as consume prints it.
 
+A tombstone is a record with a null value. It deletes its key from a compacted topic.
+
 Records wait in order for the end of an outage, but not longer than --timeout.
 
 With --transactional-id readers get all of the input or none: an invalid line, a failed
 record or a signal aborts the transaction.`,
 		Example: `  reprise produce --topic orders --key customer-7 hello
+  reprise produce --topic prices --key pear --tombstone
   reprise produce --topic orders --format '%k\t%v' < orders.tsv
   reprise consume --topic orders --until-end --format json |
     reprise produce --topic copy --format json`,
 		Args: cli.Arguments(0, 1, "at most one value"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode, compression, err := f.check()
-			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed)); err != nil {
+			if err = cmp.Or(err, f.checkTransaction(cmd.Flags().Changed), f.checkTombstone(cmd, args)); err != nil {
 				return err
+			}
+			if f.tombstone {
+				args = []string{""} // one record, instead of standard input
 			}
 			input, err := f.input()
 			if err != nil {
@@ -79,17 +87,30 @@ record or a signal aborts the transaction.`,
 		},
 	}
 	f.register(cmd)
+	f.registerRecords(cmd)
+	return cmd
+}
+
+func (f *produceFlags) registerRecords(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.topic, "topic", "", "name of the topic")
 	flags.Int32Var(&f.partition, "partition", client.AnyPartition, "number of the partition (-1: by the key, or any)")
 	flags.StringVar(&f.key, "key", "", "key of the records")
 	flags.StringArrayVar(&f.headers, "header", nil, "`NAME=VALUE` of a header of the records; may be given again")
 	flags.StringVar(&f.format, "format", "%v", "what a line has of a record, or json")
+	flags.BoolVar(&f.tombstone, "tombstone", false, "write one tombstone for --key")
+	flags.StringVar(&f.null, "null", "", "write a tombstone where the value is this `TEXT`")
 	flags.StringVar(&f.acks, "acks", "all", "all, or none: do not wait and never know")
 	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.StringVar(&f.transaction.ID, "transactional-id", "", "write one transaction under this `ID`, and fence its earlier holder")
 	flags.DurationVar(&f.transaction.Timeout, "transaction-timeout", time.Minute, "from the first record to the commit; 15m at most")
-	return cmd
+}
+
+func (f *produceFlags) checkTombstone(cmd *cobra.Command, args []string) error {
+	if f.tombstone && (f.key == "" || len(args) > 0 || cmd.Flags().Changed("format")) {
+		return cli.Usagef("--tombstone needs --key, and takes no value or --format; for tombstones in lines of input, use --null")
+	}
+	return nil
 }
 
 func (f *produceFlags) check() (client.Mode, batch.Compression, error) {
@@ -100,6 +121,9 @@ func (f *produceFlags) check() (client.Mode, batch.Compression, error) {
 	}
 	if f.topic == "" {
 		return 0, 0, cli.Usagef("produce needs --topic")
+	}
+	if err := checkNull(f.null, f.format); err != nil {
+		return 0, 0, err
 	}
 	for _, c := range []batch.Compression{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd} {
 		if c.String() == f.compression {

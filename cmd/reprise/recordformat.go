@@ -64,6 +64,14 @@ func parseFormat(format string) recordFormat {
 	}
 }
 
+// checkNull checks that --null, the text of a tombstone's value, fits --format.
+func checkNull(null, format string) error {
+	if null != "" && format == "json" {
+		return cli.Usagef(`--null is for text formats; in JSON a tombstone has "value": null`)
+	}
+	return nil
+}
+
 // print writes a record.
 func (f recordFormat) print(out *bufio.Writer, r client.GroupRecord) {
 	for _, piece := range f {

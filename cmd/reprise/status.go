@@ -82,6 +82,8 @@ type partitionView struct {
 	End   *int64 `json:"end"`
 	// State is only set by 'cluster status'.
 	State health `json:"state,omitempty"`
+	// Compaction is set if the partition is compacted, and its leader reports on it.
+	Compaction *compactionView `json:"compaction,omitempty"`
 }
 
 type replicaView struct {
@@ -120,7 +122,7 @@ command answers within 2 seconds also when there is no majority.
 
 The exit code is 0 if the meta group has a majority, else 1. With --exit-code it is 0 if all
 is well, 4 if no node answers or a majority is missing somewhere, and 3 if anything else is:
-a node, a replica, or room on a disk.`,
+a node, a replica, or room on a disk. A stalled compaction gives 3, too.`,
 		Example: `  reprise cluster status
   reprise cluster status --exit-code >status.txt || mail -s "orders: $?" ops <status.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -245,6 +247,7 @@ func viewPartition(topic string, p *api.PartitionInfo, leader uint64, groups map
 	lead := groups[leader][p.Group]
 	if lead != nil {
 		v.Start, v.End = &lead.LogStart, &lead.LogEnd
+		v.Compaction = viewCompaction(lead.Compaction)
 	}
 	for _, r := range sortedReplicas(p) {
 		replica := replicaView{Node: r.Node, Adding: r.Adding, Removing: r.Removing, Elected: r.Elected}

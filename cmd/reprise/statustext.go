@@ -50,6 +50,7 @@ func (v *clusterView) judge() {
 	}
 	v.judgePartitions(worsen)
 	v.judgeSpace(worsen)
+	v.judgeCompaction(worsen)
 }
 
 // judgePartitions reports unhealthy partitions, and updates v.Works. It reports one problem per

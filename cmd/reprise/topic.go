@@ -125,7 +125,7 @@ func newTopicDescribe() *cobra.Command {
 	var c connection
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe NAME", Short: "Show a topic's partitions, their leaders, replicas and offsets",
+		Use: "describe NAME", Short: "Show a topic's partitions, their leaders, replicas, offsets and compaction",
 		Args: cli.Arguments(1, 1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
@@ -159,6 +159,9 @@ func describeTopic(ctx context.Context, cl *client.Client, o *explanation, name 
 		wg.Go(func() { errs[i] = t.Partitions[i].ask(ctx, cl, o) })
 	}
 	wg.Wait()
+	if t.isCompacted() {
+		t.askCompaction(ctx, cl, m)
+	}
 	return &t, cmp.Or(errs...)
 }
 
@@ -188,7 +191,10 @@ func (t *topicView) table(out io.Writer) error {
 	for _, p := range t.Partitions {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil || !t.isCompacted() {
+		return err
+	}
+	return t.compactionTable(out)
 }
 
 func newTopicDelete() *cobra.Command {

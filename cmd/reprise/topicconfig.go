@@ -63,11 +63,15 @@ func newTopicConfig() *cobra.Command {
 		Long: `Show the configs of a topic, after changing those that --set and --unset name:
   retention.ms        how long records are kept at least, in milliseconds; -1 for ever
   retention.bytes     how much of each partition is kept at least; -1 all
-  cleanup.policy      retention applies only with delete; compact keeps every record
+  cleanup.policy      delete applies retention, compact keeps the last value of each key,
+                      and compact,delete does both
   segment.bytes       size at which a segment is rolled
   max.message.bytes   bound of a record batch
   replication.factor  replicas of each partition. They are added or removed in the background;
                       setting the former number again takes that back
+
+Compaction follows delete.retention.ms, min.compaction.lag.ms, max.compaction.lag.ms and
+min.cleanable.dirty.ratio.
 
 Kafka's other topic configs are stored, or refused with a reason. They are shown once they are set.`,
 		Example: `  reprise topic config orders
