@@ -20,7 +20,7 @@ const expiring = "a record that expires"
 // one.
 var configRefused = regexp.MustCompile(`INVALID_CONFIG: .*(needs cluster level|there is no config)`)
 
-// newFeatures asks a cluster for what cluster levels 3 to 5 bring. Old nodes cannot apply these log
+// newFeatures asks a cluster for what cluster levels 3 to 6 bring. Old nodes cannot apply these log
 // entries, so the cluster must not write them while such a node remains.
 type newFeatures struct {
 	c   *cluster
@@ -33,6 +33,7 @@ func prepareFeatures(c *cluster, old *release, topic string) newFeatures {
 	c.T.Helper()
 	c.run(old, "topic", "create", "brief", "--config", "retention.ms=100")
 	c.run(old, "topic", "create", "atomic")
+	fillPrices(c, old)
 	return newFeatures{c, old, topic}
 }
 
@@ -78,7 +79,7 @@ func (f newFeatures) awaitExpiry() {
 
 // expectWorking checks a cluster whose level has risen. The topic loses a replica and gains one, and
 // the records that expired beside old nodes leave the disks. A topic of the old release takes a
-// transaction, and has nothing of those that were refused.
+// transaction, and has nothing of those that were refused. Another one is compacted.
 func (f newFeatures) expectWorking() {
 	c := f.c
 	c.T.Helper()
@@ -88,7 +89,8 @@ func (f newFeatures) expectWorking() {
 	if out := c.run(f.old, "consume", "--topic", "atomic", "--partition", "0", "--from", "earliest", "--max", "1"); out != "committed\n" {
 		c.T.Errorf("the old release reads %q of the transactions", out)
 	}
-	c.run(today, "topic", "config", f.topic, "--set", "cleanup.policy=compact")
+	compactPrices(c)
+	expectPrices(c, f.old)
 	for _, factor := range []int{2, 3} {
 		c.run(today, "topic", "config", f.topic, "--set", fmt.Sprint("replication.factor=", factor))
 		c.Await(fmt.Sprint(factor, " replicas"), func() error { return f.hasReplicas(factor) })

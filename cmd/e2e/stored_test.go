@@ -12,7 +12,8 @@ import (
 
 // All nodes of a cluster are upgraded at once, so the current release opens the data that an earlier
 // release stored. Two nodes are stopped by SIGKILL and one by SIGTERM, while clients keep running.
-// Topics, records, consumer groups, users, ACLs and producers must all survive.
+// Topics, records, consumer groups, users, ACLs and producers must all survive. Old records can then
+// be compacted.
 func TestStoredData(t *testing.T) { withEachEarlier(t, storedData) }
 
 func storedData(t *testing.T, old *release) {
@@ -20,6 +21,7 @@ func storedData(t *testing.T, old *release) {
 	setup.Founder = append(setup.Founder, "--segment-bytes", "65536")
 	c := newCluster(t, old, setup)
 	fill(c, old)
+	fillPrices(c, old)
 	c.run(old, "topic", "create", "load", "--partitions", "2")
 	l := newLoad(c, "load", 2)
 	l.begin(old)
@@ -33,6 +35,8 @@ func storedData(t *testing.T, old *release) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+	compactPrices(c)
+	expectPrices(c, old)
 	l.goesOn()
 	l.stop()
 	c.sameBytes()

@@ -4,8 +4,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
@@ -17,7 +20,7 @@ const (
 )
 
 // Kafka's own word count runs. A second instance with an empty state folder restores the counts from
-// the changelog topic, and outlives its coordinator. Processing is at least once, but the first
+// the compacted changelog, and outlives its coordinator. Processing is at least once, but the first
 // instance commits when it stops, so the counts are exact until the node is killed.
 func TestStreamsWordCount(t *testing.T) {
 	t.Parallel()
@@ -37,12 +40,37 @@ func TestStreamsWordCount(t *testing.T) {
 	first := instance("first-instance")
 	countWords(c, want, exactly)
 	first.Terminate()
+	cleanChangelog(c, len(want))
 
 	second := instance("second-instance")
 	countWords(c, want, exactly)
 	coordinator(c, wordCountGroup).Process.Kill()
 	countWords(c, want, func(got, want uint64) bool { return got >= want })
 	second.Terminate()
+}
+
+// cleanChangelog has the changelog compacted, and checks that each word has only one count left.
+func cleanChangelog(c *processtest.Cluster, words int) {
+	t, topics := c.T, c.Metadata().Topics
+	t.Helper()
+	i := slices.IndexFunc(topics, func(t *api.TopicInfo) bool { return strings.HasSuffix(t.Name, "-changelog") })
+	if i < 0 {
+		t.Fatalf("no changelog is among %v", topics)
+	}
+	changelog := topics[i].Name
+	c.Command("topic", "config", changelog, "--set", "max.compaction.lag.ms=100")
+	written, left := 0, 0
+	for p := range partitions {
+		end, err := c.Client.ListOffsets(t.Context(), changelog, int32(p), api.OffsetSpec_LATEST)
+		check(t, err)
+		c.AwaitCleaned(changelog, p, end)
+		written += int(end)
+		left += len(processtest.Messages(t, c.Client, changelog, p))
+	}
+	t.Logf("%d of the changelog's %d records are left", left, written)
+	if left != words || written == left {
+		t.Fatalf("want fewer records than were written, one for each of %d words", words)
+	}
 }
 
 // countWords produces lines, adds their words to want, and waits until the output's counts match.

@@ -118,3 +118,24 @@ func (c *Cluster) AwaitCaughtUp(n *Node) {
 		return nil
 	})
 }
+
+// AwaitCleaned waits until every running replica of a partition has compacted the records below an
+// offset.
+func (c *Cluster) AwaitCleaned(topic string, partition int, below int64) {
+	c.T.Helper()
+	group := c.Metadata(topic).Topics[0].Partitions[partition].Group
+	for _, n := range c.Nodes {
+		if !n.Process.Running() {
+			continue
+		}
+		c.Await(fmt.Sprintf("%s/%d is cleaned below offset %d on %v", topic, partition, below, n), func() error {
+			d, err := c.Describe(n)
+			for _, g := range d.GetGroups() {
+				if g.Group == group && g.Compaction.GetCleanOffset() < below {
+					return fmt.Errorf("its state is %v", g)
+				}
+			}
+			return err
+		})
+	}
+}
