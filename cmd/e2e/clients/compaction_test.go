@@ -33,6 +33,9 @@ func TestCompaction(t *testing.T) {
 	for _, n := range c.Nodes {
 		c.AwaitCaughtUp(n)
 		c.Await(fmt.Sprintf("files of less than %d bytes", limit), func() error {
+			if err := cleanerRests(c, n, segmentBytes); err != nil {
+				return err
+			}
 			size := logBytes(n, group)
 			if size == 0 || size >= limit {
 				return fmt.Errorf("%v has %d", n, size)
@@ -116,6 +119,17 @@ func update(random *rand.Rand, key, serial int) client.Record {
 		r.Value = fmt.Appendf(nil, "%0100d", serial)
 	}
 	return r
+}
+
+// cleanerRests returns an error while a replica on a node is in a pass, or dirty enough for one.
+func cleanerRests(c *processtest.Cluster, n *processtest.Node, segmentBytes int) error {
+	d, err := c.Describe(n)
+	for _, g := range d.GetGroups() {
+		if s := g.Compaction; s.GetPassEnd() > 0 || s.GetDirtyBytes() > max(s.GetCleanBytes(), int64(segmentBytes)) {
+			return fmt.Errorf("%v reports %v", n, s)
+		}
+	}
+	return err
 }
 
 // logBytes returns the size of the files that a node has for a raft group.
