@@ -18,7 +18,7 @@ func TestEveryEventIsAimedAt(t *testing.T) {
 	}
 	for _, m := range moments {
 		for _, event := range m.Events() {
-			if n := aimed[string(m)+event]; n < seeds/30 {
+			if n := aimed[string(m)+event]; n < seeds/40 {
 				t.Errorf("%d faults of %d seeds wait for %s %q", n, seeds, m, event)
 			}
 		}

@@ -28,6 +28,9 @@ func (g *generator) compaction() *Plan {
 		}
 	}
 	p.Config.SegmentBytes = 4 * kibi
+	if p.Families.Disk { // so that passes read synced files, and meet their damage
+		p.Config.CheckpointBytes, p.Thresholds["node.TailBytes"] = 4*kibi, 64
+	}
 	g.finish(workloads.Generate(p.Seed, p.Workload))
 	return p
 }
@@ -90,7 +93,7 @@ func (g *generator) disturbPasses(s *prng.Stream, partition Target) {
 	}
 	if p.Families.Disk {
 		for _, kind := range []Kind{BadSector, BadSector, BitFlip} {
-			aim(Fault{Kind: kind, Target: Target{Node: int(g.damagedNode()) + 1}, Strength: s.Between(1, 4)})
+			aim(Fault{Kind: kind, Target: Target{Node: int(g.damagedNode()) + 1}, Strength: s.Between(2, 12)})
 		}
 	}
 	if p.Families.Disk && s.Chance(1, 2) {

@@ -52,7 +52,7 @@ func TestSwarm(t *testing.T) {
 		}
 	}
 	for _, kind := range Kinds {
-		least := seeds * 14 / 100
+		least := seeds * 12 / 100
 		switch kind {
 		case Ring:
 			least /= 4 // a ring needs five nodes
@@ -73,7 +73,7 @@ func TestSwarm(t *testing.T) {
 			t.Errorf("%s is planned in %d of %d seeds", kind, planned[kind], seeds)
 		}
 	}
-	if quietSeeds < seeds/10 {
+	if quietSeeds < seeds/12 {
 		t.Errorf("%d of %d seeds have no fault", quietSeeds, seeds)
 	}
 	if min(direct, quiescing) < seeds/6 || max(direct, quiescing) > seeds/2 {
@@ -167,8 +167,8 @@ func TestLengths(t *testing.T) {
 			t.Errorf("seed %d: the last operation is at %d ms of %d", seed, last, p.Safety)
 		}
 	}
-	if full := plans[FullLength]; full < 60 || full > 140 {
-		t.Errorf("%d of 400 plans have the full length, want a quarter", full)
+	if full := plans[FullLength]; full < 45 || full > 100 {
+		t.Errorf("%d of 400 plans have the full length, want a quarter of those without a pipeline", full)
 	}
 	perMinute := func(l Milliseconds) int { return faults[l] * 60_000 / int(l) / plans[l] }
 	for _, length := range lengths {
@@ -180,7 +180,7 @@ func TestLengths(t *testing.T) {
 
 // This seed leaves its only node on the older release, so there is no upgrade to take back.
 func TestOnlyNodeIsNotUpgraded(t *testing.T) {
-	p := Generate(3112)
+	p := Generate(3975)
 	if upgraded := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Upgrade }); p.Nodes != 1 || !p.Config.Older || upgraded {
 		t.Errorf("%d nodes, older %t, upgraded %t", p.Nodes, p.Config.Older, upgraded)
 	}

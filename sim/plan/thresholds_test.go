@@ -31,6 +31,9 @@ func TestThresholdsAreDrawn(t *testing.T) {
 	for seed := range uint64(seeds) {
 		g := newGenerator(seed)
 		g.drawThresholds()
+		if seed%2 == 0 {
+			g.plan = newGenerator(seed).compaction() // only this workload limits passes
+		}
 		if err := g.plan.Thresholds.check(); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
@@ -39,7 +42,7 @@ func TestThresholdsAreDrawn(t *testing.T) {
 		}
 	}
 	for _, known := range thresholds {
-		if n := drawn[known.name]; n < seeds/10 || n > seeds/2 {
+		if n := drawn[known.name]; n < seeds/10 || n > seeds*3/4 {
 			t.Errorf("%d of %d seeds draw %s", n, seeds, known.name)
 		}
 	}
