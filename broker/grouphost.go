@@ -97,9 +97,11 @@ func (h *groupHost) LogLost(id api.GroupID) {
 	}
 	me := uint64(h.identity.Node)
 	h.trace(trace.Event{Level: trace.Mark, Name: "replica renewed", Group: id})
-	h.meta.forward(api.NewRequest(&api.MoveReplicaRequest{
-		Topic: &api.TopicRef{Id: uint64(p.Topic.ID)}, Partition: int32(p.Number), From: me, To: me,
-	}))
+	renew := &api.MoveReplicaRequest{Topic: &api.TopicRef{Id: uint64(p.Topic.ID)}, Partition: int32(p.Number), From: me, To: me}
+	if r, _ := p.ReplicaOn(h.identity.Node); r.Adding && h.NeedsLog(id) {
+		renew.LostReplica = uint64(r.ID)
+	}
+	h.meta.forward(api.NewRequest(renew))
 }
 
 // NeedsLog implements replica.Copier. It is true while the node waits for the repair of the raft

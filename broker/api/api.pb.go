@@ -5330,7 +5330,10 @@ type MoveReplicaRequest struct {
 	// The node that gives its replica up; 0: only add.
 	From uint64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	// The node that gets one; 0: only remove.
-	To            uint64 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
+	To uint64 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
+	// In a node's own renewal: the id of the replica whose log it cannot open. Counts from cluster
+	// level 6 on.
+	LostReplica   uint64 `protobuf:"varint,190,opt,name=lost_replica,json=lostReplica,proto3" json:"lost_replica,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5389,6 +5392,13 @@ func (x *MoveReplicaRequest) GetFrom() uint64 {
 func (x *MoveReplicaRequest) GetTo() uint64 {
 	if x != nil {
 		return x.To
+	}
+	return 0
+}
+
+func (x *MoveReplicaRequest) GetLostReplica() uint64 {
+	if x != nil {
+		return x.LostReplica
 	}
 	return 0
 }
@@ -12173,12 +12183,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vNodeAddress\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\x86\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xaa\x01\n" +
 	"\x12MoveReplicaRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
-	"\x02to\x18\x04 \x01(\x04R\x02to\"\x15\n" +
+	"\x02to\x18\x04 \x01(\x04R\x02to\x12\"\n" +
+	"\flost_replica\x18\xbe\x01 \x01(\x04R\vlostReplica\"\x15\n" +
 	"\x13MoveReplicaResponse\"\xcb\x01\n" +
 	"\x0fReassignRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +

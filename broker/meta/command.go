@@ -48,6 +48,8 @@ const (
 	// These commands about users require api.KafkaLevel.
 	kindPutUserSHA512   = 140
 	kindAlterCredential = 141
+	// kindRenewLost requires api.CompactionLevel.
+	kindRenewLost = 150
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -57,6 +59,8 @@ func levelOf(kind byte) api.Level {
 		return api.KafkaLevel
 	case kindPutUserSHA512, kindAlterCredential:
 		return api.KafkaLevel
+	case kindRenewLost:
+		return api.CompactionLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -127,8 +131,11 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		return kindUpdateFor, codec.AppendUvarint(b, r.GetRevision())
 	case *api.Request_MoveReplica:
 		r := body.MoveReplica
-		b = appendTopicRef(b, r.GetTopic())
-		return kindMoveReplica, appendNumbers(b, uint64(r.GetPartition()), r.GetFrom(), r.GetTo())
+		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartition()), r.GetFrom(), r.GetTo())
+		if r.GetLostReplica() == 0 || level < levelOf(kindRenewLost) {
+			return kindMoveReplica, b
+		}
+		return kindRenewLost, codec.AppendUvarint(b, r.GetLostReplica())
 	case *api.Request_ElectLeader:
 		r := body.ElectLeader
 		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartition()), r.GetNode())
@@ -247,6 +254,9 @@ func (r fields) request(kind byte) *api.Request {
 	case kindMoveReplica:
 		return api.NewRequest(&api.MoveReplicaRequest{
 			Topic: r.topicRef(), Partition: r.int32(), From: r.Uvarint(), To: r.Uvarint()})
+	case kindRenewLost:
+		return api.NewRequest(&api.MoveReplicaRequest{
+			Topic: r.topicRef(), Partition: r.int32(), From: r.Uvarint(), To: r.Uvarint(), LostReplica: r.Uvarint()})
 	case kindElectLeader, kindSpreadLeader:
 		return api.NewRequest(&api.ElectLeaderRequest{
 			Topic: r.topicRef(), Partition: r.int32(), Node: r.Uvarint(), Spread: kind == kindSpreadLeader})

@@ -51,6 +51,10 @@
 //	131 add partitions as 61, with a list of nodes for each new partition in their place
 //	132 reassign       topic, partition, nodes (none to cancel), 1 to keep their number or else 0
 //
+// and from cluster level 6 on
+//
+//	150 renew lost     as move replica, then the id of the replica that has lost its log
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512

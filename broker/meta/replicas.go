@@ -19,7 +19,7 @@ func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 	}
 	from, to := api.NodeID(r.From), api.NodeID(r.To)
 	if from == to {
-		if err := s.checkRenew(p, from); err != nil {
+		if err := s.checkRenew(p, from); err != nil && !p.waitsFor(from, api.ReplicaID(r.LostReplica)) {
 			return &api.Response{Error: err}
 		}
 		p.renew(from)
@@ -106,6 +106,13 @@ func (s *State) checkRenew(p *Partition, node api.NodeID) *api.Error {
 		return nil
 	}
 	return api.Errorf(api.Code_MOVE_IN_PROGRESS, "the replicas of %s are changing already; wait", p)
+}
+
+// waitsFor reports whether the change under way waits for a replica that cannot open its log. Its
+// renewal must not wait for that change in turn. It takes nothing away, because the replica cannot vote.
+func (p *Partition) waitsFor(node api.NodeID, lost api.ReplicaID) bool {
+	r, _ := p.ReplicaOn(node)
+	return p.isIncomplete(node) && r.ID == lost && len(p.wanted()) >= minRenewable
 }
 
 // outlivesRenewal reports whether the group keeps a majority of complete replicas on live nodes if a

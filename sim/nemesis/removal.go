@@ -16,7 +16,7 @@ func (n *Nemesis) removeNode(i *injection) bool {
 	if node == nil || !node.Host.Up() || node.MemberID() == 0 || node.Decommissioning() {
 		return false
 	}
-	if n.cluster.OneIsLeaving() && !n.run.Plan.Unrestricted {
+	if (n.cluster.OneIsLeaving() || n.othersHaveMoved(node)) && !n.run.Plan.Unrestricted {
 		n.postpone(i)
 		return false
 	}
@@ -80,4 +80,16 @@ func (n *Nemesis) reviveNode(f *plan.Fault) bool {
 	n.run.LogFault(f, string(node.Host.Name), histories.Point)
 	node.Revive(n.seconds.isAt(node.Host.Address))
 	return true
+}
+
+// othersHaveMoved reports whether meta knows this node's address, but not those of several others.
+// They may be able to find each other only through this node.
+func (n *Nemesis) othersHaveMoved(node *cluster.Node) bool {
+	moved := 0
+	for _, other := range n.cluster.Nodes {
+		if other.Unannounced() {
+			moved++
+		}
+	}
+	return moved > 1 && !node.Unannounced()
 }
