@@ -16,6 +16,7 @@ import (
 //
 //   - Make the values of records with histories.Payload, each with its own number.
 //   - Do not use the name of a deleted topic again.
+//   - Do not use compacted topics, because keys are not recorded.
 //   - Do not reset the offsets of a consumer group, and do not delete the group.
 //
 // For consumer groups, History records the messages that members receive, their commits, and calls
