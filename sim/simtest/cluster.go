@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -122,13 +123,31 @@ func (c *Cluster) Settle() {
 		r.faults.heal()
 		r.busyAt = r.World.Agenda.Now()
 	})
-	rests := func(r *run) bool { return r.World.Agenda.Now()-r.busyAt >= quietTime && r.Recovered() }
+	var terms api.Term
+	rests := func(r *run) bool {
+		// A new coordinator restarts the sessions of killed members.
+		if now := r.coordinatorTerms(); now != terms {
+			terms, r.busyAt = now, r.World.Agenda.Now()
+		}
+		return r.World.Agenda.Now()-r.busyAt >= quietTime && r.Recovered()
+	}
 	for end := time.Now().Add(settleLimit); !c.holds(rests); c.Sleep(pollEvery) {
 		if time.Now().After(end) {
 			c.Logf("Settle returns, although the run has not come to rest within %v", settleLimit)
 			return
 		}
 	}
+}
+
+// coordinatorTerms returns a sum that rises whenever a consumer group gets a new coordinator.
+func (r *run) coordinatorTerms() (sum api.Term) {
+	if t := r.Oracle.Meta().TopicByName(api.GroupsTopic); t != nil {
+		for _, p := range t.Partitions {
+			_, term, _ := r.Oracle.Leader(p.Group)
+			sum += term
+		}
+	}
+	return sum
 }
 
 // Inject starts a fault, and does not wait for its end. f.At counts from now. Shrinking never removes

@@ -1,6 +1,7 @@
 package payments
 
 import (
+	"errors"
 	"flag"
 	"log"
 	"testing"
@@ -11,9 +12,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
-// TestMain lowers rapid's default of 100 cases. The flag -rapid.checks still overrides it.
+// TestMain lowers rapid's default of 100 cases, and fixes its seed. Rapid's flags still override both.
 func TestMain(m *testing.M) {
-	if err := flag.Set("rapid.checks", "3"); err != nil {
+	if err := errors.Join(flag.Set("rapid.checks", "3"), flag.Set("rapid.seed", "1")); err != nil {
 		log.Fatal(err)
 	}
 	m.Run()
@@ -30,6 +31,17 @@ func TestScriptedFaults(t *testing.T) {
 		c.Inject(simtest.Fault{Kind: simtest.KillBeforeCommit, Target: "ledger", For: time.Second})
 		c.Await("all payments are booked", time.Minute, func() bool { return ledger.Balance() == 1000 })
 	})
+}
+
+// The killed ledger keeps its partition for a session after each change of the coordinator. Settle
+// has to wait that out.
+func TestKilledMemberOutlivesItsCoordinator(t *testing.T) {
+	t.Parallel()
+	simtest.Run(t, simtest.Config{Topics: topics, Seed: 5, Schedule: []simtest.Fault{
+		{Kind: simtest.KillAfterCommit, At: 2505 * time.Millisecond, For: 9 * time.Second},
+		{Kind: simtest.KillBeforeCommit, At: 3 * time.Millisecond, For: time.Second},
+		{Kind: simtest.CrashAll, At: 19024 * time.Millisecond, For: 3 * time.Second},
+	}}, booksEachPaymentOnce(ByKey))
 }
 
 func TestFaultsByRapid(t *testing.T) {
