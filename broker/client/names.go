@@ -105,6 +105,8 @@ type (
 	DescribeNodeResponse = api.DescribeNodeResponse
 	// GroupStatus describes a replica of a raft group as its node sees it.
 	GroupStatus = api.GroupStatus
+	// CompactionStatus says how much of a partition is cleaned.
+	CompactionStatus = api.CompactionStatus
 	// PeerProgress says how much of the log another replica has, as far as the leader knows.
 	PeerProgress = api.PeerProgress
 
