@@ -125,6 +125,17 @@ func (c *cleanLog) replace(from, to api.Offset, next livePiece) {
 	}
 }
 
+// partlyDeleted returns the size of the piece in which the log starts. The dirty ratio counts it
+// whole, as Kafka counts a whole segment.
+func (c *cleanLog) partlyDeleted(start api.Offset) int64 {
+	for _, p := range c.pieces {
+		if p.from < start && start < p.end {
+			return p.bytes
+		}
+	}
+	return 0
+}
+
 // uncounted returns how many bytes of pieces retention.bytes may leave beyond its limit. It deletes
 // whole pieces, and does not count those that are partly replaced.
 func (c *cleanLog) uncounted(start api.Offset) int64 {

@@ -209,7 +209,8 @@ func (l *logs) overdue(g *group) string {
 			return fmt.Sprintf("group %d has not compacted offset %d after %d ms, although max.compaction.lag.ms is %d", g.id, b.end-1, age, want.MaxLag)
 		}
 	}
-	if half := dirty / 2; half > int64(p.Settings().SegmentBytes) && half*partition.RatioScale > (g.kept.bytes-half)*want.DirtyRatio {
+	all := g.kept.bytes + g.clean.partlyDeleted(p.LogStart())
+	if half := dirty / 2; half > int64(p.Settings().SegmentBytes) && half*partition.RatioScale > (all-half)*want.DirtyRatio {
 		return fmt.Sprintf("group %d begins no compaction pass, although %d of its %d bytes are uncleaned", g.id, dirty, g.kept.bytes)
 	}
 	return ""
