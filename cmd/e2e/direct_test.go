@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -39,6 +39,25 @@ func (l *largeLines) check(r *release) {
 	}
 }
 
+// journalConverted returns an error while any file of the node's journal has a batch of version 2.
+func journalConverted(n *processtest.Node) error {
+	folder := filepath.Join(n.Data, "journal")
+	files, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		data, err := os.ReadFile(filepath.Join(folder, f.Name()))
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(data, []byte("Jrpj2")) {
+			return fmt.Errorf("the journal's file %s has a batch of version 2", f.Name())
+		}
+	}
+	return nil
+}
+
 // While the cluster level is low, a node that has stored large records can still be downgraded.
 // After the level rises, large records are written directly to segments. The first release then
 // refuses the journal, says why, and changes no segment.
@@ -58,10 +77,7 @@ func TestDirectWrites(t *testing.T) {
 	c.awaitLevel(today.level)
 	c.Await("a converted journal", func() error {
 		lines.produce(first)
-		if _, err := os.Stat(filepath.Join(n.Data, "journal", "00")); err == nil {
-			return errors.New("the journal still has its first file")
-		}
-		return nil
+		return journalConverted(n)
 	})
 	for range 5 {
 		lines.produce(today)
