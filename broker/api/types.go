@@ -92,6 +92,9 @@ const (
 	TransactionLevel Level = 5
 	// CompactionLevel is the cluster level from which compacted topics are cleaned.
 	CompactionLevel Level = 6
+	// OperationsLevel is the cluster level from which logs may hold racks, restored records and
+	// the commands of a recovery.
+	OperationsLevel Level = 7
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
