@@ -3037,7 +3037,9 @@ type NodeInfo struct {
 	Removing bool `protobuf:"varint,80,opt,name=removing,proto3" json:"removing,omitempty"`
 	// Clients should not expect an answer at the address. Either the node has been silent for a
 	// while, or it has no known address for the request's listener. Older nodes do not say it.
-	Down          bool `protobuf:"varint,150,opt,name=down,proto3" json:"down,omitempty"`
+	Down bool `protobuf:"varint,150,opt,name=down,proto3" json:"down,omitempty"`
+	// The node's rack, empty if it has none. Racks are known from cluster level 7 on.
+	Rack          string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3105,6 +3107,13 @@ func (x *NodeInfo) GetDown() bool {
 		return x.Down
 	}
 	return false
+}
+
+func (x *NodeInfo) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
 }
 
 type TopicInfo struct {
@@ -5026,7 +5035,9 @@ type JoinRequest struct {
 	Token   []byte `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	// The highest cluster level that the node's release knows.
-	Level         uint64 `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
+	Level uint64 `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
+	// The node's rack, empty for none. Counts from cluster level 7 on.
+	Rack          string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5080,6 +5091,13 @@ func (x *JoinRequest) GetLevel() uint64 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *JoinRequest) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
 }
 
 type JoinResponse struct {
@@ -5150,7 +5168,9 @@ type UpdateNodeRequest struct {
 	Address string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// How often the node's address has changed, as it counts on its disk. The address with
 	// the highest number is the latest.
-	Revision      uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The node's rack, empty for none. Counts from cluster level 7 on.
+	Rack          string `protobuf:"bytes,210,opt,name=rack,proto3" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5211,6 +5231,13 @@ func (x *UpdateNodeRequest) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *UpdateNodeRequest) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
 }
 
 type UpdateNodeResponse struct {
@@ -11990,14 +12017,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x15default_segment_bytes\x18\x82\x01 \x01(\x04R\x13defaultSegmentBytes\x12\x1f\n" +
 	"\vmeta_leader\x18\x05 \x01(\x04R\n" +
 	"metaLeader\x12\x14\n" +
-	"\x05level\x18\x06 \x01(\x04R\x05level\"\x84\x01\n" +
+	"\x05level\x18\x06 \x01(\x04R\x05level\"\x99\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
 	"meta_voter\x18\x03 \x01(\bR\tmetaVoter\x12\x1a\n" +
 	"\bremoving\x18P \x01(\bR\bremoving\x12\x13\n" +
-	"\x04down\x18\x96\x01 \x01(\bR\x04down\"\xca\x01\n" +
+	"\x04down\x18\x96\x01 \x01(\bR\x04down\x12\x13\n" +
+	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"\xca\x01\n" +
 	"\tTopicInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -12163,21 +12191,23 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x14InitProducerResponse\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\"S\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch\"h\n" +
 	"\vJoinRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\fR\x05token\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05level\x18\x03 \x01(\x04R\x05level\"i\n" +
+	"\x05level\x18\x03 \x01(\x04R\x05level\x12\x13\n" +
+	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"i\n" +
 	"\fJoinResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12!\n" +
-	"\fmeta_replica\x18\x03 \x01(\x04R\vmetaReplica\"x\n" +
+	"\fmeta_replica\x18\x03 \x01(\x04R\vmetaReplica\"\x8d\x01\n" +
 	"\x11UpdateNodeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x13\n" +
+	"\x04rack\x18\xd2\x01 \x01(\tR\x04rack\"O\n" +
 	"\x12UpdateNodeResponse\x129\n" +
 	"\taddresses\x18\x01 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\taddresses\"\\\n" +
 	"\vNodeAddress\x12\x17\n" +
