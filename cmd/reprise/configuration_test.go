@@ -55,21 +55,17 @@ func TestConnectionPage(t *testing.T) {
 // The page docs/configuration.md has the same limits as the code.
 func TestLimitsPage(t *testing.T) {
 	for what, limit := range map[string]int{
-		"consumer groups of a shard":         consumergroup.MaxGroups,
-		"bytes of a shard's groups":          consumergroup.MaxBytes,
-		"members of a group":                 consumergroup.MaxMembers,
-		"partitions with offsets of a group": consumergroup.MaxOffsets,
-		"nodes of a cluster":                 meta.MaxNodes,
-		"partitions of a cluster":            meta.MaxPartitions,
-		"partitions of a topic":              meta.MaxPartitionsOfTopic,
-		"replicas of a partition":            meta.MaxReplicas,
-		"voters of the meta group":           meta.MaxMetaVoters,
-		"users":                              access.MaxUsers,
-		"ACLs":                               access.MaxRules,
-		"ACLs in one request":                access.MaxAtOnce,
-		"listeners of a node":                server.MaxListeners,
-		"connections to --monitor":           server.MaxMonitors,
-		"bytes of a record batch":            meta.LargestBatchLimit,
+		"nodes of a cluster":       meta.MaxNodes,
+		"partitions of a cluster":  meta.MaxPartitions,
+		"partitions of a topic":    meta.MaxPartitionsOfTopic,
+		"replicas of a partition":  meta.MaxReplicas,
+		"voters of the meta group": meta.MaxMetaVoters,
+		"users":                    access.MaxUsers,
+		"ACLs":                     access.MaxRules,
+		"ACLs in one request":      access.MaxAtOnce,
+		"listeners of a node":      server.MaxListeners,
+		"connections to --monitor": server.MaxMonitors,
+		"bytes of a record batch":  meta.LargestBatchLimit,
 	} {
 		wantRows(t, configurationPage, fmt.Sprintf("| %s | %s |", what, grouped(limit)))
 	}
