@@ -20,7 +20,7 @@ An error has a code, and a message that says what was asked, what is wrong and w
 programs compare codes with ` + "`errors.Is`" + `; the command line prints code and message.
 
 - **Retriable**: the same request may succeed later, or at another node. The Go client and the
-  command line try again by themselves until their time is over.
+  command line retry by themselves until their timeout.
 - **Definite**: the attempt did not happen and never will. Otherwise it may have happened, or may
   still.
 

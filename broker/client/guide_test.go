@@ -86,7 +86,7 @@ func printOrders(ctx context.Context, c *client.Client, out io.Writer) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, client.ErrTopicReplaced):
-			fmt.Fprintln(out, "the topic was made again, and is read from its start")
+			fmt.Fprintln(out, "the topic was recreated, and is read from its start")
 		case errors.As(err, &why) && why.Code.Retriable():
 			fmt.Fprintln(out, "still waiting:", err)
 		default:

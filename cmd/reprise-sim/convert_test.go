@@ -64,7 +64,7 @@ func TestCheckJepsen(t *testing.T) {
 		{"clean", "", "", "Verdict: pass"},
 		{"a record is lost", "[0 1] [1 2]", "[0 1]", "lost-write"},
 		{"a record is read by nobody", ", 1 [[0 1]]", "", "unseen"},
-		{"a record stands at two offsets", "[4 5]]}]]", "[4 5] [5 3]]}]]", "duplicate"},
+		{"a record is at two offsets", "[4 5]]}]]", "[4 5] [5 3]]}]]", "duplicate"},
 		{"two records changed places", "[[0 1] [1 2] [2 3]", "[[0 2] [1 1] [2 3]", "swapped"},
 		{"a poll gives records in the wrong order", "[[0 1] [1 2] [2 3]", "[[1 2] [0 1] [2 3]", "int-nonmonotonic-poll"},
 		{"a poll leaves a record out", "[[0 1] [1 2] [2 3]", "[[0 1] [2 3]", "int-poll-skip"},
