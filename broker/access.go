@@ -24,10 +24,14 @@ func (n *Node) ConfirmAccess(done func(*api.Error)) {
 	n.meta.confirm(done)
 }
 
-func describeUsers(v access.View) *api.Response {
+func describeUsers(v access.View, q *api.DescribeUsersRequest) *api.Response {
 	out := &api.DescribeUsersResponse{}
 	for _, u := range v.Users {
-		out.Users = append(out.Users, &api.UserInfo{Name: u.Name, Iterations: int32(u.Iterations), IterationsSha512: int32(u.SHA512.Iterations)})
+		info := &api.UserInfo{Name: u.Name, Iterations: int32(u.Iterations), IterationsSha512: int32(u.SHA512.Iterations)}
+		if q.GetWithCredentials() {
+			info.Credential, info.CredentialSha512 = u.Message(), u.SHA512.Message()
+		}
+		out.Users = append(out.Users, info)
 	}
 	return api.NewResponse(out)
 }
@@ -64,7 +68,7 @@ func (h *handlers) describeAccess(c caller, q *api.Request) bool {
 		h.reply(c, authorize(body.Authorize))
 		return true
 	case *api.Request_DescribeUsers:
-		answer = describeUsers
+		answer = func(v access.View) *api.Response { return describeUsers(v, body.DescribeUsers) }
 	case *api.Request_DescribeAcls:
 		filter := access.RuleOf(body.DescribeAcls.GetFilter())
 		if e := filter.CheckFilter(); e != nil {

@@ -122,6 +122,8 @@ func (h *handlers) handle(c caller, q *api.Request) {
 		h.listOffsets(c, body.ListOffsets)
 	case *api.Request_DeleteRecords:
 		h.deleteRecords(c, body.DeleteRecords)
+	case *api.Request_RestoreRecords:
+		h.restoreRecords(c, body.RestoreRecords)
 	case *api.Request_DescribeProducers:
 		h.describeProducers(c, body.DescribeProducers)
 	case *api.Request_Metadata:

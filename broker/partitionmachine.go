@@ -167,3 +167,6 @@ func (g *group) oldestPiece() api.Index {
 
 // rolls implements replica.Config.Rolls.
 func (g *group) rolls(data []byte) bool { return g.hasRecords() && g.partition().state.Rolls(data) }
+
+// leaps implements replica.Config.Leaps.
+func (g *group) leaps(data []byte) bool { return g.hasRecords() && partition.Leaps(data) }

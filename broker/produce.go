@@ -120,17 +120,23 @@ func (h *handlers) needsKeys(g *group, q *api.ProduceRequest, info batch.Info) b
 }
 
 // refuseCompression refuses a batch whose compression needs a higher level than its partition has.
-// The refusal is final only if the cluster lacks that level, too: a client may hear of a new level
-// before the partition does.
 func (h *handlers) refuseCompression(c batch.Compression, refuse func(*api.Error)) {
+	h.refuseLevel(c.String(), c.Level(), refuse, func(level api.Level) *api.Error {
+		return api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd", c, c.Level(), level)
+	})
+}
+
+// refuseLevel refuses what needs a higher level than its partition has. The refusal is final only if
+// the cluster lacks that level, too: a client may hear of a new level before the partition does.
+func (h *handlers) refuseLevel(what string, needed api.Level, refuse func(*api.Error), final func(api.Level) *api.Error) {
 	h.meta.confirm(func(e *api.Error) {
 		switch level := h.meta.state.Level(); {
 		case e != nil:
 			refuse(e)
-		case level >= c.Level():
-			refuse(api.Errorf(api.Code_NOT_READY, "the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", c.Level(), c))
+		case level >= needed:
+			refuse(api.Errorf(api.Code_NOT_READY, "the partition has yet to adopt cluster level %d, which %s needs; retry after a pause", needed, what))
 		default:
-			refuse(api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "%s needs cluster level %d, and the cluster has %d; upgrade all nodes, or use gzip or zstd", c, c.Level(), level))
+			refuse(final(level))
 		}
 	})
 }

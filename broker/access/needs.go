@@ -18,6 +18,8 @@ type Need struct {
 	// Some means that permission on at least one resource of this kind is enough, no matter which.
 	// Name is then empty.
 	Some bool
+	// SuperUser means that no ACL is enough. No other field is set then.
+	SuperUser bool
 }
 
 // Error returns the error for a request whose sender lacks the permission n.
@@ -32,6 +34,8 @@ func (n Need) Error(principal string) *api.Error {
 		code, what = api.Code_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, fmt.Sprintf("transactional id %+q", n.Name)
 	}
 	switch {
+	case n.SuperUser:
+		return api.Errorf(code, "%s is not a super user, which backup and restore need; use a principal of serve --super-users", principal)
 	case n.Some:
 		what = "any topic"
 	case n.Name == "" && n.Resource == api.Acl_TOPIC:
@@ -106,7 +110,12 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 	case *api.Request_MoveReplica, *api.Request_Reassign, *api.Request_ElectLeader, *api.Request_RemoveNode,
 		*api.Request_PutUser, *api.Request_AlterCredential, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
+	case *api.Request_RestoreRecords:
+		return Need{SuperUser: true}, false
 	case *api.Request_DescribeNode, *api.Request_DescribeUsers, *api.Request_DescribeAcls:
+		if q.GetDescribeUsers().GetWithCredentials() {
+			return Need{SuperUser: true}, false
+		}
 		return checkNeed(cluster(api.Acl_DESCRIBE), may)
 	}
 	return checkGroup(q, may)

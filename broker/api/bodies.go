@@ -20,6 +20,7 @@ func (x *FetchRequest) inRequest() isRequest_Body             { return &Request_
 func (x *AwaitRecordsRequest) inRequest() isRequest_Body      { return &Request_AwaitRecords{x} }
 func (x *ListOffsetsRequest) inRequest() isRequest_Body       { return &Request_ListOffsets{x} }
 func (x *DeleteRecordsRequest) inRequest() isRequest_Body     { return &Request_DeleteRecords{x} }
+func (x *RestoreRecordsRequest) inRequest() isRequest_Body    { return &Request_RestoreRecords{x} }
 func (x *InitProducerRequest) inRequest() isRequest_Body      { return &Request_InitProducer{x} }
 func (x *JoinRequest) inRequest() isRequest_Body              { return &Request_Join{x} }
 func (x *MoveReplicaRequest) inRequest() isRequest_Body       { return &Request_MoveReplica{x} }
@@ -66,6 +67,7 @@ func (x *FetchResponse) inResponse() isResponse_Body           { return &Respons
 func (x *AwaitRecordsResponse) inResponse() isResponse_Body    { return &Response_AwaitRecords{x} }
 func (x *ListOffsetsResponse) inResponse() isResponse_Body     { return &Response_ListOffsets{x} }
 func (x *DeleteRecordsResponse) inResponse() isResponse_Body   { return &Response_DeleteRecords{x} }
+func (x *RestoreRecordsResponse) inResponse() isResponse_Body  { return &Response_RestoreRecords{x} }
 func (x *InitProducerResponse) inResponse() isResponse_Body    { return &Response_InitProducer{x} }
 func (x *JoinResponse) inResponse() isResponse_Body            { return &Response_Join{x} }
 func (x *MoveReplicaResponse) inResponse() isResponse_Body     { return &Response_MoveReplica{x} }

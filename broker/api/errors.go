@@ -80,6 +80,7 @@ var Traits = map[Code]Trait{
 	Code_TRANSACTION_ABORTED:                   {false, true, "its timeout or an operator has aborted the transaction, and nobody else has taken the id; get the next epoch, and begin another"},
 	Code_COORDINATOR_UNAVAILABLE:               {true, true, "the transaction's coordinator cannot be reached, or cannot decide yet; retry after a pause"},
 	Code_TRANSACTIONS_FULL:                     {false, true, "a limit of transactions is reached; the message says which"},
+	Code_RESTORE_CONFLICT:                      {false, true, "the partition holds records that are not from this backup"},
 
 	Code_STALE_COMMIT:       {false, false, "the member has made a later commit; this one was taken before that, or never will be"},
 	Code_DUPLICATE_SEQUENCE: {false, false, "the batch is older than the last five; it was appended before, at an offset no longer known"},

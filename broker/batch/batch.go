@@ -192,6 +192,11 @@ func SetBaseOffset(data []byte, offset api.Offset) {
 // SetLeaderEpoch writes a term into a batch that Parse accepted. The CRC does not cover it.
 func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderEpoch:], uint32(term)) }
 
+// ClearProducer removes the producer and the leader epoch from a plain batch that Parse accepted.
+func ClearProducer(data []byte) {
+	writeHeader(data, int(order.Uint32(data[atCount:])), NoProducer, uint16(CompressionOf(data)))
+}
+
 // Position returns what SetBaseOffset and SetLeaderEpoch have written.
 func Position(data []byte) (api.Offset, api.Term) {
 	return api.Offset(order.Uint64(data)), api.Term(order.Uint32(data[atLeaderEpoch:]))

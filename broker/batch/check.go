@@ -86,6 +86,9 @@ func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
 // Keyless reports whether the last valid batch had a record with a null key.
 func (c *Checker) Keyless() bool { return c.keyless }
 
+// Busy reports whether the Checker has decompressed enough for one burst; see ErrBusy.
+func (c *Checker) Busy() bool { return c.unpacked >= burstBytes }
+
 // EndBurst says that the caller has had time for other work; see ErrBusy.
 func (c *Checker) EndBurst() { c.unpacked = 0 }
 
@@ -106,7 +109,7 @@ func (c *Checker) unpack(data []byte, maxBytes int) (_ []byte, err error) {
 		lowerWindow(data)
 	}
 	limit := MaxUnpackedBytes
-	if c.unpacked >= burstBytes {
+	if c.Busy() {
 		limit = min(limit, maxBytes)
 	}
 	c.buffer, err = c.Codecs.decompress(c.buffer[:0], data, limit)

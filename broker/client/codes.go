@@ -75,4 +75,5 @@ const (
 	CodeTransactionAborted                 Code = api.Code_TRANSACTION_ABORTED
 	CodeCoordinatorUnavailable             Code = api.Code_COORDINATOR_UNAVAILABLE
 	CodeTransactionsFull                   Code = api.Code_TRANSACTIONS_FULL
+	CodeRestoreConflict                    Code = api.Code_RESTORE_CONFLICT
 )

@@ -64,16 +64,23 @@ func (p *Partition) readPiece(index api.Index, from api.Offset, done func(chunk,
 			return
 		}
 		piece, _ := partition.PieceOf(entries[0].GetData())
-		c := chunk{shared: true}
-		for data, rest := cutBatch(piece.Batches); data != nil; data, rest = cutBatch(rest) {
-			if c.next = batch.End(data); c.next > from {
-				base, term := batch.Position(data)
-				c.frames = append(c.frames, segment.Frame{Base: base, Count: int32(c.next - base), Term: term, Data: data})
-			}
-		}
+		c := chunk{frames: appendBatches(nil, piece.Batches, from), shared: true}
 		if len(c.frames) == 0 {
 			panic(fmt.Sprintf("fetch: entry %d is no piece with a record from offset %d on", index, from))
 		}
+		c.next = endOf(c.frames[len(c.frames)-1])
 		done(c, nil)
 	})
+}
+
+// appendBatches appends a frame for each batch that has a record from an offset on. The batches carry
+// their own base offsets and terms.
+func appendBatches(frames []segment.Frame, batches []byte, from api.Offset) []segment.Frame {
+	for data, rest := cutBatch(batches); data != nil; data, rest = cutBatch(rest) {
+		if end := batch.End(data); end > from {
+			base, term := batch.Position(data)
+			frames = append(frames, segment.Frame{Base: base, Count: int32(end - base), Term: term, Data: data})
+		}
+	}
+	return frames
 }

@@ -317,14 +317,6 @@ func (f *fetch) succeedWith(c *chunk, batches []byte, end api.Offset) {
 	f.succeed(&api.FetchResponse{Batches: batches, Aborted: c.abortedBelow(end)}, end)
 }
 
-func batchOf(frame segment.Frame) []byte {
-	data, ok := partition.Batch(frame.Data)
-	if !ok {
-		panic("fetch: a record frame without a batch")
-	}
-	return data
-}
-
 // succeed completes an answer. By its batches alone, the reader would go on at the offset end.
 func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
 	out.LogStart = int64(f.partition.State().LogStart())

@@ -59,7 +59,7 @@ type chunk struct {
 	shared bool
 }
 
-// readDirty is readChunk for the batches as they were produced.
+// readDirty is readChunk for the batches as they were produced or restored.
 func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, done func(chunk, error)) {
 	store := p.Store()
 	read := func(known outcomes, err error) {
@@ -69,10 +69,7 @@ func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, do
 		}
 		shared := store.Recent(from)
 		store.Read(from, maxBytes, func(frames []segment.Frame, err error) {
-			for n := range frames {
-				frames[n].Data = batchOf(frames[n])
-			}
-			out := chunk{frames: frames, shared: shared}
+			out := chunk{frames: batchesOf(frames, from), shared: shared}
 			if err == nil {
 				out.isolate(i, known)
 			}
@@ -84,6 +81,33 @@ func (p *Partition) readDirty(i api.Isolation, from api.Offset, maxBytes int, do
 		return
 	}
 	p.findOutcomes(from, read)
+}
+
+// batchesOf turns frames with commands into frames with one batch each. It leaves out the batches
+// below an offset.
+func batchesOf(frames []segment.Frame, from api.Offset) []segment.Frame {
+	var restored []segment.Frame // they precede all produced batches
+	produced := frames[:0]
+	for _, fr := range frames {
+		if data, ok := partition.Batch(fr.Data); ok {
+			fr.Data = data
+			produced = append(produced, fr)
+			continue
+		}
+		r, ok := partition.RangeOf(fr.Data)
+		if !ok {
+			panic("fetch: a record frame without a batch")
+		}
+		first := len(restored)
+		restored = appendBatches(restored, r.Batches, from)
+		for i := first; i < len(restored); i++ {
+			restored[i].Term = fr.Term
+		}
+	}
+	if restored == nil {
+		return produced
+	}
+	return append(restored, produced...)
 }
 
 // isolate removes the frames that a reader must not see. known is from before the disk read, so a

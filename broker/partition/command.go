@@ -20,6 +20,7 @@ const (
 	kindPass          = 8
 	kindPiece         = 9
 	kindStamp         = 10
+	kindRange         = 11
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -90,10 +91,10 @@ func (s *State) Rolls(data []byte) bool {
 	return ok && (c.head.Kind == kindRoll || c.head.Kind == kindPass) && s.level >= levelOf(c.head.Kind)
 }
 
-// OnlyAppends reports whether data is a command with a batch, a marker or a piece.
+// OnlyAppends reports whether data is a command with a batch, a marker, a piece or a restored range.
 func OnlyAppends(data []byte) bool {
 	c, ok := decode(data)
-	return ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional || c.head.Kind == kindPiece)
+	return ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional || c.head.Kind == kindPiece || c.head.Kind == kindRange)
 }
 
 // Batch returns the record batch or the marker of a command. It returns false if data has neither.
@@ -119,6 +120,7 @@ type decoded struct {
 	settings Settings
 	level    api.Level
 	piece    Piece
+	restored Range
 }
 
 // decode reads a command. It returns the head even if the rest is malformed, because the proposer
@@ -142,6 +144,8 @@ func decode(data []byte) (decoded, bool) {
 	case kindPiece:
 		c.age, c.piece = api.Milliseconds(r.Uvarint()), readPiece(r)
 		ok = ok && c.piece.From >= 0
+	case kindRange:
+		c.age, c.restored = api.Milliseconds(r.Uvarint()), readRange(r)
 	case kindSettings, kindCompacted:
 		settings, sound := readSettings(r)
 		if sound && head.Kind == kindCompacted {
@@ -166,6 +170,8 @@ func levelOf(kind byte) api.Level {
 		return api.TransactionLevel
 	case kindCompacted, kindPass, kindPiece, kindStamp:
 		return api.CompactionLevel
+	case kindRange:
+		return api.OperationsLevel
 	}
 	return 0
 }

@@ -35,11 +35,15 @@
 //	            uvarint  offset of its first tombstone + 1; 0: none
 //	            bytes    record batches, with their base offsets and leader epochs
 //	10 stamp    uvarint  age of the log, offset below which it is clean (2 numbers)
+//	11 range    of a restore, from cluster level 7 on
+//	            uvarint  age of the log, source, from, to, log start (5 numbers)
+//	            bytes    record batches with their base offsets, or one marker
 //	200 level   see package command
 //
 // A saved state is
 //
-//	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, and 5 with a cleaning
+//	byte     format version: 2 at level 0, 3 at levels 1 to 4, 4 above, 5 with a cleaning,
+//	         and 6 after a restore
 //	uvarint  level, from version 3 on
 //	uvarint  settings, as in the command (4 numbers)
 //	uvarint  log start
@@ -63,7 +67,9 @@
 //	  byte     number of batches known, 1 to 5, then for each, oldest first
 //	    uvarint  count of records; the next batch's sequence follows from it
 //	    uvarint  base offset
-//	cleaning in version 5, which a partition has if it is compacted or has had a pass
+//	uvarint  in version 6: source and end of the restored offsets (2 numbers)
+//	byte     in version 6: 1 if a cleaning follows
+//	cleaning from version 5 on, if the partition is compacted or has had a pass
 //
 // A cleaning is
 //
@@ -128,6 +134,7 @@ type State struct {
 	ledger   Ledger
 	fences   fences
 	cleaning cleaning
+	restored restored
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at
@@ -166,7 +173,8 @@ type Outcome struct {
 	// Base is the offset of the batch's first record, also for a duplicate. It is NoOffset if the
 	// command failed or was not a produce command.
 	Base api.Offset
-	// Count is the number of records that were appended, from the offset Base on.
+	// Count is the number of records that were appended, from the offset Base on. After a Range it is
+	// the number of offsets, or of segment.LeapOffsets if the range Leaps.
 	Count int32
 	// Duplicate: the batch had been appended before, at Base.
 	Duplicate bool
@@ -224,6 +232,8 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 		s.beginPass(c.before, out)
 	case kindPiece:
 		s.takePiece(index, &c.piece, out)
+	case kindRange:
+		s.takeRange(&c.restored, out)
 	case kindStamp:
 		s.addStamp(c.before)
 	}
@@ -339,11 +349,12 @@ const (
 	versionWithoutLevel    = 2
 	versionWithoutLedger   = 3
 	versionWithoutCleaning = 4
-	stateVersion           = 5
+	versionWithoutRestore  = 5
+	stateVersion           = 6
 )
 
 // versionAt returns the version of the states that are saved at a cluster level above 0, unless
-// they have a cleaning.
+// they have a cleaning or restored offsets.
 func versionAt(level api.Level) byte {
 	if level < api.TransactionLevel {
 		return versionWithoutLedger
@@ -372,8 +383,12 @@ func (s *State) Save() []byte {
 		b = s.appendFences(b)
 	}
 	b = s.producers.append(b)
-	if s.everCompacted() {
+	if s.restored.end > 0 {
 		b[0] = stateVersion
+		b = codec.AppendBool(s.restored.append(b), s.everCompacted())
+	}
+	if s.everCompacted() {
+		b[0] = max(b[0], versionWithoutRestore)
 		b = s.cleaning.append(s.settings.Compaction.append(b))
 	}
 	return b
@@ -399,11 +414,19 @@ func (s *State) Restore(data []byte) error {
 		return ErrState
 	}
 	n.producers, ok = readProducers(r, n.end, clock.Elapsed())
-	if !ok || data[0] == stateVersion && !n.readCleaning(r) || r.Close() != nil {
+	if !ok || !n.readTail(r, data[0]) || r.Close() != nil {
 		return ErrState
 	}
 	*s = n
 	return nil
+}
+
+// readTail decodes what follows the producers in a saved state.
+func (s *State) readTail(r *codec.Reader, version byte) bool {
+	if version == stateVersion {
+		return s.readRestored(r) && (!r.Bool() || s.readCleaning(r))
+	}
+	return version < versionWithoutRestore || s.readCleaning(r)
 }
 
 // readHead decodes a saved state up to the end of its ledger.
@@ -435,7 +458,8 @@ func readLevel(r *codec.Reader) (api.Level, error) {
 		return 0, command.ErrNewer
 	}
 	level := api.Level(r.Uvarint())
-	fits := version == versionAt(level) || version == stateVersion && level >= api.CompactionLevel
+	fits := version == versionAt(level) || version == versionWithoutRestore && level >= api.CompactionLevel ||
+		version == stateVersion && level >= api.OperationsLevel
 	if r.Err() != nil || level == 0 || !fits {
 		return 0, ErrState
 	}

@@ -157,9 +157,7 @@ func (r *Replica) applyEntry(entry *raftpb.Entry) {
 	}
 	if frame.Type == raftpb.EntryNormal {
 		frame.Count = r.machine.Apply(frame.Index, frame.Data, r.store.Sum(&frame))
-		if frame.Count > 0 {
-			frame.Kind = segment.KindRecords
-		}
+		frame.Kind = r.cfg.kindOf(&frame)
 	} else {
 		r.applyingConf = true
 		r.conf = r.raft.ApplyConfChange(decodeConfChange(frame))
@@ -169,6 +167,17 @@ func (r *Replica) applyEntry(entry *raftpb.Entry) {
 	r.noteApplied(&frame)
 	r.store.Append(frame)
 	r.rollIfFull()
+}
+
+// kindOf returns the kind of frame for a command that has been applied.
+func (c *Config) kindOf(frame *segment.Frame) segment.Kind {
+	switch {
+	case frame.Count == 0:
+		return segment.KindEntry
+	case c.Leaps != nil && c.Leaps(frame.Data):
+		return segment.KindLeap
+	}
+	return segment.KindRecords
 }
 
 // noteApplied notes the term of an entry, and whether it ends its segment.

@@ -107,6 +107,9 @@ type Config struct {
 	// Rolls reports whether the command that was just applied ends its segment, however small that
 	// is. The answer must be the same on every replica. Rolls is nil if no command does so.
 	Rolls func(command []byte) bool
+	// Leaps reports whether Machine.Apply counts a command's offsets in units of segment.LeapOffsets.
+	// It is nil if there are no such commands.
+	Leaps func(command []byte) bool
 	// OldestEntry returns the first entry that the log must keep in addition to the records from
 	// Machine.LogStart on, or 0. OldestEntry is nil if the machine never needs such an entry.
 	OldestEntry func() api.Index

@@ -39,6 +39,10 @@
 //	2 entry    the entry's          the next offset    0
 //	3 records  the entry's          the offset of its  the number of its records
 //	                                first record
+//	4 leap     the entry's          its first offset   its offsets, divided by 2^31
+//
+// From cluster level 7 on, an entry of a restore also takes the offsets of the gaps between its
+// records. Only such an entry can be a leap.
 //
 // The header has a checksum of its own, so it can be trusted without the data. That is why a node
 // that starts reads only the headers of old segments.

@@ -24,7 +24,12 @@ const (
 	KindEntry Kind = 2
 	// KindRecords is an entry whose records take offsets.
 	KindRecords Kind = 3
+	// KindLeap is KindRecords with a count in units of LeapOffsets, for a long gap in a restored log.
+	KindLeap Kind = 4
 )
+
+// LeapOffsets is one more than the offsets that a frame of KindRecords can take.
+const LeapOffsets = 1 << 31
 
 // Frame is the unit of storage in a segment file: either one log entry, or the state snapshot with
 // which each segment begins.
@@ -38,7 +43,7 @@ type Frame struct {
 	// Base is the offset of the first record. If the frame has no records, Base is the offset of
 	// the next record in the log.
 	Base api.Offset
-	// Count is the number of records. In a segment's first frame (KindState), it is the number of
+	// Count is the number of offsets. In a segment's first frame (KindState), it is the number of
 	// entries in the previous segment.
 	Count int32
 	// Data is the data of the entry. Do not change it, because the store may use the same memory.
@@ -89,8 +94,11 @@ func DecodeFrame(group api.GroupID, b []byte) (fr Frame, rest []byte, err error)
 
 // nextOffset returns the offset that the first record after the frame takes.
 func (fr *Frame) nextOffset() api.Offset {
-	if fr.Kind == KindRecords {
+	switch fr.Kind {
+	case KindRecords:
 		return fr.Base + api.Offset(fr.Count)
+	case KindLeap:
+		return fr.Base + api.Offset(fr.Count)*LeapOffsets
 	}
 	return fr.Base
 }
@@ -124,8 +132,8 @@ func (fr *Frame) valid() bool {
 		return fr.Type == raftpb.EntryNormal && api.Index(fr.Count) < fr.Index
 	case KindEntry:
 		return fr.Count == 0 && fr.Type >= raftpb.EntryNormal && fr.Type <= raftpb.EntryConfChangeV2
-	case KindRecords:
-		return fr.Count > 0 && fr.Type == raftpb.EntryNormal
+	case KindRecords, KindLeap:
+		return fr.nextOffset() > fr.Base && fr.Type == raftpb.EntryNormal
 	}
 	return false
 }

@@ -50,7 +50,7 @@ func (s *Store) Read(from api.Offset, maxBytes int, done func([]Frame, error)) {
 	}
 	r := &logRead{
 		s: s, max: maxBytes, done: done, lends: true,
-		wanted: func(fr *Frame) bool { return fr.Kind == KindRecords && fr.nextOffset() > from },
+		wanted: func(fr *Frame) bool { return fr.nextOffset() > max(from, fr.Base) },
 	}
 	s.used = true
 	if cached := s.tail.fromOffset(from); cached != nil {

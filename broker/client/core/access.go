@@ -85,6 +85,8 @@ func answersAccessRequest(request *api.Request, response *api.Response) bool {
 	switch request.Body.(type) {
 	case *api.Request_PutUser:
 		return response.GetPutUser() != nil
+	case *api.Request_AlterCredential:
+		return response.GetAlterCredential() != nil
 	case *api.Request_DeleteUser:
 		return response.GetDeleteUser() != nil
 	case *api.Request_DescribeUsers:

@@ -140,6 +140,7 @@ var codes = map[api.Code]int16{
 	api.Code_INVALID_TRANSACTION_STATE:             codeInvalidTxnState,
 	api.Code_TRANSACTION_ABORTED:                   codeInvalidProducerEpoch,
 	api.Code_TRANSACTIONS_FULL:                     codePolicyViolation,
+	api.Code_RESTORE_CONFLICT:                      codeInvalidRequest,
 }
 
 // errorCode translates an error of the node, which may be nil.

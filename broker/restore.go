@@ -1,0 +1,94 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
+)
+
+// restoreRecords appends a range of a backup to a partition that this node leads, and answers with
+// the progress of the restore.
+func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
+	refuse := func(e *api.Error) { h.refuse(c, e) }
+	r := partition.Range{
+		Source: q.GetSource(), From: api.Offset(q.GetFrom()), To: api.Offset(q.GetTo()),
+		LogStart: api.Offset(q.GetLogStart()), Batches: q.GetBatches(),
+	}
+	h.withPartitionLeader(q.GetTopic(), q.GetPartition(), refuse, func(g *group) {
+		done := func(e *api.Error) {
+			if e != nil {
+				refuse(e)
+				return
+			}
+			state := g.partition().state
+			h.reply(c, api.NewResponse(&api.RestoreRecordsResponse{
+				RestoredEnd: int64(state.RestoredEnd(r.Source)), LogStart: int64(state.LogStart()), LogEnd: int64(state.End()),
+			}))
+		}
+		switch {
+		case g.machine.level() < api.OperationsLevel:
+			h.refuseLevel("a restore", api.OperationsLevel, refuse, func(level api.Level) *api.Error {
+				return api.Errorf(api.Code_INVALID_REQUEST, "a restore needs cluster level %d, and the cluster has %d; upgrade all nodes", api.OperationsLevel, level)
+			})
+		case r.From == r.To && len(r.Batches) == 0:
+			partitionLog{g}.Confirm(done)
+		default:
+			h.proposeRange(g, r, done)
+		}
+	})
+}
+
+// proposeRange calls done when the range is applied or refused. Like a batch, a range that can never
+// be appended gets no entry.
+func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Error)) {
+	if h.checker.Busy() {
+		done(api.Errorf(api.Code_OVERLOADED, "node %d has %v; retry after a pause", h.identity.Node, batch.ErrBusy))
+		return
+	}
+	if err := h.prepareRange(&r); err != nil {
+		done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
+		return
+	}
+	if out, certain := g.partition().state.PastRange(&r); certain && g.replica.Serves() {
+		done(partitionResponse(out).GetError())
+		return
+	}
+	if e := h.space.checkRoom(g); e != nil {
+		done(e)
+		return
+	}
+	g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
+		return partition.EncodeRange(tag, now, g.partition().age(), r), nil
+	}, func(response *api.Response) { done(response.GetError()) })
+}
+
+// prepareRange checks a range, and gives it the batches that the log will have. The topic's rules for
+// new records do not apply, because the records may be older than the rules.
+func (h *handlers) prepareRange(r *partition.Range) error {
+	if len(r.Batches) == 0 && r.To > 0 {
+		r.Batches = partition.Filler(r.To)
+		return r.Check()
+	}
+	if err := r.Check(); err != nil {
+		return err
+	}
+	for rest, compressed := r.Batches, 0; len(rest) > 0; {
+		var data []byte
+		data, rest, _ = batch.Next(rest) // Check has parsed it
+		if batch.CompressionOf(data) != batch.None {
+			compressed++
+		}
+		if compressed > partition.MaxCompressedBatches || len(rest) > 0 && len(r.Batches) > meta.LargestBatchLimit {
+			return fmt.Errorf("several batches may have %d bytes, and %d may be compressed", meta.LargestBatchLimit, partition.MaxCompressedBatches)
+		}
+		if _, err := h.checker.Check(data, batch.MaxUnpackedBytes); err != nil {
+			return err
+		}
+		batch.ClearProducer(data)
+	}
+	return nil
+}
