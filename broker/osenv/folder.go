@@ -66,6 +66,30 @@ func OpenFolder(path string, own ...string) (*Folder, error) {
 	return &Folder{root: root, top: top, lock: lock}, nil
 }
 
+// CheckFolder returns an error if this process could not open a folder with OpenFolder, or not write
+// its own files there. It writes nothing, and ignores that another process may be using the folder.
+func CheckFolder(path string, own ...string) error {
+	if err := checkPath(path); err != nil {
+		return unusableFolderError(path, err)
+	}
+	for _, name := range append([]string{lockName}, own...) {
+		name = filepath.Join(path, name)
+		if err := refuseLinks(name); err != nil {
+			return fmt.Errorf("data folder %q: %w", path, err)
+		}
+		err := filepath.WalkDir(name, func(name string, _ fs.DirEntry, _ error) error {
+			if err := checkAccess(name); !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			return nil
+		})
+		if err != nil {
+			return unusableFolderError(path, err)
+		}
+	}
+	return nil
+}
+
 // refuseLinks returns an error that names the first symbolic link at or below path. A Folder does
 // not list links, so a node would take the data behind one for lost, and replace it.
 func refuseLinks(path string) error {
@@ -191,17 +215,36 @@ func rootName(name string) string {
 	return strings.TrimSuffix(name, "/")
 }
 
-// makePath makes a folder and the missing folders above it, and syncs them.
-func makePath(path string) error {
+// isMissing reports whether a folder has yet to be made. It fails if something else is in its place.
+func isMissing(path string) (bool, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err == nil && !info.IsDir():
-		return syscall.ENOTDIR
+		return false, syscall.ENOTDIR
 	case err == nil || !errors.Is(err, fs.ErrNotExist):
-		return err
+		return false, err
 	}
 	if target, err := os.Readlink(filepath.Clean(path)); err == nil {
-		return fmt.Errorf("%s is a symbolic link to %s, which does not exist", path, target)
+		return false, fmt.Errorf("%s is a symbolic link to %s, which does not exist", path, target)
+	}
+	return true, nil
+}
+
+// checkPath returns an error unless this process may write to a folder, or make it.
+func checkPath(path string) error {
+	switch missing, err := isMissing(path); {
+	case err != nil:
+		return err
+	case missing:
+		return checkPath(filepath.Dir(filepath.Clean(path)))
+	}
+	return checkAccess(path)
+}
+
+// makePath makes a folder and the missing folders above it, and syncs them.
+func makePath(path string) error {
+	if missing, err := isMissing(path); !missing {
+		return err
 	}
 	above := filepath.Dir(filepath.Clean(path))
 	if err := makePath(above); err != nil {

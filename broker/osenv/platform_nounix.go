@@ -14,5 +14,8 @@ func lockFile(*os.File) error {
 	return errors.New("nodes run on Linux, macOS and BSD only; on this system there are the client and the other commands")
 }
 
+// checkAccess always fails, like lockFile.
+func checkAccess(string) error { return lockFile(nil) }
+
 // fileLimit is how many files and connections this process may have open.
 func fileLimit() int { return math.MaxInt32 }

@@ -6,11 +6,21 @@ import (
 	"math"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // lockFile locks a file for this process, until the file is closed. It fails if another process has
 // the lock.
 func lockFile(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+
+// checkAccess returns an error unless this process may read and write a file or folder.
+func checkAccess(path string) error {
+	if err := unix.Access(path, unix.R_OK|unix.W_OK); err != nil {
+		return &os.PathError{Op: "access", Path: path, Err: err}
+	}
+	return nil
+}
 
 // fileLimit is how many files and connections this process may open. The Go runtime has already
 // raised the limit as far as it can.

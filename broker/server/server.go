@@ -109,6 +109,10 @@ type Auth struct {
 // ownNames are the files and folders that a node keeps at the top of its data folder.
 var ownNames = []string{"identity", "token", "address", "journal", "groups"}
 
+// CheckData returns an error if a node of this process could not use a data folder; see
+// osenv.CheckFolder.
+func CheckData(folder string) error { return osenv.CheckFolder(folder, ownNames...) }
+
 // Start starts a node, and returns when the node accepts connections. The node may still be
 // recovering. Until it is ready, it answers requests with NOT_READY. If another node answers at
 // the node's address, the error is rpc.ErrAddressTaken.

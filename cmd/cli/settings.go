@@ -19,6 +19,13 @@ import (
 // configFlag is the flag for the settings file.
 const configFlag = "config"
 
+// sourceKey is the key of the annotation that names the variable or file that has set a flag.
+const sourceKey = "source"
+
+// isSetting reports whether a flag may also come from a variable. --check and --help may not,
+// because a service would then end with success instead of running.
+func isSetting(flag string) bool { return flag != "check" && flag != "help" }
+
 // Settings lets a command take its flags from other sources, too. The command line comes first,
 // then environment variables, then the file that --config names. With the prefix REPRISE_, the
 // variable for --log-level is REPRISE_LOG_LEVEL.
@@ -37,8 +44,8 @@ func applySettings(flags *pflag.FlagSet, prefix string, notes io.Writer) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := VariableName(prefix, f.Name)
-		if value, given := os.LookupEnv(name); given && f.Name != "help" {
-			if err := setDefault(flags, f, value); err != nil {
+		if value, given := os.LookupEnv(name); given && isSetting(f.Name) {
+			if err := setDefault(flags, f, value, name); err != nil {
 				errs = append(errs, Usagef("%s: %v", name, err))
 			}
 		}
@@ -59,12 +66,12 @@ func applyFile(flags *pflag.FlagSet, file string, notes io.Writer) error {
 	var unknown []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		switch f, node := flags.Lookup(name), settings[name]; {
-		case name == configFlag || name == "help":
+		case name == configFlag || !isSetting(name):
 			errs = append(errs, Usagef("%s: %q cannot be set in a file", file, name))
 		case f != nil:
 			value, given, err := valueOf(&node, f)
 			if given {
-				err = setDefault(flags, f, value)
+				err = setDefault(flags, f, value, "--"+configFlag)
 			}
 			if err != nil {
 				errs = append(errs, Usagef("%s: %s: %v", file, name, err))
@@ -86,10 +93,11 @@ func applyFile(flags *pflag.FlagSet, file string, notes io.Writer) error {
 }
 
 // setDefault sets a flag, unless it has a value already.
-func setDefault(flags *pflag.FlagSet, f *pflag.Flag, value string) error {
+func setDefault(flags *pflag.FlagSet, f *pflag.Flag, value, source string) error {
 	if f.Changed {
 		return nil
 	}
+	_ = flags.SetAnnotation(f.Name, sourceKey, []string{source}) // fails only for a flag that is not there
 	err := flags.Set(f.Name, value)
 	// If the flag rejects the value, retry with numbers as plain integers: 1000000 for 1e6.
 	if err != nil && flags.Set(f.Name, string(textfile.WholeNumbers([]byte(value)))) == nil {
@@ -105,6 +113,9 @@ func findSimilarFlag(flags *pflag.FlagSet, name string) (meant string) {
 	// Cobra suggests similar names only for commands, so make a command for each flag.
 	commands := &cobra.Command{SuggestionsMinimumDistance: 2}
 	flags.VisitAll(func(f *pflag.Flag) {
+		if !isSetting(f.Name) {
+			return
+		}
 		if strings.Contains(name, f.Name) {
 			meant = f.Name
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 )
@@ -97,7 +99,7 @@ func findNestedFlag(flags *pflag.FlagSet, n *yaml.Node) string {
 		return ""
 	}
 	for i, child := range n.Content {
-		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; isKey && flags.Lookup(child.Value) != nil {
+		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; isKey && isSetting(child.Value) && flags.Lookup(child.Value) != nil {
 			return child.Value
 		}
 		if name := findNestedFlag(flags, child); name != "" {
@@ -105,4 +107,48 @@ func findNestedFlag(flags *pflag.FlagSet, n *yaml.Node) string {
 		}
 	}
 	return ""
+}
+
+// PrintSettings prints the values of a command with Settings as a settings file. Each value that was
+// given has its source in a comment. The defaults follow, commented out.
+func PrintSettings(cmd *cobra.Command) error {
+	given := yaml.Node{Kind: yaml.MappingNode}
+	defaults := "\n# Defaults:\n"
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case !isSetting(f.Name) || f.Name == configFlag:
+		case f.Changed:
+			value := nodeOf(f)
+			value.LineComment = "from " + cmp.Or(strings.Join(f.Annotations[sourceKey], ""), "the command line")
+			given.Content = append(given.Content, textNode(f.Name), value)
+		default:
+			defaults += strings.TrimSpace("#"+f.Name+": "+f.DefValue) + "\n"
+		}
+	})
+	text, err := yaml.Marshal(&given)
+	if err == nil {
+		_, err = fmt.Fprint(cmd.OutOrStdout(), string(text), defaults)
+	}
+	return err
+}
+
+// nodeOf is the reverse of valueOf.
+func nodeOf(f *pflag.Flag) *yaml.Node {
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		n := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+		for _, element := range list.GetSlice() {
+			n.Content = append(n.Content, textNode(element))
+		}
+		return n
+	}
+	if f.Value.Type() == "string" {
+		return textNode(f.Value.String())
+	}
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: f.Value.String()}
+}
+
+func textNode(text string) *yaml.Node {
+	n := &yaml.Node{}
+	n.SetString(text)
+	return n
 }

@@ -2,7 +2,10 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"runtime/debug"
+
+	"github.com/spf13/cobra"
 )
 
 const (
@@ -21,6 +24,17 @@ func Version(linked string) string {
 		return cmp.Or(linked, unknownVersion)
 	}
 	return versionOf(info)
+}
+
+// VersionCommand returns the subcommand that prints the same line as --version.
+func VersionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version", Args: NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), cmd.Root().Name(), "version", cmd.Root().Version)
+			return err
+		},
+	}
 }
 
 // versionOf returns the revision if the program was built in a repository. After 'go install

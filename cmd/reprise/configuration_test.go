@@ -36,6 +36,9 @@ const configurationPage = "../../docs/configuration.md"
 // variable and default.
 func TestConfigurationPage(t *testing.T) {
 	newServe().Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Name == "check" {
+			return // not a setting
+		}
 		value := cmp.Or(strings.Trim(f.DefValue, "[]"), "-")
 		variable := "REPRISE_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
 		wantRows(t, configurationPage, fmt.Sprintf("| `--%s` | `%s` | %s | ", f.Name, variable, value))

@@ -31,5 +31,6 @@ To try it, start a cluster with 'reprise dev', and in another terminal:
 	}
 	root.AddCommand(newServe(), newDev(), newTopic(), newProduce(), newConsume(), newGroup(), newProducer(), newTransaction(), newUser(), newACL(), newCluster(), newBench())
 	addCompletions(root)
+	root.AddCommand(cli.VersionCommand())
 	return root
 }

@@ -296,7 +296,7 @@ func TestRealShutdown(t *testing.T) {
 	t.Logf("the node stopped in %v", time.Since(begun).Round(time.Millisecond))
 	c.Serve(n)
 	c.WantServing("first")
-	if out := reprise.Run(t, "", "--version"); out.Code != 0 || out.Output == "" {
+	if out := reprise.Run(t, "", "--version"); out.Code != 0 || out.Output == "" || out.Output != reprise.Run(t, "", "version").Output {
 		t.Errorf("--version: %+v", out)
 	}
 	if out := reprise.Run(t, "", "help"); out.Code != 0 || !strings.Contains(out.Output, "serve") {

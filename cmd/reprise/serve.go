@@ -52,6 +52,7 @@ type serveFlags struct {
 	peerSecretFile    string
 	firstUser         string
 	firstPasswordFile string
+	checkOnly         bool
 }
 
 func newServe() *cobra.Command {
@@ -65,12 +66,16 @@ The first node of a new cluster takes --init, every further one --join with the 
 node. With both, a node joins the cluster of the others, and founds one only if there is none,
 so all nodes may have one command line. A node that has data needs neither.`,
 		Example: `  reprise serve --data n1 --listen 127.0.0.1:9001 --init
-  reprise serve --data n2 --listen 127.0.0.1:9002 --join 127.0.0.1:9001`,
+  reprise serve --data n2 --listen 127.0.0.1:9002 --join 127.0.0.1:9001
+  reprise serve --config /etc/reprise/reprise.yaml --check`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := f.config(cmd)
 			if err != nil {
 				return err
+			}
+			if f.checkOnly {
+				return f.check(cmd, cfg)
 			}
 			cli.OutliveReaders()
 			paceCollector(cmd.Context(), f.memoryBytes/2)
@@ -106,6 +111,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.StringVar(&f.monitor, "monitor", "", "HOST:PORT to serve /metrics (Prometheus), /healthz and /readyz at, over HTTP (default: nowhere)")
 	flags.DurationVar(&f.slow, "slow", time.Second, "log requests that take so long, beyond what a fetch asked to wait; 0 logs none")
 	flags.StringVar(&f.logLevel, "log-level", "info", "least urgent lines to log: debug, info, warn, error")
+	flags.BoolVar(&f.checkOnly, "check", false, "check the settings and their files, print them, and exit; opens no port and writes nothing")
 	cli.Settings(cmd, "REPRISE_")
 	return cmd
 }
@@ -175,12 +181,17 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	}, nil
 }
 
+// advertised returns the addresses that clients and other nodes are told.
+func (f *serveFlags) advertised() []string {
+	if len(f.advertise) == 0 {
+		return f.listen
+	}
+	return f.advertise
+}
+
 // checkAdvertised returns an error if the node would advertise a wildcard address.
 func (f *serveFlags) checkAdvertised() error {
-	told := f.advertise
-	if len(told) == 0 {
-		told = f.listen
-	}
+	told := f.advertised()
 	if i := slices.IndexFunc(told, isWildcard); i >= 0 {
 		return cli.Usagef("others would be told to find this node at %s, which is themselves; give --advertise HOST:PORT with the host that they know it by", told[i])
 	}

@@ -44,6 +44,9 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 		if auth.PeerSecret, err = readPassword("--peer-secret-file", f.peerSecretFile); err != nil {
 			return auth, nil, err
 		}
+		if !rpc.ValidPeerSecret(auth.PeerSecret) {
+			return auth, nil, cli.Usagef("--peer-secret-file: the first line of %s has characters that no password may have; create it with 'openssl rand -hex 32'", f.peerSecretFile)
+		}
 	}
 	if f.auth && auth.PeerSecret == "" {
 		if err := f.knownToPeers(auth.SuperUsers); err != nil {

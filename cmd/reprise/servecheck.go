@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/server"
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+// check prints the settings, and returns the errors that a node would meet only after it has opened
+// its folder and ports. No secret is printed, because settings only name the files of secrets.
+func (f *serveFlags) check(cmd *cobra.Command, cfg server.Config) error {
+	if err := cli.PrintSettings(cmd); err != nil {
+		return err
+	}
+	warnings, tlsErr := f.files.CheckNode(f.advertised())
+	for _, warning := range warnings {
+		cfg.Log.Warn("clients and other nodes may refuse the certificate", "cert", f.files.Cert, "why", warning)
+	}
+	return errors.Join(tlsErr, f.checkData(cfg), checkListeners(slices.Concat(f.listen, addressList(f.monitor))))
+}
+
+// checkData checks the data folder, and if it is empty, that the node can found or join a cluster.
+func (f *serveFlags) checkData(cfg server.Config) error {
+	switch err := server.CheckData(f.data); {
+	case err != nil || hasIdentity(f.data):
+		return err
+	case !f.init && len(f.join) == 0:
+		return bootstrap.ErrNoCluster
+	case len(f.join) == 0 && f.exposed() != "":
+		cfg.Log.Warn("the node will found a cluster of its own", "try", "if there are other nodes, list them in --join")
+	}
+	// Found checks the address and the segment size. Any cluster id and token will do.
+	if _, err := meta.Found(cfg.Node.Level, "id", f.advertised()[0], []byte("token"), f.segmentBytes); err != nil {
+		return fmt.Errorf("found or join a cluster: %w", err)
+	}
+	return nil
+}
+
+// checkListeners returns an error if an address is not one of this machine, or if two need the same
+// port. It does not try the ports, because a running node may have them.
+func checkListeners(addresses []string) error {
+	var earlier []*net.TCPAddr
+	for _, address := range addresses {
+		at, err := net.ResolveTCPAddr("tcp", address)
+		if err != nil {
+			return fmt.Errorf("listen at %s: %w", address, err)
+		}
+		if !isWildcard(address) && !isLocal(at.IP) {
+			return fmt.Errorf("listen at %s: choose an address of this machine", address)
+		}
+		for i, other := range earlier {
+			if at.Port != 0 && at.Port == other.Port && (at.IP.Equal(other.IP) || isWildcard(address) || isWildcard(addresses[i])) {
+				return fmt.Errorf("listen at both %s and %s: give each --listen and --monitor a port of its own", addresses[i], address)
+			}
+		}
+		earlier = append(earlier, at)
+	}
+	return nil
+}
+
+// isLocal reports whether this machine has an IP address. It says yes if it cannot list them.
+func isLocal(ip net.IP) bool {
+	own, err := net.InterfaceAddrs()
+	return err != nil || ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+}
