@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted mutants coverage fuzz build bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -65,6 +65,11 @@ VERSION  = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/de
 
 build:
 	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/ ./cmd/reprise ./cmd/reprise-sim
+
+# Archives for Linux and macOS, .deb and .rpm packages, and checksums, in out/dist. TARGETS=linux/amd64
+# builds only that one. RELEASE=1.2.3 replaces the version that is taken from the commit.
+dist:
+	$(GO) run ./cmd/reprise/deploy/pack $(if $(RELEASE),--release '$(RELEASE)') $(TARGETS)
 
 # The concurrent shells under the race detector. The client's core has no goroutines.
 race:

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
 
-// manifest holds the fields of a Kubernetes object in docs/kubernetes.md that the test needs.
+// manifest holds the fields of a Kubernetes object in kubernetes.yaml that the test needs.
 type manifest struct {
 	Kind string
 	Spec struct {
@@ -31,8 +31,8 @@ type manifest struct {
 }
 
 type container struct {
-	Command []string
-	Env     []struct {
+	Args []string
+	Env  []struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef struct {
@@ -42,17 +42,15 @@ type container struct {
 	}
 }
 
-// manifests returns the Kubernetes objects in docs/kubernetes.md by their kinds.
+// manifests returns the Kubernetes objects in kubernetes.yaml by their kinds.
 func manifests(t *testing.T) map[string]manifest {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/kubernetes.md")
+	text, err := os.ReadFile("../../reprise/deploy/kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, _ := strings.Cut(string(page), "```yaml\n")
-	text, _, _ = strings.Cut(text, "```")
 	all := map[string]manifest{}
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	for decoder := yaml.NewDecoder(strings.NewReader(string(text))); ; {
 		var m manifest
 		err := decoder.Decode(&m)
 		if errors.Is(err, io.EOF) {
@@ -65,7 +63,7 @@ func manifests(t *testing.T) map[string]manifest {
 	}
 }
 
-// The pods of docs/kubernetes.md form one cluster, also after all pods have restarted at the same
+// The pods of kubernetes.yaml form one cluster, also after all pods have restarted at the same
 // time. Here each pod is a process on this machine.
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
@@ -85,15 +83,15 @@ func TestKubernetes(t *testing.T) {
 	for i := range set.Replicas {
 		address := processtest.FreeAddress(t)
 		monitors[i] = processtest.FreeAddress(t)
-		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9001", i), address)
+		names = append(names, fmt.Sprintf("reprise-%d.reprise.test.svc:9092", i), address)
 	}
 	pod := func(i int) *processtest.Process {
-		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9001", names[2*i+1], "0.0.0.0:9100", monitors[i],
+		here := strings.NewReplacer(append(slices.Clone(names), "0.0.0.0:9092", names[2*i+1], "0.0.0.0:9640", monitors[i],
 			"/data", filepath.Join(folder, fmt.Sprint(i)))...)
 		c := set.Template.Spec.Containers[0]
-		command := processtest.Reprise.Command(t, c.Command[1:]...)
+		command := processtest.Reprise.Command(t, c.Args...)
 		// Kubernetes sets such variables for a service named reprise. The node must tolerate them.
-		command.Env = append(os.Environ(), "REPRISE_PORT=tcp://10.0.0.1:9001", "REPRISE_SERVICE_HOST=10.0.0.1")
+		command.Env = append(os.Environ(), "REPRISE_PORT=tcp://10.0.0.1:9092", "REPRISE_SERVICE_HOST=10.0.0.1")
 		fields := map[string]string{"metadata.name": fmt.Sprintf("reprise-%d", i), "metadata.namespace": "test"}
 		var known []string
 		for _, e := range c.Env {

@@ -1,0 +1,113 @@
+# Three nodes on three machines. Set the image before you apply this file.
+#
+# There is neither TLS nor authentication: whoever reaches the pods can read and change everything.
+# docs/install.md says how to add both.
+apiVersion: v1
+kind: Service
+metadata:
+  name: reprise
+  labels: {app: reprise}
+spec:
+  # Each pod needs a name of its own, because a client talks to the leader of a partition.
+  clusterIP: None
+  # Nodes have to find each other before they can be ready.
+  publishNotReadyAddresses: true
+  selector: {app: reprise}
+  ports:
+    - {name: clients, port: 9092}
+    - {name: monitor, port: 9640}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: reprise
+  labels: {app: reprise}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: reprise}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: reprise
+  labels: {app: reprise}
+spec:
+  serviceName: reprise
+  replicas: 3
+  # Readiness needs a majority. With OrderedReady, the first pod would wait for ever after a full stop.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app: reprise}
+  template:
+    metadata:
+      labels: {app: reprise}
+    spec:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: reprise}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: reprise}
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: node
+          image: reprise:dev
+          args: [serve]
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: REPRISE_DATA, value: /data/node}
+            - {name: REPRISE_LISTEN, value: "0.0.0.0:9092"}
+            - {name: REPRISE_ADVERTISE, value: "$(POD).reprise.$(NAMESPACE).svc:9092"}
+            - {name: REPRISE_INIT, value: "true"}
+            - name: REPRISE_JOIN
+              value: "reprise-0.reprise.$(NAMESPACE).svc:9092,reprise-1.reprise.$(NAMESPACE).svc:9092,reprise-2.reprise.$(NAMESPACE).svc:9092"
+            - {name: REPRISE_MONITOR, value: "0.0.0.0:9640"}
+            - {name: REPRISE_INSECURE, value: "true"}
+          ports:
+            - {name: clients, containerPort: 9092}
+            - {name: monitor, containerPort: 9640}
+          # There is no CPU limit, because throttling delays raft's heartbeats.
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          # /healthz passes while the node recovers or waits to join, so no startup probe is needed.
+          # A node may take 5 s to answer it, and 10 s to answer /readyz.
+          livenessProbe:
+            httpGet: {path: /healthz, port: monitor}
+            timeoutSeconds: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: monitor}
+            timeoutSeconds: 10
+          volumeMounts:
+            - {name: data, mountPath: /data}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 50Gi}

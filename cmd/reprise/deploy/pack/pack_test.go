@@ -1,0 +1,78 @@
+package main
+
+import (
+	"flag"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+)
+
+var withNFPM = flag.Bool("nfpm", false, "build packages; this compiles nfpm, and needs dpkg-deb, tar and sha256sum")
+
+// wantOutput runs a shell command, whose output must match all patterns.
+func wantOutput(t *testing.T, command string, patterns ...string) {
+	t.Helper()
+	out, err := exec.Command("sh", "-ec", command).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile("(?m)" + pattern).Match(out) {
+			t.Errorf("%s does not print %q:\n%s", command, pattern, out)
+		}
+	}
+}
+
+func TestVersions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	// A git hook that runs the tests sets these to the project's repository.
+	t.Setenv("GIT_DIR", ".git")
+	t.Setenv("GIT_INDEX_FILE", ".git/index")
+	const commit = "echo >>file; git add file; git -c user.name=test -c user.email=test@example.org commit -m test"
+	for _, step := range []struct{ command, given, want string }{
+		{"git init", "", ""},
+		{"", "v1.2.3", ""},
+		{"", "1.2.3~rc1", `1\.2\.3~rc1`},
+		{commit, "", `0\.0\.1\+\w{12}`},
+		{commit, "", `0\.0\.2\+\w{12}`},
+		{"echo >>file", "", `0\.0\.2\+\w{12}\.dirty`},
+	} {
+		wantOutput(t, step.command)
+		r, err := describe(step.given, io.Discard)
+		if (err != nil) != (step.want == "") || !regexp.MustCompile("^"+step.want+"$").MatchString(r.version) {
+			t.Errorf("%+v: version %q, %v", step, r.version, err)
+		}
+	}
+}
+
+func TestPackages(t *testing.T) {
+	if !*withNFPM {
+		t.Skip("needs -nfpm")
+	}
+	binaries, folder := t.TempDir(), t.TempDir()
+	for _, name := range []string{"reprise", "reprise-sim"} {
+		if err := os.WriteFile(filepath.Join(binaries, name), []byte(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Chdir("../../../..")
+	if err := (release{"0.0.7+abc", time.Now()}).pack(t.Context(), "linux/arm64", binaries, folder); err != nil {
+		t.Fatal(err)
+	}
+	if err := writeChecksums(folder); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(folder)
+	t.Setenv("LC_ALL", "C")
+	wantOutput(t, "sha256sum -c SHA256SUMS", `\.deb: OK`, `\.rpm: OK`, `\.tar\.gz: OK`)
+	wantOutput(t, "tar tvf *.tar.gz", `^-rwxr-xr-x .*_linux_arm64/reprise$`, `/monitoring/alerts.yml$`)
+	wantOutput(t, "dpkg-deb --info *.deb control conffiles", `^Version: 0\.0\.7\+abc-1$`, `^Architecture: arm64$`, `^/etc/reprise/reprise.yaml$`)
+	wantOutput(t, "dpkg-deb --contents *.deb", `^-rwxr-xr-x root/root .*/usr/bin/reprise$`, `^-rw-r--r-- .*/system/reprise.service$`,
+		`/reprise/monitoring/alerts.yml$`, `/reprise/monitoring/dashboard.json$`)
+	wantOutput(t, "dpkg-deb --control *.deb; for script in postinst prerm postrm; do sh -n DEBIAN/$script; done")
+}

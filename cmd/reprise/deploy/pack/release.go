@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os/exec"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// validVersion matches versions that dpkg and rpm both accept. Both sort 1.0~rc1 before 1.0.
+var validVersion = regexp.MustCompile(`^[0-9]+([.+~][0-9A-Za-z]+)*$`)
+
+// release identifies what is built.
+type release struct {
+	version string
+	// time is the modification time of all files: that of the commit, if there is one.
+	time time.Time
+}
+
+// describe returns the release of the working tree. Unless a version is given, it is
+// 0.0.COUNT+REVISION. The count of commits orders the versions, because commits may share a time.
+func describe(version string, warnings io.Writer) (release, error) {
+	if version != "" && !validVersion.MatchString(version) {
+		return release{}, fmt.Errorf("%q is no version of a package; write it like 1.2.3 or 1.2.3~rc1", version)
+	}
+	committed, err := time.Parse(time.RFC3339, git("log", "-1", "--no-show-signature", "--format=%cI"))
+	if err != nil {
+		committed = time.Now()
+	}
+	if version != "" {
+		return release{version, committed}, nil
+	}
+	version = "0.0." + git("rev-list", "--count", "HEAD") + "+" + git("describe", "--always", "--dirty=.dirty", "--abbrev=12", "--exclude=*")
+	if !validVersion.MatchString(version) {
+		return release{}, fmt.Errorf("git finds no commit to take the version from; give one: make dist RELEASE=1.2.3")
+	}
+	if git("rev-parse", "--is-shallow-repository") == "true" {
+		fmt.Fprintf(warnings, "warning: the clone is shallow, so %s may sort below older packages; run git fetch --unshallow\n", version)
+	}
+	return release{version, committed}, nil
+}
+
+// git returns the output of a git command, or "" if it fails.
+func git(args ...string) string {
+	out, err := exec.Command("git", args...).Output()
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(out))
+}
