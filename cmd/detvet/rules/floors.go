@@ -148,6 +148,9 @@ var plan = map[string]int{
 	"cmd/bench/cluster": 9,
 	"cmd/bench/load":    10,
 
+	"cmd/internal/backupdir": 8,
+	"cmd/internal/backup":    9,
+
 	"cmd": 16,
 }
 

@@ -1,0 +1,59 @@
+package backupdir
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// Version is the version of the format.
+const Version = 1
+
+// maxManifestBytes is enough for about three million record files or group offsets.
+const maxManifestBytes = 256 << 20
+
+func heading(name string) string { return "reprise backup " + name + " " }
+
+func trailer(data []byte) []byte { return fmt.Appendf(nil, "sha256 %x\n", sha256.Sum256(data)) }
+
+// encode returns the contents of the manifest or the progress file.
+func encode(name string, m *Manifest) ([]byte, error) {
+	if err := m.check(); err != nil {
+		return nil, err
+	}
+	out := bytes.NewBufferString(heading(name) + strconv.Itoa(Version) + "\n")
+	if err := json.NewEncoder(out).Encode(m); err != nil {
+		return nil, err
+	}
+	if out.Write(trailer(out.Bytes())); out.Len() > maxManifestBytes {
+		return nil, fmt.Errorf("it would exceed %d MiB; spread the topics over several folders", maxManifestBytes>>20)
+	}
+	return out.Bytes(), nil
+}
+
+// decode reads the version first, because a later format may have another checksum.
+func decode(name string, data []byte) (*Manifest, error) {
+	line, rest, _ := bytes.Cut(data, []byte("\n"))
+	number, ok := bytes.CutPrefix(line, []byte(heading(name)))
+	version, err := strconv.Atoi(string(number))
+	if !ok || err != nil {
+		return nil, fmt.Errorf("its first line is not %q", heading(name)+strconv.Itoa(Version))
+	}
+	if version != Version {
+		return nil, fmt.Errorf("%w, %d; this release reads version %d, so use a newer one", ErrVersion, version, Version)
+	}
+	body, sum, _ := bytes.Cut(rest, []byte("\n"))
+	if !bytes.Equal(sum, trailer(data[:len(data)-len(sum)])) {
+		return nil, errChecksum
+	}
+	var m Manifest
+	if err := json.Unmarshal(body, &m); err != nil {
+		return nil, err
+	}
+	return &m, m.check()
+}
+
+var errChecksum = errors.New("its checksum does not match")
