@@ -523,7 +523,7 @@ func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClassicJoinRequest_Admission.Descriptor instead.
 func (ClassicJoinRequest_Admission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86, 0}
 }
 
 type Acl_Operation int32
@@ -602,7 +602,7 @@ func (x Acl_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Operation.Descriptor instead.
 func (Acl_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133, 0}
 }
 
 type Acl_Resource int32
@@ -658,7 +658,7 @@ func (x Acl_Resource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Resource.Descriptor instead.
 func (Acl_Resource) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133, 1}
 }
 
 type Acl_Pattern int32
@@ -713,7 +713,7 @@ func (x Acl_Pattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Pattern.Descriptor instead.
 func (Acl_Pattern) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133, 2}
 }
 
 type Acl_Permission int32
@@ -762,7 +762,7 @@ func (x Acl_Permission) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Acl_Permission.Descriptor instead.
 func (Acl_Permission) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132, 3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133, 3}
 }
 
 // Message is one unit on a link. Requests and responses are matched by their
@@ -4106,7 +4106,9 @@ type FetchRequest struct {
 	WithTerms bool      `protobuf:"varint,100,opt,name=with_terms,json=withTerms,proto3" json:"with_terms,omitempty"`
 	Isolation Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
 	// The reader goes on at the answer's next_offset, so an answer without records may move it.
-	FollowsNext   bool `protobuf:"varint,171,opt,name=follows_next,json=followsNext,proto3" json:"follows_next,omitempty"`
+	FollowsNext bool `protobuf:"varint,171,opt,name=follows_next,json=followsNext,proto3" json:"follows_next,omitempty"`
+	// The answer has the log's bounds.
+	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4211,6 +4213,13 @@ func (x *FetchRequest) GetFollowsNext() bool {
 	return false
 }
 
+func (x *FetchRequest) GetWithBounds() bool {
+	if x != nil {
+		return x.WithBounds
+	}
+	return false
+}
+
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whole record batches, ascending; the first may begin below the offset
@@ -4227,7 +4236,9 @@ type FetchResponse struct {
 	// The first offset of the oldest open transaction, if it is below the high watermark.
 	StableOffset *int64 `protobuf:"varint,171,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
 	// With READ_COMMITTED: the aborted transactions that overlap the batches, by first offset.
-	Aborted       []*AbortedTransaction `protobuf:"bytes,172,rep,name=aborted,proto3" json:"aborted,omitempty"`
+	Aborted []*AbortedTransaction `protobuf:"bytes,172,rep,name=aborted,proto3" json:"aborted,omitempty"`
+	// If with_bounds was asked for: as of after the batches were read.
+	Bounds        *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4311,6 +4322,104 @@ func (x *FetchResponse) GetAborted() []*AbortedTransaction {
 	return nil
 }
 
+func (x *FetchResponse) GetBounds() *LogBounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+// LogBounds tells a reader that copies a log what it can get, and what it may have missed. Releases
+// below cluster level 7 do not send it.
+type LogBounds struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Start int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	// The first offset of the oldest open transaction, or else the end.
+	Stable int64 `protobuf:"varint,2,opt,name=stable,proto3" json:"stable,omitempty"`
+	End    int64 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	// Compaction has removed records only below this offset. No key occurs twice there.
+	Clean int64 `protobuf:"varint,4,opt,name=clean,proto3" json:"clean,omitempty"`
+	// Each record that compaction has removed for a newer one has a successor below this offset, which is
+	// not above the stable one.
+	Successors int64 `protobuf:"varint,5,opt,name=successors,proto3" json:"successors,omitempty"`
+	// Compaction has removed expired tombstones only below this offset.
+	Purged        int64 `protobuf:"varint,6,opt,name=purged,proto3" json:"purged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogBounds) Reset() {
+	*x = LogBounds{}
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogBounds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogBounds) ProtoMessage() {}
+
+func (x *LogBounds) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogBounds.ProtoReflect.Descriptor instead.
+func (*LogBounds) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *LogBounds) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *LogBounds) GetStable() int64 {
+	if x != nil {
+		return x.Stable
+	}
+	return 0
+}
+
+func (x *LogBounds) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *LogBounds) GetClean() int64 {
+	if x != nil {
+		return x.Clean
+	}
+	return 0
+}
+
+func (x *LogBounds) GetSuccessors() int64 {
+	if x != nil {
+		return x.Successors
+	}
+	return 0
+}
+
+func (x *LogBounds) GetPurged() int64 {
+	if x != nil {
+		return x.Purged
+	}
+	return 0
+}
+
 // AbortedTransaction says that a producer's batches do not count from an offset to its next marker.
 type AbortedTransaction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4322,7 +4431,7 @@ type AbortedTransaction struct {
 
 func (x *AbortedTransaction) Reset() {
 	*x = AbortedTransaction{}
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4443,7 @@ func (x *AbortedTransaction) String() string {
 func (*AbortedTransaction) ProtoMessage() {}
 
 func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[25]
+	mi := &file_broker_api_api_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4456,7 @@ func (x *AbortedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortedTransaction.ProtoReflect.Descriptor instead.
 func (*AbortedTransaction) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{25}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AbortedTransaction) GetProducerId() int64 {
@@ -4377,7 +4486,7 @@ type AwaitRecordsRequest struct {
 
 func (x *AwaitRecordsRequest) Reset() {
 	*x = AwaitRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4389,7 +4498,7 @@ func (x *AwaitRecordsRequest) String() string {
 func (*AwaitRecordsRequest) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[26]
+	mi := &file_broker_api_api_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4402,7 +4511,7 @@ func (x *AwaitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AwaitRecordsRequest) GetPositions() []*AwaitRecordsRequest_Position {
@@ -4436,7 +4545,7 @@ type AwaitRecordsResponse struct {
 
 func (x *AwaitRecordsResponse) Reset() {
 	*x = AwaitRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4448,7 +4557,7 @@ func (x *AwaitRecordsResponse) String() string {
 func (*AwaitRecordsResponse) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[27]
+	mi := &file_broker_api_api_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4461,7 +4570,7 @@ func (x *AwaitRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{27}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AwaitRecordsResponse) GetLogs() []*AwaitRecordsResponse_Log {
@@ -4479,15 +4588,17 @@ type ListOffsetsRequest struct {
 	// With AT_TIME: milliseconds since 1970.
 	Time int64 `protobuf:"varint,60,opt,name=time,proto3" json:"time,omitempty"`
 	// The answer has the leader's term.
-	WithTerm      bool      `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
-	Isolation     Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
+	WithTerm  bool      `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
+	Isolation Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
+	// With LATEST or EARLIEST: the answer has the log's bounds.
+	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4610,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[28]
+	mi := &file_broker_api_api_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4623,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{28}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListOffsetsRequest) GetTopic() *TopicRef {
@@ -4557,6 +4668,13 @@ func (x *ListOffsetsRequest) GetIsolation() Isolation {
 	return Isolation_COMMITTED_RECORDS
 }
 
+func (x *ListOffsetsRequest) GetWithBounds() bool {
+	if x != nil {
+		return x.WithBounds
+	}
+	return false
+}
+
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With AT_TIME and no such record: the end of the log, before which there is none.
@@ -4567,14 +4685,16 @@ type ListOffsetsResponse struct {
 	Time     int64 `protobuf:"varint,61,opt,name=time,proto3" json:"time,omitempty"`
 	LogStart int64 `protobuf:"varint,62,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
 	// If with_term was asked for.
-	LeaderTerm    uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	LeaderTerm uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	// If with_bounds was asked for.
+	Bounds        *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4586,7 +4706,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[29]
+	mi := &file_broker_api_api_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4599,7 +4719,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{29}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListOffsetsResponse) GetOffset() int64 {
@@ -4637,6 +4757,13 @@ func (x *ListOffsetsResponse) GetLeaderTerm() uint64 {
 	return 0
 }
 
+func (x *ListOffsetsResponse) GetBounds() *LogBounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
 type DeleteRecordsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -4649,7 +4776,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4661,7 +4788,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[30]
+	mi := &file_broker_api_api_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4674,7 +4801,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{30}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordsRequest) GetTopic() *TopicRef {
@@ -4707,7 +4834,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4846,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[31]
+	mi := &file_broker_api_api_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4859,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{31}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteRecordsResponse) GetLogStart() int64 {
@@ -4767,7 +4894,7 @@ type RestoreRecordsRequest struct {
 
 func (x *RestoreRecordsRequest) Reset() {
 	*x = RestoreRecordsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4906,7 @@ func (x *RestoreRecordsRequest) String() string {
 func (*RestoreRecordsRequest) ProtoMessage() {}
 
 func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[32]
+	mi := &file_broker_api_api_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +4919,7 @@ func (x *RestoreRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{32}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RestoreRecordsRequest) GetTopic() *TopicRef {
@@ -4856,7 +4983,7 @@ type RestoreRecordsResponse struct {
 
 func (x *RestoreRecordsResponse) Reset() {
 	*x = RestoreRecordsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4868,7 +4995,7 @@ func (x *RestoreRecordsResponse) String() string {
 func (*RestoreRecordsResponse) ProtoMessage() {}
 
 func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[33]
+	mi := &file_broker_api_api_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4881,7 +5008,7 @@ func (x *RestoreRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRecordsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{33}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RestoreRecordsResponse) GetRestoredEnd() int64 {
@@ -4919,7 +5046,7 @@ type DescribeProducersRequest struct {
 
 func (x *DescribeProducersRequest) Reset() {
 	*x = DescribeProducersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4931,7 +5058,7 @@ func (x *DescribeProducersRequest) String() string {
 func (*DescribeProducersRequest) ProtoMessage() {}
 
 func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[34]
+	mi := &file_broker_api_api_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4944,7 +5071,7 @@ func (x *DescribeProducersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeProducersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{34}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DescribeProducersRequest) GetTopic() *TopicRef {
@@ -4980,7 +5107,7 @@ type DescribeProducersResponse struct {
 
 func (x *DescribeProducersResponse) Reset() {
 	*x = DescribeProducersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5119,7 @@ func (x *DescribeProducersResponse) String() string {
 func (*DescribeProducersResponse) ProtoMessage() {}
 
 func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[35]
+	mi := &file_broker_api_api_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5132,7 @@ func (x *DescribeProducersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeProducersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeProducersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{35}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DescribeProducersResponse) GetProducers() []*ProducerState {
@@ -5043,7 +5170,7 @@ type ProducerState struct {
 
 func (x *ProducerState) Reset() {
 	*x = ProducerState{}
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5182,7 @@ func (x *ProducerState) String() string {
 func (*ProducerState) ProtoMessage() {}
 
 func (x *ProducerState) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[36]
+	mi := &file_broker_api_api_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5195,7 @@ func (x *ProducerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerState.ProtoReflect.Descriptor instead.
 func (*ProducerState) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{36}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProducerState) GetProducerId() int64 {
@@ -5132,7 +5259,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5271,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[37]
+	mi := &file_broker_api_api_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5284,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{37}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *InitProducerRequest) GetProducerId() int64 {
@@ -5184,7 +5311,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5323,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[38]
+	mi := &file_broker_api_api_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5336,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{38}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -5242,7 +5369,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5254,7 +5381,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[39]
+	mi := &file_broker_api_api_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5267,7 +5394,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{39}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *JoinRequest) GetToken() []byte {
@@ -5310,7 +5437,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5322,7 +5449,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[40]
+	mi := &file_broker_api_api_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5462,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{40}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -5375,7 +5502,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5514,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[41]
+	mi := &file_broker_api_api_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5527,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{41}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpdateNodeRequest) GetNodeId() uint64 {
@@ -5448,7 +5575,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5460,7 +5587,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[42]
+	mi := &file_broker_api_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5473,7 +5600,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{42}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UpdateNodeResponse) GetAddresses() []*NodeAddress {
@@ -5495,7 +5622,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5634,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[43]
+	mi := &file_broker_api_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5647,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{43}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NodeAddress) GetNodeId() uint64 {
@@ -5565,7 +5692,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5577,7 +5704,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[44]
+	mi := &file_broker_api_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5590,7 +5717,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{44}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MoveReplicaRequest) GetTopic() *TopicRef {
@@ -5636,7 +5763,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5648,7 +5775,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[45]
+	mi := &file_broker_api_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5661,7 +5788,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{45}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
 }
 
 // ReassignRequest names all replicas that a partition should have. It replaces any change
@@ -5680,7 +5807,7 @@ type ReassignRequest struct {
 
 func (x *ReassignRequest) Reset() {
 	*x = ReassignRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5692,7 +5819,7 @@ func (x *ReassignRequest) String() string {
 func (*ReassignRequest) ProtoMessage() {}
 
 func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[46]
+	mi := &file_broker_api_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5705,7 +5832,7 @@ func (x *ReassignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignRequest.ProtoReflect.Descriptor instead.
 func (*ReassignRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{46}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReassignRequest) GetTopic() *TopicRef {
@@ -5744,7 +5871,7 @@ type ReassignResponse struct {
 
 func (x *ReassignResponse) Reset() {
 	*x = ReassignResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5756,7 +5883,7 @@ func (x *ReassignResponse) String() string {
 func (*ReassignResponse) ProtoMessage() {}
 
 func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[47]
+	mi := &file_broker_api_api_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5769,7 +5896,7 @@ func (x *ReassignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReassignResponse.ProtoReflect.Descriptor instead.
 func (*ReassignResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{47}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
 }
 
 type ElectLeaderRequest struct {
@@ -5787,7 +5914,7 @@ type ElectLeaderRequest struct {
 
 func (x *ElectLeaderRequest) Reset() {
 	*x = ElectLeaderRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +5926,7 @@ func (x *ElectLeaderRequest) String() string {
 func (*ElectLeaderRequest) ProtoMessage() {}
 
 func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[48]
+	mi := &file_broker_api_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +5939,7 @@ func (x *ElectLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{48}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ElectLeaderRequest) GetTopic() *TopicRef {
@@ -5851,7 +5978,7 @@ type ElectLeaderResponse struct {
 
 func (x *ElectLeaderResponse) Reset() {
 	*x = ElectLeaderResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5990,7 @@ func (x *ElectLeaderResponse) String() string {
 func (*ElectLeaderResponse) ProtoMessage() {}
 
 func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[49]
+	mi := &file_broker_api_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +6003,7 @@ func (x *ElectLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaderResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{49}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
 }
 
 type RemoveNodeRequest struct {
@@ -5888,7 +6015,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6027,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[50]
+	mi := &file_broker_api_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6040,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{50}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RemoveNodeRequest) GetNode() uint64 {
@@ -5931,7 +6058,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6070,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[51]
+	mi := &file_broker_api_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6083,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{51}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
 }
 
 type DescribeNodeRequest struct {
@@ -5969,7 +6096,7 @@ type DescribeNodeRequest struct {
 
 func (x *DescribeNodeRequest) Reset() {
 	*x = DescribeNodeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6108,7 @@ func (x *DescribeNodeRequest) String() string {
 func (*DescribeNodeRequest) ProtoMessage() {}
 
 func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[52]
+	mi := &file_broker_api_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6121,7 @@ func (x *DescribeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{52}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DescribeNodeRequest) GetEvenIfRecovering() bool {
@@ -6028,7 +6155,7 @@ type DescribeNodeResponse struct {
 
 func (x *DescribeNodeResponse) Reset() {
 	*x = DescribeNodeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6167,7 @@ func (x *DescribeNodeResponse) String() string {
 func (*DescribeNodeResponse) ProtoMessage() {}
 
 func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[53]
+	mi := &file_broker_api_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6180,7 @@ func (x *DescribeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNodeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{53}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DescribeNodeResponse) GetNodeId() uint64 {
@@ -6158,7 +6285,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6297,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[54]
+	mi := &file_broker_api_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6310,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{54}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GroupStatus) GetGroup() uint64 {
@@ -6331,7 +6458,7 @@ type CompactionStatus struct {
 
 func (x *CompactionStatus) Reset() {
 	*x = CompactionStatus{}
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6343,7 +6470,7 @@ func (x *CompactionStatus) String() string {
 func (*CompactionStatus) ProtoMessage() {}
 
 func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[55]
+	mi := &file_broker_api_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6356,7 +6483,7 @@ func (x *CompactionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactionStatus.ProtoReflect.Descriptor instead.
 func (*CompactionStatus) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{55}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CompactionStatus) GetCleanOffset() int64 {
@@ -6412,7 +6539,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6424,7 +6551,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[56]
+	mi := &file_broker_api_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6437,7 +6564,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{56}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PeerProgress) GetReplica() uint64 {
@@ -6479,7 +6606,7 @@ type ReplicaChangedRequest struct {
 
 func (x *ReplicaChangedRequest) Reset() {
 	*x = ReplicaChangedRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6491,7 +6618,7 @@ func (x *ReplicaChangedRequest) String() string {
 func (*ReplicaChangedRequest) ProtoMessage() {}
 
 func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[57]
+	mi := &file_broker_api_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6504,7 +6631,7 @@ func (x *ReplicaChangedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{57}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReplicaChangedRequest) GetGroup() uint64 {
@@ -6550,7 +6677,7 @@ type ReplicaChangedResponse struct {
 
 func (x *ReplicaChangedResponse) Reset() {
 	*x = ReplicaChangedResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6562,7 +6689,7 @@ func (x *ReplicaChangedResponse) String() string {
 func (*ReplicaChangedResponse) ProtoMessage() {}
 
 func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[58]
+	mi := &file_broker_api_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6575,7 +6702,7 @@ func (x *ReplicaChangedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChangedResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaChangedResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{58}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
 }
 
 // GroupPartition is one partition of one incarnation of a topic.
@@ -6594,7 +6721,7 @@ type GroupPartition struct {
 
 func (x *GroupPartition) Reset() {
 	*x = GroupPartition{}
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6606,7 +6733,7 @@ func (x *GroupPartition) String() string {
 func (*GroupPartition) ProtoMessage() {}
 
 func (x *GroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[59]
+	mi := &file_broker_api_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6619,7 +6746,7 @@ func (x *GroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPartition.ProtoReflect.Descriptor instead.
 func (*GroupPartition) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{59}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GroupPartition) GetTopicId() uint64 {
@@ -6678,7 +6805,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6690,7 +6817,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[60]
+	mi := &file_broker_api_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6703,7 +6830,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{60}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JoinGroupRequest) GetShard() *TopicRef {
@@ -6795,7 +6922,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6807,7 +6934,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[61]
+	mi := &file_broker_api_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6820,7 +6947,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{61}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *BeatRequest) GetShard() *TopicRef {
@@ -6881,7 +7008,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +7020,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[62]
+	mi := &file_broker_api_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +7033,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{62}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MembershipResponse) GetMember() uint64 {
@@ -6955,7 +7082,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6967,7 +7094,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[63]
+	mi := &file_broker_api_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6980,7 +7107,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{63}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LeaveGroupRequest) GetShard() *TopicRef {
@@ -7012,7 +7139,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7024,7 +7151,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[64]
+	mi := &file_broker_api_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7037,7 +7164,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{64}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
 }
 
 // GroupOffset is how far a group has come in a partition.
@@ -7055,7 +7182,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7067,7 +7194,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[65]
+	mi := &file_broker_api_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7080,7 +7207,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{65}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GroupOffset) GetPartition() *GroupPartition {
@@ -7140,7 +7267,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7152,7 +7279,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[66]
+	mi := &file_broker_api_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7165,7 +7292,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{66}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CommitOffsetsRequest) GetShard() *TopicRef {
@@ -7239,7 +7366,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7378,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[67]
+	mi := &file_broker_api_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7391,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{67}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
 }
 
 type FetchOffsetsRequest struct {
@@ -7283,7 +7410,7 @@ type FetchOffsetsRequest struct {
 
 func (x *FetchOffsetsRequest) Reset() {
 	*x = FetchOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7295,7 +7422,7 @@ func (x *FetchOffsetsRequest) String() string {
 func (*FetchOffsetsRequest) ProtoMessage() {}
 
 func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[68]
+	mi := &file_broker_api_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7308,7 +7435,7 @@ func (x *FetchOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{68}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FetchOffsetsRequest) GetShard() *TopicRef {
@@ -7357,7 +7484,7 @@ type FetchOffsetsResponse struct {
 
 func (x *FetchOffsetsResponse) Reset() {
 	*x = FetchOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7369,7 +7496,7 @@ func (x *FetchOffsetsResponse) String() string {
 func (*FetchOffsetsResponse) ProtoMessage() {}
 
 func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[69]
+	mi := &file_broker_api_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7382,7 +7509,7 @@ func (x *FetchOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*FetchOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{69}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FetchOffsetsResponse) GetOffsets() []*GroupOffset {
@@ -7411,7 +7538,7 @@ type ResetOffsetsRequest struct {
 
 func (x *ResetOffsetsRequest) Reset() {
 	*x = ResetOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7423,7 +7550,7 @@ func (x *ResetOffsetsRequest) String() string {
 func (*ResetOffsetsRequest) ProtoMessage() {}
 
 func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[70]
+	mi := &file_broker_api_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7436,7 +7563,7 @@ func (x *ResetOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{70}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ResetOffsetsRequest) GetShard() *TopicRef {
@@ -7468,7 +7595,7 @@ type ResetOffsetsResponse struct {
 
 func (x *ResetOffsetsResponse) Reset() {
 	*x = ResetOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7480,7 +7607,7 @@ func (x *ResetOffsetsResponse) String() string {
 func (*ResetOffsetsResponse) ProtoMessage() {}
 
 func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[71]
+	mi := &file_broker_api_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7493,7 +7620,7 @@ func (x *ResetOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ResetOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{71}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
 }
 
 type DeleteGroupRequest struct {
@@ -7506,7 +7633,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7518,7 +7645,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[72]
+	mi := &file_broker_api_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7531,7 +7658,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{72}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DeleteGroupRequest) GetShard() *TopicRef {
@@ -7556,7 +7683,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7568,7 +7695,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[73]
+	mi := &file_broker_api_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7581,7 +7708,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{73}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
 }
 
 type DescribeGroupRequest struct {
@@ -7595,7 +7722,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7607,7 +7734,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[74]
+	mi := &file_broker_api_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7620,7 +7747,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{74}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DescribeGroupRequest) GetShard() *TopicRef {
@@ -7657,7 +7784,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7669,7 +7796,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[75]
+	mi := &file_broker_api_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7682,7 +7809,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{75}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DescribeGroupResponse) GetGeneration() uint64 {
@@ -7740,7 +7867,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7752,7 +7879,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[76]
+	mi := &file_broker_api_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7765,7 +7892,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{76}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GroupMember) GetMember() uint64 {
@@ -7842,7 +7969,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7854,7 +7981,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[77]
+	mi := &file_broker_api_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7867,7 +7994,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{77}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListGroupsRequest) GetShard() *TopicRef {
@@ -7893,7 +8020,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7905,7 +8032,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[78]
+	mi := &file_broker_api_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7918,7 +8045,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{78}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -7940,7 +8067,7 @@ type GroupSummary struct {
 
 func (x *GroupSummary) Reset() {
 	*x = GroupSummary{}
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7952,7 +8079,7 @@ func (x *GroupSummary) String() string {
 func (*GroupSummary) ProtoMessage() {}
 
 func (x *GroupSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[79]
+	mi := &file_broker_api_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7965,7 +8092,7 @@ func (x *GroupSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSummary.ProtoReflect.Descriptor instead.
 func (*GroupSummary) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{79}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GroupSummary) GetGroup() string {
@@ -8014,7 +8141,7 @@ type GroupMode struct {
 
 func (x *GroupMode) Reset() {
 	*x = GroupMode{}
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8026,7 +8153,7 @@ func (x *GroupMode) String() string {
 func (*GroupMode) ProtoMessage() {}
 
 func (x *GroupMode) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[80]
+	mi := &file_broker_api_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8039,7 +8166,7 @@ func (x *GroupMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMode.ProtoReflect.Descriptor instead.
 func (*GroupMode) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{80}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GroupMode) GetClassic() bool {
@@ -8084,7 +8211,7 @@ type KafkaMember struct {
 
 func (x *KafkaMember) Reset() {
 	*x = KafkaMember{}
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8096,7 +8223,7 @@ func (x *KafkaMember) String() string {
 func (*KafkaMember) ProtoMessage() {}
 
 func (x *KafkaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[81]
+	mi := &file_broker_api_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8109,7 +8236,7 @@ func (x *KafkaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMember.ProtoReflect.Descriptor instead.
 func (*KafkaMember) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{81}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *KafkaMember) GetId() string {
@@ -8145,7 +8272,7 @@ type KafkaClient struct {
 
 func (x *KafkaClient) Reset() {
 	*x = KafkaClient{}
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8157,7 +8284,7 @@ func (x *KafkaClient) String() string {
 func (*KafkaClient) ProtoMessage() {}
 
 func (x *KafkaClient) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[82]
+	mi := &file_broker_api_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8170,7 +8297,7 @@ func (x *KafkaClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaClient.ProtoReflect.Descriptor instead.
 func (*KafkaClient) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{82}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KafkaClient) GetId() string {
@@ -8210,7 +8337,7 @@ type KafkaMemberInfo struct {
 
 func (x *KafkaMemberInfo) Reset() {
 	*x = KafkaMemberInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8349,7 @@ func (x *KafkaMemberInfo) String() string {
 func (*KafkaMemberInfo) ProtoMessage() {}
 
 func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[83]
+	mi := &file_broker_api_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8362,7 @@ func (x *KafkaMemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaMemberInfo.ProtoReflect.Descriptor instead.
 func (*KafkaMemberInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{83}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *KafkaMemberInfo) GetMember() *KafkaMember {
@@ -8291,7 +8418,7 @@ type NamedBytes struct {
 
 func (x *NamedBytes) Reset() {
 	*x = NamedBytes{}
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8303,7 +8430,7 @@ func (x *NamedBytes) String() string {
 func (*NamedBytes) ProtoMessage() {}
 
 func (x *NamedBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[84]
+	mi := &file_broker_api_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8316,7 +8443,7 @@ func (x *NamedBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedBytes.ProtoReflect.Descriptor instead.
 func (*NamedBytes) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{84}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *NamedBytes) GetName() string {
@@ -8352,7 +8479,7 @@ type ClassicJoinRequest struct {
 
 func (x *ClassicJoinRequest) Reset() {
 	*x = ClassicJoinRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8364,7 +8491,7 @@ func (x *ClassicJoinRequest) String() string {
 func (*ClassicJoinRequest) ProtoMessage() {}
 
 func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[85]
+	mi := &file_broker_api_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8377,7 +8504,7 @@ func (x *ClassicJoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinRequest.ProtoReflect.Descriptor instead.
 func (*ClassicJoinRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{85}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ClassicJoinRequest) GetShard() *TopicRef {
@@ -8459,7 +8586,7 @@ type ClassicJoinResponse struct {
 
 func (x *ClassicJoinResponse) Reset() {
 	*x = ClassicJoinResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8598,7 @@ func (x *ClassicJoinResponse) String() string {
 func (*ClassicJoinResponse) ProtoMessage() {}
 
 func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[86]
+	mi := &file_broker_api_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8611,7 @@ func (x *ClassicJoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicJoinResponse.ProtoReflect.Descriptor instead.
 func (*ClassicJoinResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{86}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ClassicJoinResponse) GetGeneration() int32 {
@@ -8538,7 +8665,7 @@ type ClassicSyncRequest struct {
 
 func (x *ClassicSyncRequest) Reset() {
 	*x = ClassicSyncRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8550,7 +8677,7 @@ func (x *ClassicSyncRequest) String() string {
 func (*ClassicSyncRequest) ProtoMessage() {}
 
 func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[87]
+	mi := &file_broker_api_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8563,7 +8690,7 @@ func (x *ClassicSyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncRequest.ProtoReflect.Descriptor instead.
 func (*ClassicSyncRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{87}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ClassicSyncRequest) GetShard() *TopicRef {
@@ -8619,7 +8746,7 @@ type ClassicSyncResponse struct {
 
 func (x *ClassicSyncResponse) Reset() {
 	*x = ClassicSyncResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8758,7 @@ func (x *ClassicSyncResponse) String() string {
 func (*ClassicSyncResponse) ProtoMessage() {}
 
 func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[88]
+	mi := &file_broker_api_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8771,7 @@ func (x *ClassicSyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicSyncResponse.ProtoReflect.Descriptor instead.
 func (*ClassicSyncResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{88}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ClassicSyncResponse) GetProtocolType() string {
@@ -8680,7 +8807,7 @@ type ClassicBeatRequest struct {
 
 func (x *ClassicBeatRequest) Reset() {
 	*x = ClassicBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8692,7 +8819,7 @@ func (x *ClassicBeatRequest) String() string {
 func (*ClassicBeatRequest) ProtoMessage() {}
 
 func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[89]
+	mi := &file_broker_api_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8705,7 +8832,7 @@ func (x *ClassicBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatRequest.ProtoReflect.Descriptor instead.
 func (*ClassicBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{89}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ClassicBeatRequest) GetShard() *TopicRef {
@@ -8737,7 +8864,7 @@ type ClassicBeatResponse struct {
 
 func (x *ClassicBeatResponse) Reset() {
 	*x = ClassicBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8749,7 +8876,7 @@ func (x *ClassicBeatResponse) String() string {
 func (*ClassicBeatResponse) ProtoMessage() {}
 
 func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[90]
+	mi := &file_broker_api_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8762,7 +8889,7 @@ func (x *ClassicBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassicBeatResponse.ProtoReflect.Descriptor instead.
 func (*ClassicBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{90}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
 }
 
 // ConsumerBeatRequest is Kafka's ConsumerGroupHeartbeat (KIP-848). What is not set is unchanged.
@@ -8785,7 +8912,7 @@ type ConsumerBeatRequest struct {
 
 func (x *ConsumerBeatRequest) Reset() {
 	*x = ConsumerBeatRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8924,7 @@ func (x *ConsumerBeatRequest) String() string {
 func (*ConsumerBeatRequest) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[91]
+	mi := &file_broker_api_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +8937,7 @@ func (x *ConsumerBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ConsumerBeatRequest) GetShard() *TopicRef {
@@ -8891,7 +9018,7 @@ type ConsumerBeatResponse struct {
 
 func (x *ConsumerBeatResponse) Reset() {
 	*x = ConsumerBeatResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +9030,7 @@ func (x *ConsumerBeatResponse) String() string {
 func (*ConsumerBeatResponse) ProtoMessage() {}
 
 func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[92]
+	mi := &file_broker_api_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +9043,7 @@ func (x *ConsumerBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatResponse.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{92}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ConsumerBeatResponse) GetEpoch() int32 {
@@ -8959,7 +9086,7 @@ type RemoveMembersRequest struct {
 
 func (x *RemoveMembersRequest) Reset() {
 	*x = RemoveMembersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8971,7 +9098,7 @@ func (x *RemoveMembersRequest) String() string {
 func (*RemoveMembersRequest) ProtoMessage() {}
 
 func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[93]
+	mi := &file_broker_api_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8984,7 +9111,7 @@ func (x *RemoveMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMembersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{93}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RemoveMembersRequest) GetShard() *TopicRef {
@@ -9018,7 +9145,7 @@ type RemoveMembersResponse struct {
 
 func (x *RemoveMembersResponse) Reset() {
 	*x = RemoveMembersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9030,7 +9157,7 @@ func (x *RemoveMembersResponse) String() string {
 func (*RemoveMembersResponse) ProtoMessage() {}
 
 func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[94]
+	mi := &file_broker_api_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9043,7 +9170,7 @@ func (x *RemoveMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMembersResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMembersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{94}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RemoveMembersResponse) GetCodes() []Code {
@@ -9066,7 +9193,7 @@ type DeleteOffsetsRequest struct {
 
 func (x *DeleteOffsetsRequest) Reset() {
 	*x = DeleteOffsetsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9078,7 +9205,7 @@ func (x *DeleteOffsetsRequest) String() string {
 func (*DeleteOffsetsRequest) ProtoMessage() {}
 
 func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[95]
+	mi := &file_broker_api_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9091,7 +9218,7 @@ func (x *DeleteOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{95}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DeleteOffsetsRequest) GetShard() *TopicRef {
@@ -9125,7 +9252,7 @@ type DeleteOffsetsResponse struct {
 
 func (x *DeleteOffsetsResponse) Reset() {
 	*x = DeleteOffsetsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9137,7 +9264,7 @@ func (x *DeleteOffsetsResponse) String() string {
 func (*DeleteOffsetsResponse) ProtoMessage() {}
 
 func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[96]
+	mi := &file_broker_api_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9150,7 +9277,7 @@ func (x *DeleteOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{96}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DeleteOffsetsResponse) GetSubscribed() []uint64 {
@@ -9176,7 +9303,7 @@ type Transactor struct {
 
 func (x *Transactor) Reset() {
 	*x = Transactor{}
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9188,7 +9315,7 @@ func (x *Transactor) String() string {
 func (*Transactor) ProtoMessage() {}
 
 func (x *Transactor) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[97]
+	mi := &file_broker_api_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9201,7 +9328,7 @@ func (x *Transactor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transactor.ProtoReflect.Descriptor instead.
 func (*Transactor) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{97}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Transactor) GetTransactionalId() string {
@@ -9250,7 +9377,7 @@ type InitTransactorRequest struct {
 
 func (x *InitTransactorRequest) Reset() {
 	*x = InitTransactorRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9262,7 +9389,7 @@ func (x *InitTransactorRequest) String() string {
 func (*InitTransactorRequest) ProtoMessage() {}
 
 func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[98]
+	mi := &file_broker_api_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9275,7 +9402,7 @@ func (x *InitTransactorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorRequest.ProtoReflect.Descriptor instead.
 func (*InitTransactorRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{98}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *InitTransactorRequest) GetShard() *TopicRef {
@@ -9316,7 +9443,7 @@ type InitTransactorResponse struct {
 
 func (x *InitTransactorResponse) Reset() {
 	*x = InitTransactorResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9328,7 +9455,7 @@ func (x *InitTransactorResponse) String() string {
 func (*InitTransactorResponse) ProtoMessage() {}
 
 func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[99]
+	mi := &file_broker_api_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9341,7 +9468,7 @@ func (x *InitTransactorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitTransactorResponse.ProtoReflect.Descriptor instead.
 func (*InitTransactorResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{99}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *InitTransactorResponse) GetProducerId() int64 {
@@ -9373,7 +9500,7 @@ type AddToTransactionRequest struct {
 
 func (x *AddToTransactionRequest) Reset() {
 	*x = AddToTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9385,7 +9512,7 @@ func (x *AddToTransactionRequest) String() string {
 func (*AddToTransactionRequest) ProtoMessage() {}
 
 func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[100]
+	mi := &file_broker_api_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9398,7 +9525,7 @@ func (x *AddToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AddToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{100}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AddToTransactionRequest) GetShard() *TopicRef {
@@ -9437,7 +9564,7 @@ type AddToTransactionResponse struct {
 
 func (x *AddToTransactionResponse) Reset() {
 	*x = AddToTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9576,7 @@ func (x *AddToTransactionResponse) String() string {
 func (*AddToTransactionResponse) ProtoMessage() {}
 
 func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[101]
+	mi := &file_broker_api_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9589,7 @@ func (x *AddToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AddToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{101}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
 }
 
 // EndTransactionRequest commits or aborts. It is answered when every participant has applied its
@@ -9478,7 +9605,7 @@ type EndTransactionRequest struct {
 
 func (x *EndTransactionRequest) Reset() {
 	*x = EndTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9490,7 +9617,7 @@ func (x *EndTransactionRequest) String() string {
 func (*EndTransactionRequest) ProtoMessage() {}
 
 func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[102]
+	mi := &file_broker_api_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9503,7 +9630,7 @@ func (x *EndTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionRequest.ProtoReflect.Descriptor instead.
 func (*EndTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{102}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *EndTransactionRequest) GetShard() *TopicRef {
@@ -9538,7 +9665,7 @@ type EndTransactionResponse struct {
 
 func (x *EndTransactionResponse) Reset() {
 	*x = EndTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9550,7 +9677,7 @@ func (x *EndTransactionResponse) String() string {
 func (*EndTransactionResponse) ProtoMessage() {}
 
 func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[103]
+	mi := &file_broker_api_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9563,7 +9690,7 @@ func (x *EndTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTransactionResponse.ProtoReflect.Descriptor instead.
 func (*EndTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{103}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *EndTransactionResponse) GetProducerId() int64 {
@@ -9593,7 +9720,7 @@ type EnlistRequest struct {
 
 func (x *EnlistRequest) Reset() {
 	*x = EnlistRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9605,7 +9732,7 @@ func (x *EnlistRequest) String() string {
 func (*EnlistRequest) ProtoMessage() {}
 
 func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[104]
+	mi := &file_broker_api_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9618,7 +9745,7 @@ func (x *EnlistRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistRequest.ProtoReflect.Descriptor instead.
 func (*EnlistRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{104}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *EnlistRequest) GetTransactor() *Transactor {
@@ -9645,7 +9772,7 @@ type EnlistResponse struct {
 
 func (x *EnlistResponse) Reset() {
 	*x = EnlistResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9657,7 +9784,7 @@ func (x *EnlistResponse) String() string {
 func (*EnlistResponse) ProtoMessage() {}
 
 func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[105]
+	mi := &file_broker_api_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9670,7 +9797,7 @@ func (x *EnlistResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnlistResponse.ProtoReflect.Descriptor instead.
 func (*EnlistResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{105}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *EnlistResponse) GetNumber() uint64 {
@@ -9697,7 +9824,7 @@ type WriteMarkerRequest struct {
 
 func (x *WriteMarkerRequest) Reset() {
 	*x = WriteMarkerRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9709,7 +9836,7 @@ func (x *WriteMarkerRequest) String() string {
 func (*WriteMarkerRequest) ProtoMessage() {}
 
 func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[106]
+	mi := &file_broker_api_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9722,7 +9849,7 @@ func (x *WriteMarkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkerRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{106}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WriteMarkerRequest) GetGroup() uint64 {
@@ -9775,7 +9902,7 @@ type WriteMarkerResponse struct {
 
 func (x *WriteMarkerResponse) Reset() {
 	*x = WriteMarkerResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9787,7 +9914,7 @@ func (x *WriteMarkerResponse) String() string {
 func (*WriteMarkerResponse) ProtoMessage() {}
 
 func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[107]
+	mi := &file_broker_api_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9800,7 +9927,7 @@ func (x *WriteMarkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkerResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkerResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{107}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
 }
 
 // TransactionInfo describes a transactional id and its latest transaction.
@@ -9824,7 +9951,7 @@ type TransactionInfo struct {
 
 func (x *TransactionInfo) Reset() {
 	*x = TransactionInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9836,7 +9963,7 @@ func (x *TransactionInfo) String() string {
 func (*TransactionInfo) ProtoMessage() {}
 
 func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[108]
+	mi := &file_broker_api_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9849,7 +9976,7 @@ func (x *TransactionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionInfo.ProtoReflect.Descriptor instead.
 func (*TransactionInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{108}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TransactionInfo) GetTransactionalId() string {
@@ -9926,7 +10053,7 @@ type ListTransactionsRequest struct {
 
 func (x *ListTransactionsRequest) Reset() {
 	*x = ListTransactionsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9938,7 +10065,7 @@ func (x *ListTransactionsRequest) String() string {
 func (*ListTransactionsRequest) ProtoMessage() {}
 
 func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[109]
+	mi := &file_broker_api_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9951,7 +10078,7 @@ func (x *ListTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{109}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListTransactionsRequest) GetShard() *TopicRef {
@@ -9977,7 +10104,7 @@ type ListTransactionsResponse struct {
 
 func (x *ListTransactionsResponse) Reset() {
 	*x = ListTransactionsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9989,7 +10116,7 @@ func (x *ListTransactionsResponse) String() string {
 func (*ListTransactionsResponse) ProtoMessage() {}
 
 func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[110]
+	mi := &file_broker_api_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10002,7 +10129,7 @@ func (x *ListTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{110}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListTransactionsResponse) GetTransactions() []*TransactionInfo {
@@ -10022,7 +10149,7 @@ type DescribeTransactionRequest struct {
 
 func (x *DescribeTransactionRequest) Reset() {
 	*x = DescribeTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10034,7 +10161,7 @@ func (x *DescribeTransactionRequest) String() string {
 func (*DescribeTransactionRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[111]
+	mi := &file_broker_api_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10047,7 +10174,7 @@ func (x *DescribeTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{111}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DescribeTransactionRequest) GetShard() *TopicRef {
@@ -10073,7 +10200,7 @@ type DescribeTransactionResponse struct {
 
 func (x *DescribeTransactionResponse) Reset() {
 	*x = DescribeTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10085,7 +10212,7 @@ func (x *DescribeTransactionResponse) String() string {
 func (*DescribeTransactionResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[112]
+	mi := &file_broker_api_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10098,7 +10225,7 @@ func (x *DescribeTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{112}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DescribeTransactionResponse) GetTransaction() *TransactionInfo {
@@ -10121,7 +10248,7 @@ type AbortTransactionRequest struct {
 
 func (x *AbortTransactionRequest) Reset() {
 	*x = AbortTransactionRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10133,7 +10260,7 @@ func (x *AbortTransactionRequest) String() string {
 func (*AbortTransactionRequest) ProtoMessage() {}
 
 func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[113]
+	mi := &file_broker_api_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10146,7 +10273,7 @@ func (x *AbortTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionRequest.ProtoReflect.Descriptor instead.
 func (*AbortTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{113}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *AbortTransactionRequest) GetShard() *TopicRef {
@@ -10178,7 +10305,7 @@ type AbortTransactionResponse struct {
 
 func (x *AbortTransactionResponse) Reset() {
 	*x = AbortTransactionResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10317,7 @@ func (x *AbortTransactionResponse) String() string {
 func (*AbortTransactionResponse) ProtoMessage() {}
 
 func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[114]
+	mi := &file_broker_api_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10330,7 @@ func (x *AbortTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortTransactionResponse.ProtoReflect.Descriptor instead.
 func (*AbortTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{114}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
 }
 
 // CopySegmentRequest asks a replica for a range of a segment file.
@@ -10220,7 +10347,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10232,7 +10359,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[115]
+	mi := &file_broker_api_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10245,7 +10372,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{115}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CopySegmentRequest) GetGroup() uint64 {
@@ -10285,7 +10412,7 @@ type CopySegmentResponse struct {
 
 func (x *CopySegmentResponse) Reset() {
 	*x = CopySegmentResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10297,7 +10424,7 @@ func (x *CopySegmentResponse) String() string {
 func (*CopySegmentResponse) ProtoMessage() {}
 
 func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[116]
+	mi := &file_broker_api_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10310,7 +10437,7 @@ func (x *CopySegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentResponse.ProtoReflect.Descriptor instead.
 func (*CopySegmentResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{116}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *CopySegmentResponse) GetData() []byte {
@@ -10336,7 +10463,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10348,7 +10475,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[117]
+	mi := &file_broker_api_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10361,7 +10488,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{117}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ScramCredential) GetSalt() []byte {
@@ -10412,7 +10539,7 @@ type PutUserRequest struct {
 
 func (x *PutUserRequest) Reset() {
 	*x = PutUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10424,7 +10551,7 @@ func (x *PutUserRequest) String() string {
 func (*PutUserRequest) ProtoMessage() {}
 
 func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[118]
+	mi := &file_broker_api_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10437,7 +10564,7 @@ func (x *PutUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserRequest.ProtoReflect.Descriptor instead.
 func (*PutUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{118}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PutUserRequest) GetName() string {
@@ -10483,7 +10610,7 @@ type PutUserResponse struct {
 
 func (x *PutUserResponse) Reset() {
 	*x = PutUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10495,7 +10622,7 @@ func (x *PutUserResponse) String() string {
 func (*PutUserResponse) ProtoMessage() {}
 
 func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[119]
+	mi := &file_broker_api_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10508,7 +10635,7 @@ func (x *PutUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUserResponse.ProtoReflect.Descriptor instead.
 func (*PutUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{119}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
 }
 
 // AlterCredentialRequest sets or deletes one of a user's two credentials, as Kafka's tools do. The
@@ -10528,7 +10655,7 @@ type AlterCredentialRequest struct {
 
 func (x *AlterCredentialRequest) Reset() {
 	*x = AlterCredentialRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10540,7 +10667,7 @@ func (x *AlterCredentialRequest) String() string {
 func (*AlterCredentialRequest) ProtoMessage() {}
 
 func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[120]
+	mi := &file_broker_api_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10553,7 +10680,7 @@ func (x *AlterCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialRequest.ProtoReflect.Descriptor instead.
 func (*AlterCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{120}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AlterCredentialRequest) GetName() string {
@@ -10592,7 +10719,7 @@ type AlterCredentialResponse struct {
 
 func (x *AlterCredentialResponse) Reset() {
 	*x = AlterCredentialResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10604,7 +10731,7 @@ func (x *AlterCredentialResponse) String() string {
 func (*AlterCredentialResponse) ProtoMessage() {}
 
 func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[121]
+	mi := &file_broker_api_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10617,7 +10744,7 @@ func (x *AlterCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterCredentialResponse.ProtoReflect.Descriptor instead.
 func (*AlterCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{121}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
 }
 
 // SaslRequest is one step of a login on the link that it comes by.
@@ -10632,7 +10759,7 @@ type SaslRequest struct {
 
 func (x *SaslRequest) Reset() {
 	*x = SaslRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10644,7 +10771,7 @@ func (x *SaslRequest) String() string {
 func (*SaslRequest) ProtoMessage() {}
 
 func (x *SaslRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[122]
+	mi := &file_broker_api_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10657,7 +10784,7 @@ func (x *SaslRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslRequest.ProtoReflect.Descriptor instead.
 func (*SaslRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{122}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SaslRequest) GetMechanism() string {
@@ -10685,7 +10812,7 @@ type SaslResponse struct {
 
 func (x *SaslResponse) Reset() {
 	*x = SaslResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10697,7 +10824,7 @@ func (x *SaslResponse) String() string {
 func (*SaslResponse) ProtoMessage() {}
 
 func (x *SaslResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[123]
+	mi := &file_broker_api_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10710,7 +10837,7 @@ func (x *SaslResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaslResponse.ProtoReflect.Descriptor instead.
 func (*SaslResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{123}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SaslResponse) GetData() []byte {
@@ -10741,7 +10868,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10753,7 +10880,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[124]
+	mi := &file_broker_api_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10766,7 +10893,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{124}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AuthorizeRequest) GetResource() Acl_Resource {
@@ -10800,7 +10927,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +10939,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[125]
+	mi := &file_broker_api_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +10952,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{125}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *AuthorizeResponse) GetResources() []*Authorized {
@@ -10847,7 +10974,7 @@ type Authorized struct {
 
 func (x *Authorized) Reset() {
 	*x = Authorized{}
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +10986,7 @@ func (x *Authorized) String() string {
 func (*Authorized) ProtoMessage() {}
 
 func (x *Authorized) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[126]
+	mi := &file_broker_api_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +10999,7 @@ func (x *Authorized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Authorized.ProtoReflect.Descriptor instead.
 func (*Authorized) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{126}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Authorized) GetResource() Acl_Resource {
@@ -10905,7 +11032,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10917,7 +11044,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[127]
+	mi := &file_broker_api_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10930,7 +11057,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{127}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -10948,7 +11075,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10960,7 +11087,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[128]
+	mi := &file_broker_api_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10973,7 +11100,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{128}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
 }
 
 type DescribeUsersRequest struct {
@@ -10986,7 +11113,7 @@ type DescribeUsersRequest struct {
 
 func (x *DescribeUsersRequest) Reset() {
 	*x = DescribeUsersRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10998,7 +11125,7 @@ func (x *DescribeUsersRequest) String() string {
 func (*DescribeUsersRequest) ProtoMessage() {}
 
 func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[129]
+	mi := &file_broker_api_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11011,7 +11138,7 @@ func (x *DescribeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersRequest.ProtoReflect.Descriptor instead.
 func (*DescribeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{129}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DescribeUsersRequest) GetWithCredentials() bool {
@@ -11031,7 +11158,7 @@ type DescribeUsersResponse struct {
 
 func (x *DescribeUsersResponse) Reset() {
 	*x = DescribeUsersResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11043,7 +11170,7 @@ func (x *DescribeUsersResponse) String() string {
 func (*DescribeUsersResponse) ProtoMessage() {}
 
 func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[130]
+	mi := &file_broker_api_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11056,7 +11183,7 @@ func (x *DescribeUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeUsersResponse.ProtoReflect.Descriptor instead.
 func (*DescribeUsersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{130}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DescribeUsersResponse) GetUsers() []*UserInfo {
@@ -11081,7 +11208,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11093,7 +11220,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[131]
+	mi := &file_broker_api_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11106,7 +11233,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{131}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *UserInfo) GetName() string {
@@ -11166,7 +11293,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11178,7 +11305,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[132]
+	mi := &file_broker_api_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11191,7 +11318,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{132}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Acl) GetPrincipal() string {
@@ -11255,7 +11382,7 @@ type CreateAclsRequest struct {
 
 func (x *CreateAclsRequest) Reset() {
 	*x = CreateAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11267,7 +11394,7 @@ func (x *CreateAclsRequest) String() string {
 func (*CreateAclsRequest) ProtoMessage() {}
 
 func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[133]
+	mi := &file_broker_api_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11280,7 +11407,7 @@ func (x *CreateAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsRequest.ProtoReflect.Descriptor instead.
 func (*CreateAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{133}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CreateAclsRequest) GetAcls() []*Acl {
@@ -11305,7 +11432,7 @@ type CreateAclsResponse struct {
 
 func (x *CreateAclsResponse) Reset() {
 	*x = CreateAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11317,7 +11444,7 @@ func (x *CreateAclsResponse) String() string {
 func (*CreateAclsResponse) ProtoMessage() {}
 
 func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[134]
+	mi := &file_broker_api_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11330,7 +11457,7 @@ func (x *CreateAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsResponse.ProtoReflect.Descriptor instead.
 func (*CreateAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{134}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
 }
 
 // DeleteAclsRequest deletes every ACL that a filter fits.
@@ -11343,7 +11470,7 @@ type DeleteAclsRequest struct {
 
 func (x *DeleteAclsRequest) Reset() {
 	*x = DeleteAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11355,7 +11482,7 @@ func (x *DeleteAclsRequest) String() string {
 func (*DeleteAclsRequest) ProtoMessage() {}
 
 func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[135]
+	mi := &file_broker_api_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11368,7 +11495,7 @@ func (x *DeleteAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{135}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeleteAclsRequest) GetFilters() []*Acl {
@@ -11387,7 +11514,7 @@ type DeleteAclsResponse struct {
 
 func (x *DeleteAclsResponse) Reset() {
 	*x = DeleteAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11399,7 +11526,7 @@ func (x *DeleteAclsResponse) String() string {
 func (*DeleteAclsResponse) ProtoMessage() {}
 
 func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[136]
+	mi := &file_broker_api_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11412,7 +11539,7 @@ func (x *DeleteAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{136}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DeleteAclsResponse) GetDeleted() []*Acl {
@@ -11431,7 +11558,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11443,7 +11570,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[137]
+	mi := &file_broker_api_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11456,7 +11583,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{137}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DescribeAclsRequest) GetFilter() *Acl {
@@ -11475,7 +11602,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11487,7 +11614,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[138]
+	mi := &file_broker_api_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11500,7 +11627,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{138}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DescribeAclsResponse) GetAcls() []*Acl {
@@ -11552,7 +11679,7 @@ type PeerBatch struct {
 
 func (x *PeerBatch) Reset() {
 	*x = PeerBatch{}
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11564,7 +11691,7 @@ func (x *PeerBatch) String() string {
 func (*PeerBatch) ProtoMessage() {}
 
 func (x *PeerBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[139]
+	mi := &file_broker_api_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11577,7 +11704,7 @@ func (x *PeerBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerBatch.ProtoReflect.Descriptor instead.
 func (*PeerBatch) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{139}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PeerBatch) GetClusterId() string {
@@ -11682,7 +11809,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11694,7 +11821,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[140]
+	mi := &file_broker_api_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11707,7 +11834,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{140}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -11736,7 +11863,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11748,7 +11875,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[141]
+	mi := &file_broker_api_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11761,7 +11888,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{141}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -11798,7 +11925,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11810,7 +11937,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[142]
+	mi := &file_broker_api_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11823,7 +11950,7 @@ func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsRequest_Position.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{26, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *AwaitRecordsRequest_Position) GetTopic() *TopicRef {
@@ -11869,7 +11996,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11881,7 +12008,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[143]
+	mi := &file_broker_api_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11894,7 +12021,7 @@ func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRecordsResponse_Log.ProtoReflect.Descriptor instead.
 func (*AwaitRecordsResponse_Log) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{27, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{28, 0}
 }
 
 func (x *AwaitRecordsResponse_Log) GetAtEnd() bool {
@@ -11934,7 +12061,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11946,7 +12073,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[144]
+	mi := &file_broker_api_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11959,7 +12086,7 @@ func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Names.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Names) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91, 0}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92, 0}
 }
 
 func (x *ConsumerBeatRequest_Names) GetTopics() []string {
@@ -11981,7 +12108,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11993,7 +12120,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[145]
+	mi := &file_broker_api_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12006,7 +12133,7 @@ func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Pattern.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Pattern) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91, 1}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92, 1}
 }
 
 func (x *ConsumerBeatRequest_Pattern) GetText() string {
@@ -12032,7 +12159,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12044,7 +12171,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[146]
+	mi := &file_broker_api_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12057,7 +12184,7 @@ func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerBeatRequest_Owned.ProtoReflect.Descriptor instead.
 func (*ConsumerBeatRequest_Owned) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{91, 2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{92, 2}
 }
 
 func (x *ConsumerBeatRequest_Owned) GetPartitions() []*GroupPartition {
@@ -12325,7 +12452,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xe4\x02\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\x86\x03\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -12337,7 +12464,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"with_terms\x18d \x01(\bR\twithTerms\x128\n" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12\"\n" +
-	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\"\xac\x02\n" +
+	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\x12 \n" +
+	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
+	"withBounds\"\xe0\x02\n" +
 	"\rFetchResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
@@ -12347,8 +12476,18 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vnext_offset\x18\xaa\x01 \x01(\x03R\n" +
 	"nextOffset\x12)\n" +
 	"\rstable_offset\x18\xab\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01\x12=\n" +
-	"\aaborted\x18\xac\x01 \x03(\v2\".reprise.api.v1.AbortedTransactionR\aabortedB\x10\n" +
-	"\x0e_stable_offset\"X\n" +
+	"\aaborted\x18\xac\x01 \x03(\v2\".reprise.api.v1.AbortedTransactionR\aaborted\x122\n" +
+	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06boundsB\x10\n" +
+	"\x0e_stable_offset\"\x99\x01\n" +
+	"\tLogBounds\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x16\n" +
+	"\x06stable\x18\x02 \x01(\x03R\x06stable\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x14\n" +
+	"\x05clean\x18\x04 \x01(\x03R\x05clean\x12\x1e\n" +
+	"\n" +
+	"successors\x18\x05 \x01(\x03R\n" +
+	"successors\x12\x16\n" +
+	"\x06purged\x18\x06 \x01(\x03R\x06purged\"X\n" +
 	"\x12AbortedTransaction\x12\x1f\n" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12!\n" +
@@ -12371,21 +12510,24 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
 	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12)\n" +
 	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01B\x10\n" +
-	"\x0e_stable_offset\"\xfd\x01\n" +
+	"\x0e_stable_offset\"\x9f\x02\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12.\n" +
 	"\x04spec\x18\x03 \x01(\x0e2\x1a.reprise.api.v1.OffsetSpecR\x04spec\x12\x12\n" +
 	"\x04time\x18< \x01(\x03R\x04time\x12\x1b\n" +
 	"\twith_term\x18d \x01(\bR\bwithTerm\x128\n" +
-	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\"\x95\x01\n" +
+	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12 \n" +
+	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
+	"withBounds\"\xc9\x01\n" +
 	"\x13ListOffsetsResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05found\x18< \x01(\bR\x05found\x12\x12\n" +
 	"\x04time\x18= \x01(\x03R\x04time\x12\x1b\n" +
 	"\tlog_start\x18> \x01(\x03R\blogStart\x12\x1f\n" +
 	"\vleader_term\x18d \x01(\x04R\n" +
-	"leaderTerm\"|\n" +
+	"leaderTerm\x122\n" +
+	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06bounds\"|\n" +
 	"\x14DeleteRecordsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -13090,7 +13232,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 147)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 148)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -13127,241 +13269,242 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*ProduceResponse)(nil),              // 32: reprise.api.v1.ProduceResponse
 	(*FetchRequest)(nil),                 // 33: reprise.api.v1.FetchRequest
 	(*FetchResponse)(nil),                // 34: reprise.api.v1.FetchResponse
-	(*AbortedTransaction)(nil),           // 35: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 36: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 37: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 38: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 39: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 40: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 41: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 42: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 43: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 44: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 45: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 46: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 47: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 48: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 49: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 50: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 51: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 52: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 53: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 54: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 55: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 56: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 57: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 58: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 59: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 60: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 61: reprise.api.v1.RemoveNodeResponse
-	(*DescribeNodeRequest)(nil),          // 62: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 63: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 64: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 65: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 66: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 67: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 68: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 69: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 70: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 71: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 72: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 73: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 74: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 75: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 76: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 77: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 78: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 79: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 80: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 81: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 82: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 83: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 84: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 85: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 86: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 87: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 88: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 89: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 90: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 91: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 92: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 93: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 94: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 95: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 96: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 97: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 98: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 99: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 100: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 101: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 102: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 103: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 104: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 105: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 106: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 107: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 108: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 109: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 110: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 111: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 112: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 113: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 114: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 115: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 116: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 117: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 118: reprise.api.v1.TransactionInfo
-	(*ListTransactionsRequest)(nil),      // 119: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 120: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 121: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 122: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 123: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 124: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 125: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 126: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 127: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 128: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 129: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 130: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 131: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 132: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 133: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 134: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 135: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 136: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 137: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 138: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 139: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 140: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 141: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 142: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 143: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 144: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 145: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 146: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 147: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 148: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 149: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 150: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 151: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 152: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 153: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 154: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 155: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 156: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*LogBounds)(nil),                    // 35: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 36: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 37: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 38: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 39: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 40: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 41: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 42: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 43: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 44: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 45: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 46: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 47: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 48: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 49: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 50: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 51: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 52: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 53: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 54: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 55: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 56: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 57: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 58: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 59: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 60: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 61: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 62: reprise.api.v1.RemoveNodeResponse
+	(*DescribeNodeRequest)(nil),          // 63: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 64: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 65: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 66: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 67: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 68: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 69: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 70: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 71: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 72: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 73: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 74: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 75: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 76: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 77: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 78: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 79: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 80: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 81: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 82: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 83: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 84: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 85: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 86: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 87: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 88: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 89: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 90: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 91: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 92: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 93: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 94: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 95: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 96: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 97: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 98: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 99: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 100: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 101: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 102: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 103: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 104: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 105: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 106: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 107: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 108: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 109: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 110: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 111: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 112: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 113: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 114: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 115: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 116: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 117: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 118: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 119: reprise.api.v1.TransactionInfo
+	(*ListTransactionsRequest)(nil),      // 120: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 121: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 122: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 123: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 124: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 125: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 126: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 127: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 128: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 129: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 130: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 131: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 132: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 133: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 134: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 135: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 136: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 137: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 138: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 139: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 140: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 141: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 142: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 143: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 144: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 145: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 146: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 147: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 148: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 149: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 150: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 151: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 152: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 153: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 154: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 155: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 156: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 157: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	11,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
 	12,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	149, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	150, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
 	15,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
 	22,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
 	25,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
 	31,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
 	33,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	36,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	38,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	40,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	42,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	47,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	49,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	54,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	56,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	58,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	60,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	62,  // 18: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	125, // 19: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	67,  // 20: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	51,  // 21: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	70,  // 22: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	71,  // 23: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	73,  // 24: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	76,  // 25: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	78,  // 26: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	80,  // 27: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	82,  // 28: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	95,  // 29: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	97,  // 30: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	99,  // 31: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	101, // 32: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	103, // 33: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	105, // 34: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	84,  // 35: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	87,  // 36: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	37,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	39,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	41,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	43,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	48,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	50,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	55,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	57,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	59,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	61,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	63,  // 18: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	126, // 19: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	68,  // 20: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	52,  // 21: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	71,  // 22: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	72,  // 23: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	74,  // 24: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	77,  // 25: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	79,  // 26: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	81,  // 27: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	83,  // 28: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	96,  // 29: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	98,  // 30: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	100, // 31: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	102, // 32: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	104, // 33: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	106, // 34: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	85,  // 35: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	88,  // 36: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
 	27,  // 37: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
 	29,  // 38: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	128, // 39: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	137, // 40: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	139, // 41: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	143, // 42: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	145, // 43: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	147, // 44: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	132, // 45: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	134, // 46: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	130, // 47: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	44,  // 48: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	108, // 49: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	110, // 50: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	112, // 51: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	114, // 52: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	116, // 53: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	119, // 54: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	121, // 55: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	123, // 56: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	129, // 39: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	138, // 40: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	140, // 41: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	144, // 42: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	146, // 43: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	148, // 44: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	133, // 45: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	135, // 46: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	131, // 47: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	45,  // 48: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	109, // 49: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	111, // 50: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	113, // 51: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	115, // 52: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	117, // 53: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	120, // 54: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	122, // 55: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	124, // 56: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
 	13,  // 57: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
 	16,  // 58: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
 	24,  // 59: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
 	26,  // 60: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
 	32,  // 61: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
 	34,  // 62: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	37,  // 63: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	39,  // 64: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	41,  // 65: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	43,  // 66: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	48,  // 67: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	50,  // 68: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	55,  // 69: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	57,  // 70: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	59,  // 71: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	61,  // 72: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	63,  // 73: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	126, // 74: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	68,  // 75: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	52,  // 76: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	72,  // 77: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	74,  // 78: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	77,  // 79: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	79,  // 80: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	81,  // 81: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	83,  // 82: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	96,  // 83: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	98,  // 84: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	100, // 85: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	102, // 86: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	104, // 87: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	106, // 88: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	85,  // 89: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	88,  // 90: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	38,  // 63: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	40,  // 64: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	42,  // 65: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	44,  // 66: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	49,  // 67: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	51,  // 68: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	56,  // 69: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	58,  // 70: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	60,  // 71: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	62,  // 72: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	64,  // 73: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	127, // 74: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	69,  // 75: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	53,  // 76: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	73,  // 77: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	75,  // 78: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	78,  // 79: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	80,  // 80: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	82,  // 81: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	84,  // 82: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	97,  // 83: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	99,  // 84: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	101, // 85: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	103, // 86: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	105, // 87: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	107, // 88: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	86,  // 89: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	89,  // 90: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
 	28,  // 91: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
 	30,  // 92: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	129, // 93: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	138, // 94: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	140, // 95: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	144, // 96: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	146, // 97: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	148, // 98: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	133, // 99: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	135, // 100: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	131, // 101: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	45,  // 102: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	109, // 103: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	111, // 104: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	113, // 105: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	115, // 106: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	117, // 107: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	120, // 108: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	122, // 109: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	124, // 110: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	130, // 93: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	139, // 94: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	141, // 95: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	145, // 96: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	147, // 97: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	149, // 98: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	134, // 99: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	136, // 100: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	132, // 101: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	46,  // 102: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	110, // 103: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	112, // 104: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	114, // 105: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	116, // 106: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	118, // 107: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	121, // 108: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	123, // 109: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	125, // 110: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
 	0,   // 111: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
 	14,  // 112: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
 	17,  // 113: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
@@ -13379,130 +13522,132 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	23,  // 125: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
 	14,  // 126: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 127: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	107, // 128: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	108, // 128: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
 	14,  // 129: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
 	2,   // 130: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	35,  // 131: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	152, // 132: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	2,   // 133: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	153, // 134: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	14,  // 135: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 136: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	2,   // 137: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	14,  // 138: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 139: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 140: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	46,  // 141: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	53,  // 142: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	14,  // 143: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 144: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	23,  // 145: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	14,  // 146: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	64,  // 147: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	53,  // 148: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	66,  // 149: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	65,  // 150: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	14,  // 151: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 152: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	14,  // 153: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	69,  // 154: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	69,  // 155: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	69,  // 156: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	14,  // 157: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	69,  // 158: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	14,  // 159: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	75,  // 160: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	91,  // 161: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	107, // 162: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 163: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	69,  // 164: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	91,  // 165: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	75,  // 166: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	69,  // 167: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	14,  // 168: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	75,  // 169: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	14,  // 170: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	14,  // 171: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 172: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	86,  // 173: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	75,  // 174: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	90,  // 175: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	69,  // 176: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	69,  // 177: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	69,  // 178: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	93,  // 179: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 180: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	89,  // 181: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	90,  // 182: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	91,  // 183: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	92,  // 184: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	14,  // 185: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 186: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	5,   // 187: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	92,  // 188: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	94,  // 189: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	93,  // 190: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 191: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 192: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	94,  // 193: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	14,  // 194: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 195: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	14,  // 196: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 197: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	92,  // 198: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	4,   // 199: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	154, // 200: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	155, // 201: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	156, // 202: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	69,  // 203: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	14,  // 204: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	91,  // 205: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 206: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	14,  // 207: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	69,  // 208: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 209: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 210: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 211: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 212: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	69,  // 213: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 214: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	107, // 215: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	107, // 216: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	69,  // 217: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 218: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 219: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 220: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	118, // 221: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 222: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	127, // 223: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	127, // 224: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	127, // 225: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	7,   // 226: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 227: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	136, // 228: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	7,   // 229: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 230: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	141, // 231: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	127, // 232: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	127, // 233: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	6,   // 234: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	7,   // 235: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 236: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	9,   // 237: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	142, // 238: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	142, // 239: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	142, // 240: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	142, // 241: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	142, // 242: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	150, // 243: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	151, // 244: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	14,  // 245: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	69,  // 246: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	247, // [247:247] is the sub-list for method output_type
-	247, // [247:247] is the sub-list for method input_type
-	247, // [247:247] is the sub-list for extension type_name
-	247, // [247:247] is the sub-list for extension extendee
-	0,   // [0:247] is the sub-list for field type_name
+	36,  // 131: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	35,  // 132: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	153, // 133: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	2,   // 134: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	154, // 135: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	14,  // 136: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 137: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	2,   // 138: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	35,  // 139: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	14,  // 140: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 141: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 142: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	47,  // 143: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	54,  // 144: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	14,  // 145: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	14,  // 146: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	23,  // 147: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	14,  // 148: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	65,  // 149: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	54,  // 150: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	67,  // 151: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	66,  // 152: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	14,  // 153: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 154: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	14,  // 155: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 156: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	70,  // 157: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	70,  // 158: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	14,  // 159: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 160: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	14,  // 161: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	76,  // 162: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	92,  // 163: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	108, // 164: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 165: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 166: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	92,  // 167: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	76,  // 168: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	70,  // 169: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	14,  // 170: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	76,  // 171: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	14,  // 172: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	14,  // 173: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	4,   // 174: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	87,  // 175: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	76,  // 176: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	91,  // 177: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	70,  // 178: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	70,  // 179: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	70,  // 180: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	94,  // 181: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 182: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	90,  // 183: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	91,  // 184: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	92,  // 185: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	93,  // 186: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	14,  // 187: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 188: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	5,   // 189: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	93,  // 190: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	95,  // 191: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	94,  // 192: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	14,  // 193: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 194: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	95,  // 195: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	14,  // 196: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 197: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	14,  // 198: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 199: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	93,  // 200: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	4,   // 201: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	155, // 202: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	156, // 203: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	157, // 204: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	70,  // 205: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	14,  // 206: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	92,  // 207: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 208: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	14,  // 209: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	70,  // 210: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 211: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 212: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	14,  // 213: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 214: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	70,  // 215: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 216: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	108, // 217: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	108, // 218: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	70,  // 219: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	14,  // 220: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	119, // 221: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 222: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	119, // 223: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	14,  // 224: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	128, // 225: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	128, // 226: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	128, // 227: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	7,   // 228: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 229: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	137, // 230: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	7,   // 231: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	6,   // 232: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	142, // 233: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	128, // 234: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	128, // 235: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	6,   // 236: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	7,   // 237: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	8,   // 238: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	9,   // 239: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	143, // 240: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	143, // 241: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	143, // 242: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	143, // 243: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	143, // 244: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	151, // 245: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	152, // 246: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	14,  // 247: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	70,  // 248: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	249, // [249:249] is the sub-list for method output_type
+	249, // [249:249] is the sub-list for method input_type
+	249, // [249:249] is the sub-list for extension type_name
+	249, // [249:249] is the sub-list for extension extendee
+	0,   // [0:249] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -13627,18 +13772,18 @@ func file_broker_api_api_proto_init() {
 		(*Response_AbortTransaction)(nil),
 	}
 	file_broker_api_api_proto_msgTypes[24].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[36].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[65].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[91].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[142].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[66].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[92].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[143].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[144].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   147,
+			NumMessages:   148,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

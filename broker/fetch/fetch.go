@@ -109,6 +109,7 @@ type fetch struct {
 	isolation              api.Isolation
 	minBytes, maxBytes     int
 	withTerms, followsNext bool
+	withBounds             bool
 	// readBytes is how much to read at a time. It grows after a read that had nothing for the reader.
 	readBytes int
 	// enough is a threshold for the byte count Partition.appended. Below it, minBytes cannot be
@@ -145,7 +146,7 @@ func (p *Partition) Fetch(client env.Endpoint, q *api.FetchRequest, answer func(
 		minBytes: max(int(q.GetMinBytes()), 1),
 	}
 	f.isolation, f.withTerms, f.followsNext = q.GetIsolation(), q.GetWithTerms(), q.GetFollowsNext()
-	f.asked, f.readBytes = f.offset, f.maxBytes
+	f.asked, f.readBytes, f.withBounds = f.offset, f.maxBytes, q.GetWithBounds()
 	f.skipGap()
 	f.minBytes = min(f.minBytes, f.maxBytes)
 	wait := min(env.Time(q.GetMaxWaitMs())*env.Millisecond, p.reader.Limits.FetchWait)
@@ -326,6 +327,9 @@ func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
 	}
 	if f.withTerms {
 		out.LeaderTerm = uint64(f.partition.Term())
+	}
+	if f.withBounds {
+		out.Bounds = f.partition.State().Bounds()
 	}
 	f.finish(api.NewResponse(out))
 }

@@ -38,7 +38,11 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		case api.OffsetSpec_EARLIEST:
 			offset = p.State().LogStart()
 		}
-		answer(api.NewResponse(&api.ListOffsetsResponse{Offset: int64(offset)}))
+		out := &api.ListOffsetsResponse{Offset: int64(offset)}
+		if q.GetWithBounds() {
+			out.Bounds = p.State().Bounds()
+		}
+		answer(api.NewResponse(out))
 	})
 }
 

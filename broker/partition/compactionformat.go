@@ -76,7 +76,7 @@ func (s *State) everCompacted() bool {
 	return s.settings.Compaction != Compaction{} || s.cleaning.pass.Number > 0
 }
 
-func (c *cleaning) append(b []byte) []byte {
+func (c *cleaning) append(b []byte, level api.Level) []byte {
 	b = codec.AppendUvarint(appendOffsets(b, c.sealed, c.point, c.tombstone, c.nextTombstone), uint64(c.newest))
 	b = appendOffsets(codec.AppendUvarint(b, c.pass.Number), c.pass.End, c.pass.Cursor, c.pass.Ripe)
 	b = codec.AppendUvarint(c.ended.append(b), uint64(len(c.stamps)))
@@ -91,6 +91,9 @@ func (c *cleaning) append(b []byte) []byte {
 		b = codec.AppendUvarint(b, uint64(l.batches))
 		b = appendTimes(codec.AppendUvarint(b, uint64(l.bytes)), l.latest)
 		previous = l.to
+	}
+	if level >= api.OperationsLevel {
+		b = appendOffsets(b, c.purged)
 	}
 	return b
 }
@@ -112,6 +115,9 @@ func (s *State) readCleaning(from *codec.Reader) (ok bool) {
 		c.stamps = append(c.stamps, last)
 	}
 	c.pieces = r.pieces(c.point, c.pass.Cursor)
+	if c.purged = c.point; s.level >= api.OperationsLevel {
+		c.purged = r.offset(0, c.point)
+	}
 	return ok && r.ok() && len(c.stamps) <= maxStamps && s.everCompacted() && c.fits(s.start)
 }
 

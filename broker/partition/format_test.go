@@ -57,7 +57,7 @@ func TestGolden(t *testing.T) {
 		{"pass", EncodePass(Tag{}, 0, 3, 4), "01080000000304"},
 		{"piece", EncodePiece(Tag{}, 0, 3, Piece{4, 5, 9, 6, []byte("b")}), "0109000000" + "0304050907" + "0162"},
 		{"stamp", EncodeStamp(Tag{}, 0, 3, 4), "010a0000000304"},
-		{"cleaning", apply(compactionExample()...).cleaning.append(nil), "090603ffffffffffffffff7f00" + "02090206" + "0602" + "010603" + "02" + "010100013d00" + "000200000000"},
+		{"cleaning", apply(compactionExample()...).cleaning.append(nil, api.CompactionLevel), "090603ffffffffffffffff7f00" + "02090206" + "0602" + "010603" + "02" + "010100013d00" + "000200000000"},
 		{"ledger", apply(transactionExample()...).ledger.append(nil), "010100" + "01" + "07010216010118" + "01" + "071514" + "01" + "0116"},
 		{"fences", apply(transactionExample()...).appendFences(nil), "01" + "07000101"},
 		{"new state", New(0, 1<<20).Save(), "02" + "00808040" + "0000" + "0000" + "0000" + "00" + "00" + "00"},

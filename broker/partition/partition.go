@@ -83,6 +83,7 @@
 //	uvarint  number of live pieces, then for each
 //	  uvarint  first offset, as the difference from the previous one's end or from 0
 //	  uvarint  number of offsets, index, batches, bytes, latest timestamp (5 numbers)
+//	uvarint  offset below which tombstones were dropped; from level 7 on
 //
 // A ledger is
 //
@@ -389,7 +390,7 @@ func (s *State) Save() []byte {
 	}
 	if s.everCompacted() {
 		b[0] = max(b[0], versionWithoutRestore)
-		b = s.cleaning.append(s.settings.Compaction.append(b))
+		b = s.cleaning.append(s.settings.Compaction.append(b), s.level)
 	}
 	return b
 }

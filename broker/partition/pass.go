@@ -34,6 +34,9 @@ type cleaning struct {
 	// tombstone is the first one that earlier passes have kept, and nextTombstone the first one that
 	// the running pass has kept. Each may be noTombstone.
 	tombstone, nextTombstone api.Offset
+	// purged is above every tombstone that was dropped for its age. Below api.OperationsLevel it is not
+	// saved, and equals point.
+	purged api.Offset
 }
 
 // stamp says that the offsets below end were clean when the log had a certain age.
@@ -61,6 +64,14 @@ func (s *State) Pass() (Pass, bool) { return s.cleaning.pass, s.cleaning.runs() 
 
 // Sizes returns about how many bytes the batches below the clean point have, and the others.
 func (s *State) Sizes() (clean, dirty int64) { return s.cleaning.pieces.bytes, s.spans.bytes }
+
+// Bounds describes the log to a reader that copies it.
+func (s *State) Bounds() *api.LogBounds {
+	return &api.LogBounds{
+		Start: int64(s.start), Stable: int64(s.Stable()), End: int64(s.end),
+		Clean: int64(s.CleanPoint()), Successors: int64(min(s.cleaning.sealed, s.Stable())), Purged: int64(s.cleaning.purged),
+	}
+}
 
 // Unstamped returns the offset for which the leader should propose EncodeStamp, if there is one.
 func (s *State) Unstamped() (api.Offset, bool) {
@@ -103,6 +114,12 @@ func (s *State) takePiece(index api.Index, p *Piece, out *Outcome) {
 	}
 	c.pass.Cursor, c.point, c.newest = p.To, max(c.point, p.To), index
 	s.ledger.forget(c.point)
+	switch ripe := min(c.pass.Ripe, p.To); {
+	case s.level < api.OperationsLevel:
+		c.purged = c.point
+	case c.tombstone < ripe:
+		c.purged = max(c.purged, ripe)
+	}
 }
 
 // advancePass keeps the cursor within the log, and ends a pass that has nothing left to do.

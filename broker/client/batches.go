@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// LogBounds says where a partition's log begins and ends, and what compaction has removed.
+type LogBounds = api.LogBounds
+
+// Batches is the result of FetchBatches.
+type Batches struct {
+	// Data has whole batches of committed records, in the format of package batch. They are not
+	// checked. The first may begin below the offset that was asked for.
+	Data []byte
+	// Next is where to go on if a gap follows the batches, and otherwise 0.
+	Next Offset
+	// Bounds are from after the batches were read.
+	Bounds *LogBounds
+}
+
+// Bounds returns the bounds of a partition. The read is linearizable, and needs cluster level 7.
+func (c *Client) Bounds(ctx context.Context, p TopicPartition) (*LogBounds, error) {
+	r, err := c.do(ctx, request{
+		op:    fmt.Sprintf("list the offsets of %s partition %d", p.Topic, p.Partition),
+		start: func(timeout env.Time, done func(core.Result)) { c.core.Bounds(p, timeout, done) },
+	})
+	return r.Response.GetListOffsets().GetBounds(), err
+}
+
+// FetchBatches is Fetch for programs that copy a log. It neither decompresses records nor waits for
+// them. It needs cluster level 7.
+func (c *Client) FetchBatches(ctx context.Context, p TopicPartition, from Offset, maxBytes int32) (Batches, error) {
+	r, err := c.do(ctx, request{
+		op: fetchOp(p.Topic, int32(p.Partition), int64(from)),
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.FetchBatches(p, from, core.FetchOptions{MaxBytes: maxBytes, Timeout: timeout}, done)
+		},
+	})
+	body := r.Response.GetFetch()
+	return Batches{Data: body.GetBatches(), Next: Offset(body.GetNextOffset()), Bounds: body.GetBounds()}, err
+}
