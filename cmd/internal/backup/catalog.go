@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+func (r *run) readAccess(ctx context.Context) (users []backupdir.User, acls []*api.Acl, err error) {
+	list, err := r.cluster.ExportUsers(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, u := range list {
+		users = append(users, backupdir.User{Name: u.Name, SHA256: u.Credential, SHA512: u.CredentialSha512})
+	}
+	acls, err = r.cluster.DescribeAcls(ctx, nil)
+	return users, acls, err
+}
+
+// readMetadata lists all topics that have records, by name. Each selected topic must be among them.
+func (r *run) readMetadata(ctx context.Context) (*api.MetadataResponse, error) {
+	m, err := r.cluster.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m.Topics = slices.DeleteFunc(m.Topics, func(t *api.TopicInfo) bool { return t.Name == api.GroupsTopic })
+	slices.SortFunc(m.Topics, func(a, b *api.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
+	for _, name := range r.Topics {
+		if !slices.ContainsFunc(m.Topics, func(t *api.TopicInfo) bool { return t.Name == name }) {
+			return nil, fmt.Errorf("there is no topic %q to back up; see 'reprise topic list'", name)
+		}
+	}
+	return m, nil
+}
+
+func (r *run) selects(topic string) bool {
+	return len(r.Topics) == 0 || slices.Contains(r.Topics, topic)
+}
+
+// checkSelection refuses a run that would remove a live topic from the backup.
+func (r *run) checkSelection(m *api.MetadataResponse) error {
+	for _, t := range m.Topics {
+		if r.folder.Complete.Topic(t.Name) != nil && !r.selects(t.Name) {
+			return fmt.Errorf("the backup has topic %q, and would lose it; name it with --topic too, or use another folder", t.Name)
+		}
+	}
+	return nil
+}
+
+// planTopics returns a manifest of the selected topics, with the records that earlier has of them.
+func (r *run) planTopics(metadata *api.MetadataResponse, earlier *backupdir.Manifest) *backupdir.Manifest {
+	m := &backupdir.Manifest{Cluster: earlier.Cluster, Time: time.Now().UTC().Truncate(time.Second)}
+	for _, info := range metadata.Topics {
+		if !r.selects(info.Name) {
+			continue
+		}
+		t := newTopic(info)
+		if old := earlier.Topic(t.Name); old != nil && old.ID == t.ID {
+			t.Copy = old.Copy
+			copy(t.Partitions, old.Partitions)
+		}
+		m.Topics = append(m.Topics, t)
+	}
+	return m
+}
+
+func newTopic(info *api.TopicInfo) backupdir.Topic {
+	t := backupdir.Topic{
+		Name: info.Name, ID: api.TopicID(info.Id), Copy: rand.Text(), Configs: map[string]string{},
+		Partitions: make([]backupdir.Partition, len(info.Partitions)),
+	}
+	for _, c := range info.Configs {
+		if !c.IsDefault {
+			t.Configs[c.Name] = c.Value
+		}
+	}
+	for _, p := range info.Partitions {
+		staying := slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetRemoving)
+		t.Replicas = max(t.Replicas, int32(len(staying)))
+	}
+	return t
+}
+
+// group has a consumer group's offsets as the cluster reports them.
+type group struct {
+	name    string
+	offsets []*api.GroupOffset
+}
+
+func (r *run) readGroups(ctx context.Context) ([]*group, error) {
+	list, err := r.cluster.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var groups []*group
+	for _, g := range list {
+		groups = append(groups, &group{name: g.Group})
+	}
+	return groups, each(ctx, askers, groups, func(ctx context.Context, g *group) error {
+		// FetchOffsets would wait for the transactions that have staged offsets.
+		d, err := r.cluster.DescribeGroup(ctx, g.name)
+		if g.offsets = d.GetOffsets(); errors.Is(err, client.ErrUnknownGroup) {
+			return nil
+		}
+		return err
+	})
+}
+
+// clampGroups returns the offsets that are committed in the partitions of m, lowered to their ends.
+func clampGroups(groups []*group, m *backupdir.Manifest) (list []backupdir.Group) {
+	for _, g := range groups {
+		var offsets []backupdir.Offset
+		for _, o := range g.offsets {
+			p := o.GetPartition()
+			t := m.Topic(p.GetTopic())
+			if t == nil || t.ID != api.TopicID(p.TopicId) || int(p.Partition) >= len(t.Partitions) || o.Offset < 0 {
+				continue
+			}
+			at := min(api.Offset(o.Offset), t.Partitions[p.Partition].End)
+			offsets = append(offsets, backupdir.Offset{Topic: t.Name, Partition: p.Partition, Offset: at, Metadata: o.Metadata})
+		}
+		if len(offsets) > 0 {
+			list = append(list, backupdir.Group{Name: g.name, Offsets: offsets})
+		}
+	}
+	return list
+}

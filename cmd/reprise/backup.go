@@ -1,0 +1,128 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/backup"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+type backupFlags struct {
+	connection
+	options        backup.Options
+	verify, asJSON bool
+}
+
+// backupSpareBytes is how much garbage a backup lets gather; see paceCollector.
+const backupSpareBytes = 48 << 20
+
+func newBackup() *cobra.Command {
+	var f backupFlags
+	cmd := &cobra.Command{
+		Use: "backup FOLDER", Short: "Copy a running cluster to a folder, or verify such a backup",
+		Long: `Copy committed records with their offsets, topic configs, group offsets, users
+and ACLs to a folder. It needs a super user.
+
+A later run on the same folder copies only what is new, and removes what the
+cluster has deleted. If a run is interrupted, the last complete backup stays
+usable, and the next run continues.`,
+		Example: `  reprise backup /srv/backups/prod
+  reprise backup /srv/backups/orders --topic orders,payments
+  reprise backup /srv/backups/prod --verify`,
+		Args: cli.Arguments(1, 1, "the folder of the backup"),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+	}
+	f.register(cmd)
+	registerJSON(cmd, &f.asJSON)
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.options.Topics, "topic", nil, "topics to copy (all)")
+	flags.BoolVar(&f.options.Quick, "quick", false, "check only the sizes of earlier runs' files")
+	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to wait for open transactions")
+	flags.BoolVar(&f.verify, "verify", false, "only check the folder; needs no cluster")
+	return cmd
+}
+
+func (f *backupFlags) run(cmd *cobra.Command, argument string) error {
+	folder, err := cli.Path(argument)
+	switch {
+	case err != nil:
+		return cli.Usagef("%v", err)
+	case folder == "":
+		return cli.Usagef("the name of the folder is empty")
+	case f.options.TransactionWait < 0:
+		return cli.Usagef("--transaction-wait %v: it must not be negative", f.options.TransactionWait)
+	case f.verify && (f.options.Quick || len(f.options.Topics) > 0):
+		return cli.Usagef("--verify reads the whole backup; leave out --topic and --quick")
+	case f.verify:
+		return f.verifyFolder(cmd, folder)
+	}
+	ctx := cmd.Context()
+	paceCollector(ctx, backupSpareBytes)
+	f.options.Note = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
+	return f.withClient(ctx, batch.None, func(cl *client.Client) error {
+		result, err := backup.Run(ctx, cl, folder, f.options)
+		if err != nil && ctx.Err() != nil {
+			return errors.New("the backup was interrupted; run the same command again to continue")
+		} else if err != nil {
+			return err
+		}
+		return f.report(cmd, result, fmt.Sprintf("copied %d records (%d bytes); the backup in %q is complete", result.Records, result.Bytes, folder))
+	})
+}
+
+func (f *backupFlags) verifyFolder(cmd *cobra.Command, folder string) error {
+	b, err := backupdir.Open(folder)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	if err := b.Verify(cmd.Context(), b.Topics); err != nil {
+		return err
+	}
+	if b.Unfinished {
+		fmt.Fprintln(cmd.ErrOrStderr(), "a later run did not finish; this is the last complete backup")
+	}
+	return f.report(cmd, backup.Result{Manifest: b.Manifest}, fmt.Sprintf("the backup in %q is complete and intact", folder))
+}
+
+// backupView sums up a backup. Scripts rely on its JSON form.
+type backupView struct {
+	Version       int       `json:"version"`
+	Cluster       string    `json:"cluster_id"`
+	Time          time.Time `json:"time"`
+	Topics        []string  `json:"topics"`
+	Partitions    int       `json:"partitions"`
+	Bytes         int64     `json:"bytes"`
+	Groups        int       `json:"groups"`
+	Users         int       `json:"users"`
+	ACLs          int       `json:"acls"`
+	CopiedRecords int64     `json:"copied_records"`
+	CopiedBytes   int64     `json:"copied_bytes"`
+}
+
+func (f *backupFlags) report(cmd *cobra.Command, r backup.Result, headline string) error {
+	v := backupView{
+		Version: backupdir.Version, Cluster: r.Cluster, Time: r.Time, Topics: []string{},
+		Groups: len(r.Groups), Users: len(r.Users), ACLs: len(r.ACLs), CopiedRecords: r.Records, CopiedBytes: r.Bytes,
+	}
+	for _, t := range r.Topics {
+		v.Topics, v.Partitions = append(v.Topics, t.Name), v.Partitions+len(t.Partitions)
+	}
+	for file := range r.Files {
+		v.Bytes += file.Bytes
+	}
+	return show(cmd.OutOrStdout(), f.asJSON, v, func(out io.Writer) error {
+		fmt.Fprintln(out, headline)
+		table := newTable(out, "TAKEN", "TOPICS", "PARTITIONS", "BYTES", "GROUPS", "USERS", "ACLS")
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", v.Time.Format(time.RFC3339), len(v.Topics), v.Partitions, v.Bytes, v.Groups, v.Users, v.ACLs)
+		return table.Flush()
+	})
+}
