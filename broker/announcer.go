@@ -39,7 +39,7 @@ const announcePause = env.Second
 // checkEvery is the minimum number of ticks between two requests sent by announcer.ask.
 const checkEvery = 10
 
-// watch checks regularly whether the cluster knows the node's address, and announces it if not.
+// watch checks regularly whether the cluster knows the node's address and rack, and announces them if not.
 // It also asks at each disputed address, because a node there answers with its latest revision.
 func (a *announcer) watch() {
 	a.clock.callAfter(announcePause, a.watch)
@@ -55,7 +55,7 @@ func (a *announcer) watch() {
 	switch me := a.meta.state.Node(a.identity.Node); {
 	case me != nil && env.Endpoint(me.Address) != a.cfg.Address && me.Revision >= a.directory.revision:
 		a.noteOwnAddress(location{at: env.Endpoint(me.Address), revision: me.Revision})
-	case me == nil || !a.isRecorded(me, a.cfg.Address, a.directory.revision) || !a.directory.reachesMetaLeader():
+	case me == nil || !a.isRecorded(me, a.request().GetUpdateNode()) || !a.directory.reachesMetaLeader():
 		a.announce()
 	}
 }
@@ -91,6 +91,7 @@ func (a *announcer) announceTo(to env.Endpoint) {
 func (a *announcer) request() *api.Request {
 	return api.NewRequest(&api.UpdateNodeRequest{
 		NodeId: uint64(a.identity.Node), Token: a.identity.Token, Address: string(a.cfg.Address), Revision: a.directory.revision,
+		Rack: a.cfg.Rack,
 	})
 }
 
@@ -172,14 +173,15 @@ func (a *announcer) proposeAddress(q *api.Request) {
 	if !a.serving || !a.meta.group.replica.Leads() || node == nil || a.directory.locationOf(node).revision > r.GetRevision() {
 		return
 	}
-	if !a.isRecorded(node, env.Endpoint(r.GetAddress()), r.GetRevision()) {
+	if !a.isRecorded(node, r) {
 		a.meta.propose(q, nil)
 	}
 }
 
-// isRecorded reports whether the metadata already has the given address for the node, with at least
-// the given revision (the address's version number). At cluster level 0 the metadata stores no
-// revisions, so only the address is compared.
-func (a *announcer) isRecorded(node *meta.Node, at env.Endpoint, revision uint64) bool {
-	return env.Endpoint(node.Address) == at && (node.Revision >= revision || a.meta.state.Level() == 0)
+// isRecorded reports whether the metadata already has what a node announces, as far as the cluster
+// level lets it store that: the address, at least its revision (version number), and the rack.
+func (a *announcer) isRecorded(node *meta.Node, r *api.UpdateNodeRequest) bool {
+	level := a.meta.state.Level()
+	return node.Address == r.GetAddress() && (node.Revision >= r.GetRevision() || level == 0) &&
+		(node.Rack == r.GetRack() || level < api.OperationsLevel)
 }

@@ -18,6 +18,9 @@ type Config struct {
 	// ExtraAddresses are the addresses of the node's listeners after the first, for clients in other
 	// networks. All nodes list them in the same order. Nodes do not use them among themselves.
 	ExtraAddresses []string
+	// Rack names the nodes that may fail together with this one; see meta.CheckRack. A node without a
+	// rack counts as a rack of its own. It takes effect from api.OperationsLevel on.
+	Rack string
 	// Init founds a new cluster if the disk is empty. If Join is set, too, the node first asks those
 	// nodes, and founds a cluster only if none of them has one.
 	Init bool

@@ -336,6 +336,7 @@ func (k *replicaKeeper) createMeta(done func()) {
 		k.Fail(fmt.Errorf("found a cluster: %w", e))
 		return
 	}
+	state.SetFounderRack(k.cfg.Rack)
 	k.meta.state = state
 	k.meta.group.campaigns = maxCampaigns
 	replica.Bootstrap(cfg, []api.ReplicaID{k.identity.Replica}, made)

@@ -31,7 +31,7 @@ var (
 // Then it calls openData.
 func (n *Node) open(world World) {
 	cfg := bootstrap.Config{
-		Address: n.cfg.Address, Init: n.cfg.Init, Join: n.cfg.Join, SegmentBytes: n.cfg.SegmentBytes, Level: n.cfg.Level,
+		Address: n.cfg.Address, Rack: n.cfg.Rack, Init: n.cfg.Init, Join: n.cfg.Join, SegmentBytes: n.cfg.SegmentBytes, Level: n.cfg.Level,
 		Journal: journal.Options{
 			FileBytes: n.cfg.JournalFileBytes,
 			Files:     n.cfg.JournalFiles,

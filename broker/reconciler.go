@@ -180,8 +180,8 @@ func (r *reconciler) reconcileMeta(g *group) {
 	r.spreadLeaders(g)
 }
 
-// growGroups gives the topic of the consumer groups more replicas, once there are nodes for them. g
-// is the meta group, which this node must lead.
+// growGroups gives the topic of the consumer groups more replicas or racks, once there are nodes for
+// them. g is the meta group, which this node must lead.
 func (r *reconciler) growGroups(g *group) {
 	silent := r.directory.unheardSince(r.clock.ticks - min(r.clock.ticks, silentTicks))
 	if r.growing || !r.meta.state.GroupsCanGrow(silent) {

@@ -80,7 +80,7 @@ func (r *roster) heard(from api.NodeID, in *api.PeerBatch) {
 // describe returns a node's entry in the metadata, with the address of its first listener.
 func (r *roster) describe(node *meta.Node) *api.NodeInfo {
 	return &api.NodeInfo{
-		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at),
+		Id: uint64(node.ID), Address: string(r.directory.locationOf(node).at), Rack: node.Rack,
 		MetaVoter: node.Voter, Removing: node.Removing, Down: r.isDown(node.ID),
 	}
 }

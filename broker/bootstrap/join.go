@@ -180,7 +180,7 @@ func (s *search) noteRefusal(from env.Endpoint, e *api.Error, mute bool, mine en
 // The id matters when one node has named another as the leader. That leader may have lost its disk
 // and founded a second cluster, which this node must not join.
 func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error)) {
-	q := api.NewRequest(&api.JoinRequest{Token: s.token, Address: string(s.cfg.Address), Level: uint64(s.cfg.Level)})
+	q := api.NewRequest(&api.JoinRequest{Token: s.token, Address: string(s.cfg.Address), Level: uint64(s.cfg.Level), Rack: s.cfg.Rack})
 	q.ClusterId = cluster
 	s.Call(to, q, func(response *api.Response) {
 		e := response.GetError()

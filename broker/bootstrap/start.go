@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
 	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
@@ -34,6 +35,7 @@ const journalFolder = "journal/"
 // Config says what to do with an empty disk.
 type Config struct {
 	Address env.Endpoint
+	Rack    string
 	// Init founds a cluster. If Join is set, too, the node founds a cluster only if no node in Join
 	// has one.
 	Init bool
@@ -90,6 +92,10 @@ type start struct {
 // Start reads the node's identity from disk, or gets one by founding or joining a cluster. It calls
 // done when the node has a journal and belongs to a cluster.
 func Start(cfg Config, host Host, world World, done func()) {
+	if e := meta.CheckRack(cfg.Rack); e != nil {
+		host.Fail(e)
+		return
+	}
 	s := &start{Host: host, World: world, cfg: cfg, done: done}
 	s.Files.Load(identityFile, 0, maxIdentityBytes, func(data []byte, err error) {
 		switch {

@@ -26,11 +26,14 @@ type Drain struct {
 // Move is the move of a replica from one node to another.
 type Move = core.Move
 
-// drainPause is the time between two checks of the moving replicas.
-const drainPause = 50 * time.Millisecond
+const (
+	// drainPause is the time between two checks of the moving replicas.
+	drainPause      = 50 * time.Millisecond
+	defaultParallel = 2
+)
 
-// PlanDrain returns where a node's replicas would go. Each goes to the node with the fewest
-// replicas among those that lack the partition. A move to the node that is under way is cancelled.
+// PlanDrain returns where a node's replicas would go. Each goes to a node that lacks the partition,
+// chosen by rack and then by the fewest replicas. A move to the node that is under way is cancelled.
 // Other partitions whose replicas are changing are left out. An error names the partitions that no node can take.
 func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, error) {
 	m, err := c.Metadata(ctx)
@@ -40,7 +43,7 @@ func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, e
 	return c.planDrain(ctx, m, node, d)
 }
 
-// answerTime is how long a node may take to answer before planDrain leaves it out.
+// answerTime is how long a node may take to answer before it counts as down.
 const answerTime = 2 * time.Second
 
 // planDrain plans moves to the nodes in d.To. If d.To is empty, it uses only the nodes that answer.
@@ -81,38 +84,58 @@ func (c *Client) answers(ctx context.Context, address string) bool {
 // Drain moves every replica of a node, dead or alive, to other nodes, and returns when none is
 // left. If ctx ends first, moves that have begun continue. Call Drain again to move the rest.
 func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
+	return c.moveReplicas(ctx, d.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
+		moves, err := core.PlanDrain(m, node, d.To)
+		if err != nil {
+			return s, err
+		}
+		s.left = core.CountReplicas(m, node)
+		onTheirWay := s.left - len(moves)
+		s.state = fmt.Sprintf("drain node %d: %d replicas are left, %d of them on their way%s", node, s.left, onTheirWay, core.Moving(m, node))
+		if free := cmp.Or(d.Parallel, defaultParallel) - onTheirWay; free > 0 {
+			moves, err = c.planDrain(ctx, m, node, d)
+			s.begin = moves[:min(free, len(moves))]
+		}
+		return s, err
+	})
+}
+
+// moveStep is one step of a drain or a rebalance.
+type moveStep struct {
+	begin []Move
+	// left counts the moves that are not complete, and state describes them for an error.
+	left  int
+	state string
+}
+
+// moveReplicas shows next the latest metadata and begins the moves that it returns, until none is left.
+func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next func(*api.MetadataResponse) (moveStep, error)) error {
 	for before := -1; ; {
 		m, err := c.Metadata(ctx)
 		if err != nil {
 			return err
 		}
-		moves, err := core.PlanDrain(m, node, d.To)
+		step, err := next(m)
 		if err != nil {
 			return err
 		}
-		left := core.CountReplicas(m, node)
-		if left != before && d.Progress != nil {
-			d.Progress(left)
+		if step.left != before && progress != nil {
+			progress(step.left)
 		}
-		if before = left; left == 0 {
+		if before = step.left; step.left == 0 {
 			return nil
 		}
-		onTheirWay := left - len(moves)
-		begin := min(len(moves), max(cmp.Or(d.Parallel, 2)-onTheirWay, 0))
-		if begin > 0 {
-			if moves, err = c.planDrain(ctx, m, node, d); err != nil {
-				return err
-			}
-		}
-		for _, move := range moves[:min(begin, len(moves))] {
-			if err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To); err != nil {
+		for _, move := range step.begin {
+			// If another change of the partition came first, a later step sees its result.
+			err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To)
+			if err != nil && !errors.Is(err, &Error{Code: CodeMoveInProgress}) && !errors.Is(err, ErrUnknownTopic) {
 				return err
 			}
 		}
 		select {
 		case <-time.After(drainPause):
 		case <-ctx.Done():
-			return fmt.Errorf("drain node %d: %d replicas are left, %d of them on their way%s: %w", node, left, onTheirWay, core.Moving(m, node), ctx.Err())
+			return fmt.Errorf("%s: %w", step.state, ctx.Err())
 		}
 	}
 }

@@ -74,6 +74,7 @@ func (s *State) reassign(r *api.ReassignRequest) *api.Response {
 	if err != nil {
 		return &api.Response{Error: err}
 	}
+	s.noteOperatorMove(p)
 	had := len(p.wanted())
 	p.reassign(r.Target)
 	if has := len(p.wanted()); has < had && r.Target != nil && p.Topic.Name == api.GroupsTopic {

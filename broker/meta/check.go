@@ -32,9 +32,9 @@ func check(request *api.Request) *api.Error {
 	case *api.Request_InitProducer:
 		return checkInitProducer(body.InitProducer)
 	case *api.Request_Join:
-		return checkIdentity(body.Join.GetToken(), body.Join.GetAddress())
+		return cmp.Or(checkIdentity(body.Join.GetToken(), body.Join.GetAddress()), CheckRack(body.Join.GetRack()))
 	case *api.Request_UpdateNode:
-		return checkIdentity(body.UpdateNode.GetToken(), body.UpdateNode.GetAddress())
+		return cmp.Or(checkIdentity(body.UpdateNode.GetToken(), body.UpdateNode.GetAddress()), CheckRack(body.UpdateNode.GetRack()))
 	case *api.Request_MoveReplica:
 		return checkMoveReplica(body.MoveReplica)
 	case *api.Request_Reassign:

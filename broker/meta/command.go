@@ -50,6 +50,9 @@ const (
 	kindAlterCredential = 141
 	// kindRenewLost requires api.CompactionLevel.
 	kindRenewLost = 150
+	// These commands name a rack, and require api.OperationsLevel.
+	kindJoinInRack   = 210
+	kindUpdateInRack = 211
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -61,6 +64,8 @@ func levelOf(kind byte) api.Level {
 		return api.KafkaLevel
 	case kindRenewLost:
 		return api.CompactionLevel
+	case kindJoinInRack, kindUpdateInRack:
+		return api.OperationsLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -120,7 +125,11 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		if level < levelOf(kindJoinAt) {
 			return kindJoin, b
 		}
-		return kindJoinAt, codec.AppendUvarint(b, body.Join.GetLevel())
+		b = codec.AppendUvarint(b, body.Join.GetLevel())
+		if body.Join.GetRack() == "" || level < levelOf(kindJoinInRack) {
+			return kindJoinAt, b
+		}
+		return kindJoinInRack, codec.AppendBytes(b, body.Join.GetRack())
 	case *api.Request_UpdateNode:
 		r := body.UpdateNode
 		b = codec.AppendUvarint(b, r.GetNodeId())
@@ -128,7 +137,11 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		if level < levelOf(kindUpdateFor) {
 			return kindUpdateNode, b
 		}
-		return kindUpdateFor, codec.AppendUvarint(b, r.GetRevision())
+		b = codec.AppendUvarint(b, r.GetRevision())
+		if r.GetRack() == "" || level < levelOf(kindUpdateInRack) {
+			return kindUpdateFor, b
+		}
+		return kindUpdateInRack, codec.AppendBytes(b, r.GetRack())
 	case *api.Request_MoveReplica:
 		r := body.MoveReplica
 		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartition()), r.GetFrom(), r.GetTo())
@@ -245,12 +258,18 @@ func (r fields) request(kind byte) *api.Request {
 	case kindJoinAt:
 		return api.NewRequest(&api.JoinRequest{
 			Token: r.Bytes(), Address: r.String(), Level: r.Uvarint()})
+	case kindJoinInRack:
+		return api.NewRequest(&api.JoinRequest{
+			Token: r.Bytes(), Address: r.String(), Level: r.Uvarint(), Rack: r.String()})
 	case kindUpdateNode:
 		return api.NewRequest(&api.UpdateNodeRequest{
 			NodeId: r.Uvarint(), Token: r.Bytes(), Address: r.String()})
 	case kindUpdateFor:
 		return api.NewRequest(&api.UpdateNodeRequest{
 			NodeId: r.Uvarint(), Token: r.Bytes(), Address: r.String(), Revision: r.Uvarint()})
+	case kindUpdateInRack:
+		return api.NewRequest(&api.UpdateNodeRequest{
+			NodeId: r.Uvarint(), Token: r.Bytes(), Address: r.String(), Revision: r.Uvarint(), Rack: r.String()})
 	case kindMoveReplica:
 		return api.NewRequest(&api.MoveReplicaRequest{
 			Topic: r.topicRef(), Partition: r.int32(), From: r.Uvarint(), To: r.Uvarint()})

@@ -55,6 +55,11 @@
 //
 //	150 renew lost     as move replica, then the id of the replica that has lost its log
 //
+// and for a node that has a rack, from cluster level 7 on
+//
+//	210 join           as 81; rack
+//	211 update node    as 82, which leaves the node without a rack; rack
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512
@@ -72,7 +77,8 @@
 //
 // A saved state is
 //
-//	byte     format version: 3 at level 0, 4 at levels 1 and 2, 5 at level 3, and 6 above it
+//	byte     format version: 3 at level 0, 4 at levels 1 and 2, 5 at level 3, 6 at levels 4
+//	         to 6, and 7 above them
 //	uvarint  level, from version 4 on
 //	bytes    cluster id
 //	uvarint  default segment bytes
@@ -85,7 +91,9 @@
 //	  bytes    address
 //	  bytes    token
 //	  uvarint  revision of the address, from version 4 on
-//	  byte     flags: 1 voter, 2 removing
+//	  byte     flags: 1 voter, 2 removing, and from version 7 on 4 has a rack, 8 attracts
+//	           replicas of the consumer groups
+//	  bytes    rack, if it has one
 //	uvarint  number of topics, then for each, ascending by id
 //	  uvarint  id
 //	  bytes    name

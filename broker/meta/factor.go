@@ -64,39 +64,44 @@ func (p *Partition) hasPlaceFor(factor int) bool {
 // counts in loads up to date, which must list that many nodes.
 //
 // It first takes back what is under way. So setting the former number again cancels the change.
+// Liveness counts more than racks, because a change waits for each new replica.
 func (p *Partition) resize(loads []replicaCount, factor int) {
 	for len(p.wanted()) < factor {
 		l := p.choose(loads, false, func(a, b candidate) int {
-			return cmp.Or(before(!a.silent, !b.silent), before(a.Removing, b.Removing), cmp.Compare(a.replicas, b.replicas))
+			return cmp.Or(before(!a.silent, !b.silent), before(a.replica.Removing, b.replica.Removing),
+				cmp.Compare(a.sharing, b.sharing), cmp.Compare(a.Load, b.Load))
 		})
-		l.replicas++
-		p.move(0, l.node)
+		l.Load++
+		p.move(0, l.ID)
 	}
 	for len(p.wanted()) > factor {
 		leader := p.wanted()[0].Node
 		l := p.choose(loads, true, func(a, b candidate) int {
-			return cmp.Or(before(a.Adding, b.Adding), before(a.silent, b.silent),
-				before(a.Node != leader, b.Node != leader), cmp.Compare(b.replicas, a.replicas))
+			return cmp.Or(before(a.replica.Adding, b.replica.Adding), before(a.silent, b.silent),
+				cmp.Compare(b.sharing, a.sharing), before(a.ID != leader, b.ID != leader), cmp.Compare(b.Load, a.Load))
 		})
-		l.replicas--
-		p.move(l.node, 0)
+		l.Load--
+		p.move(l.ID, 0)
 	}
 }
 
-// candidate is a node that could get or lose a replica of a partition. Replica is zero if the
-// partition lists none on the node.
+// candidate is a node that could get or lose a replica of a partition.
 type candidate struct {
 	*replicaCount
-	Replica
+	// replica is zero if the partition lists none on the node.
+	replica Replica
+	// sharing counts the other wanted replicas in the node's rack.
+	sharing int
 }
 
 // choose returns the first node by an order, among those that have a wanted replica, or among those
 // that have none. Ties go to the lowest id.
 func (p *Partition) choose(loads []replicaCount, wanted bool, order func(a, b candidate) int) *replicaCount {
 	var candidates []candidate
+	members := p.members(loads)
 	for i := range loads {
-		if r, listed := p.ReplicaOn(loads[i].node); (listed && !r.Removing) == wanted {
-			candidates = append(candidates, candidate{&loads[i], r})
+		if r, listed := p.ReplicaOn(loads[i].ID); (listed && !r.Removing) == wanted {
+			candidates = append(candidates, candidate{&loads[i], r, members.Sharing(&loads[i].Node)})
 		}
 	}
 	return slices.MinFunc(candidates, order).replicaCount
@@ -113,10 +118,15 @@ func before(a, b bool) int {
 	return 1
 }
 
-// GroupsCanGrow reports whether the topic of the consumer groups should get more replicas. That topic
+// GroupsCanGrow reports whether the topic of the consumer groups should get more replicas or more racks.
+func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
+	return s.groupsLackReplicas(silent) || s.groupsCanSpread(silent)
+}
+
+// groupsLackReplicas reports whether the topic of the consumer groups should get more replicas. That topic
 // is created on demand, perhaps while the cluster has one node. It grows to the default replication
 // factor once enough nodes are live, unless an operator has set its number of replicas.
-func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
+func (s *State) groupsLackReplicas(silent []api.NodeID) bool {
 	t := s.byName[api.GroupsTopic]
 	if t == nil || t.configs.set[ReplicationFactor] || s.level < api.ReplicaChangesLevel {
 		return false
@@ -132,8 +142,8 @@ func (p *Partition) isBelowDefault() bool {
 	return len(p.wanted()) < DefaultReplicas && p.hasPlaceFor(DefaultReplicas)
 }
 
-// EncodeGrowGroups encodes the command that gives the topic of the consumer groups more replicas, if
-// GroupsCanGrow still holds when the command is applied.
+// EncodeGrowGroups encodes the command that gives the topic of the consumer groups more replicas or
+// racks, if GroupsCanGrow still holds when the command is applied.
 func EncodeGrowGroups(tag Tag, now api.Milliseconds, silent []api.NodeID) []byte {
 	return appendSilent(command.Append(nil, command.Head{Kind: kindGrowGroups, Tag: tag, Now: now}), silent)
 }
@@ -142,11 +152,12 @@ func (s *State) growGroups(silent []api.NodeID) *api.Response {
 	if !s.GroupsCanGrow(silent) {
 		return refuse(api.Code_NOT_READY, "the cluster has changed since topic %s was to grow", api.GroupsTopic)
 	}
-	loads := s.loads(silent)
+	loads, lacks := s.loads(silent), s.groupsLackReplicas(silent)
 	for _, p := range s.byName[api.GroupsTopic].Partitions {
-		if p.isBelowDefault() {
+		if lacks && p.isBelowDefault() {
 			p.resize(loads, DefaultReplicas)
 		}
 	}
+	s.spreadGroups(loads)
 	return &api.Response{}
 }

@@ -47,11 +47,7 @@ func (s *State) checkMetaWithout(node api.NodeID, silent []api.NodeID) *api.Erro
 	if len(staying) == 0 || len(staying) == len(s.stayingNodes()) || len(s.ReplicasOn(node)) > 0 || slices.Contains(silent, node) {
 		return nil
 	}
-	var voters []api.NodeID
-	for _, n := range chooseVoters(staying, silent) {
-		voters = append(voters, n.ID)
-	}
-	return needMajority("the meta group", voters, silent)
+	return needMajority("the meta group", chooseVoters(staying, silent), silent)
 }
 
 func (s *State) checkMovedMajority(r *api.MoveReplicaRequest, silent []api.NodeID) *api.Error {

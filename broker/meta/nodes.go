@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/placement"
 )
 
 // Node is a member of the cluster.
@@ -19,7 +20,12 @@ type Node struct {
 	// Revision grows with each change of the node's address. It is 0 if the node has never sent a
 	// revision.
 	Revision uint64
-	token    string
+	// Rack names the nodes that may fail together, "" for none. It is "" below api.OperationsLevel.
+	Rack string
+	// attractsGroups: spreadGroups may give the node replicas. That is so if it got its rack after an
+	// operator last moved a replica of the consumer groups.
+	attractsGroups bool
+	token          string
 }
 
 // MetaReplica returns the raft id of the node's replica of the meta group. It equals the node's id,
@@ -48,6 +54,7 @@ func (s *State) join(r *api.JoinRequest) *api.Response {
 		return refuse(api.Code_INVALID_REQUEST, "the cluster has %d nodes, which is the most; remove one first", len(s.nodes))
 	default:
 		n = s.addNode(r.Token, r.Address)
+		n.setRack(r.Rack)
 	}
 	return api.NewResponse(&api.JoinResponse{
 		ClusterId: s.cluster, NodeId: uint64(n.ID), MetaReplica: uint64(n.MetaReplica())})
@@ -61,6 +68,9 @@ func (s *State) updateNode(r *api.UpdateNodeRequest) *api.Response {
 	}
 	if r.Revision == 0 || r.Revision > n.Revision {
 		n.Address, n.Revision = r.Address, max(n.Revision, r.Revision)
+	}
+	if r.Revision == n.Revision {
+		n.setRack(r.Rack)
 	}
 	return api.NewResponse(&api.UpdateNodeResponse{})
 }
@@ -114,7 +124,7 @@ func (s *State) LiveMetaConfig(silent []api.NodeID) (voters, learners []api.Repl
 	staying := s.stayingNodes()
 	chosen := chooseVoters(staying, silent)
 	for _, n := range staying {
-		if slices.Contains(chosen, n) {
+		if slices.Contains(chosen, n.ID) {
 			voters = append(voters, n.MetaReplica())
 		} else {
 			learners = append(learners, n.MetaReplica())
@@ -127,7 +137,11 @@ func (s *State) LiveMetaConfig(silent []api.NodeID) (voters, learners []api.Repl
 // The present voters come first, so that a node's restart changes nothing. If they are too many, the
 // live ones stay. If they are too few, live nodes are added, but never to reach an even number. Ties
 // go to the lowest id. If no node is a voter or live, all count as live, and the group waits for them.
-func chooseVoters(nodes []*Node, silent []api.NodeID) []*Node {
+//
+// Racks come before these preferences: a live node replaces a voter if that spreads the voters better.
+// If three voters survive the loss of a rack and five do not, as with racks of 3, 1 and 1 nodes, there
+// are three. But the group does not shrink to three of which one is silent.
+func chooseVoters(nodes []*Node, silent []api.NodeID) (voters []api.NodeID) {
 	live := func(n *Node) bool { return !slices.Contains(silent, n.ID) }
 	able := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !n.Voter && !live(n) })
 	if len(able) == 0 {
@@ -136,11 +150,27 @@ func chooseVoters(nodes []*Node, silent []api.NodeID) []*Node {
 	slices.SortFunc(able, func(a, b *Node) int {
 		return cmp.Or(before(a.Voter, b.Voter), before(live(a), live(b)), cmp.Compare(a.ID, b.ID))
 	})
-	n := min(MaxMetaVoters, (len(nodes)-1)|1, len(able))
-	if n > 0 && n%2 == 0 && !able[n-1].Voter {
-		n--
+	var candidates []*placement.Node
+	present := 0
+	for _, n := range able {
+		candidates = append(candidates, &placement.Node{ID: n.ID, Rack: n.Rack})
+		if n.Voter {
+			present++
+		}
 	}
-	return able[:max(n, 0)]
+	size := min(MaxMetaVoters, (len(nodes)-1)|1, len(able))
+	if size%2 == 0 && size > present {
+		size--
+	}
+	chosen := placement.Choose(candidates, size)
+	for _, n := range chosen {
+		voters = append(voters, n.ID)
+	}
+	const few = 3
+	if size > few && !chosen.Survives() && chosen[:few].Survives() && (present <= few || len(among(voters[:few], silent)) == 0) {
+		return voters[:few]
+	}
+	return voters
 }
 
 // stayingNodes returns the nodes that are not being removed, ascending by id. There is always at

@@ -33,6 +33,7 @@ func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 		// An operator wants fewer replicas. Without the config, growGroups would add them again.
 		p.Topic.configs.setTo(ReplicationFactor, int64(len(p.wanted())-1))
 	}
+	s.noteOperatorMove(p)
 	p.move(from, to)
 	return api.NewResponse(&api.MoveReplicaResponse{})
 }

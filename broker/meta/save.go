@@ -18,7 +18,8 @@ const (
 	versionWithoutLevel   = 3
 	versionWithoutAnswers = 4
 	versionWithoutSHA512  = 5
-	stateVersion          = 6
+	versionWithoutRacks   = 6
+	stateVersion          = 7
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -32,6 +33,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutAnswers
 	case level < api.KafkaLevel:
 		return versionWithoutSHA512
+	case level < api.OperationsLevel:
+		return versionWithoutRacks
 	}
 	return stateVersion
 }
@@ -66,7 +69,11 @@ func (n *Node) append(b []byte, level api.Level) []byte {
 	if level > 0 {
 		b = codec.AppendUvarint(b, n.Revision)
 	}
-	return append(b, flags(n.Voter, n.Removing))
+	b = append(b, flags(n.Voter, n.Removing, n.Rack != "", n.attractsGroups))
+	if n.Rack != "" {
+		b = codec.AppendBytes(b, n.Rack)
+	}
+	return b
 }
 
 func (t *Topic) append(b []byte, level api.Level) []byte {
@@ -220,7 +227,13 @@ func (r *loader) readNodes() {
 	r.need(n <= MaxNodes)
 	for range n {
 		node := &Node{ID: api.NodeID(r.Uvarint()), Address: r.String(), token: r.String(), Revision: r.fromLevel(1)}
-		r.readFlags(&node.Voter, &node.Removing)
+		var hasRack bool
+		r.readFlags(&node.Voter, &node.Removing, &hasRack, &node.attractsGroups)
+		if hasRack {
+			node.Rack = r.String()
+			r.need(node.Rack != "" && CheckRack(node.Rack) == nil && s.level >= api.OperationsLevel)
+		}
+		r.need(hasRack || !node.attractsGroups)
 		r.need(node.ID > last && node.ID <= s.lastNode)
 		r.need(checkIdentity([]byte(node.token), node.Address) == nil)
 		if r.bad {

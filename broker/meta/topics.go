@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/placement"
 )
 
 // Topic is a topic's metadata. A topic that is deleted and created again gets a new id.
@@ -72,7 +73,7 @@ func (s *State) createTopic(r *api.CreateTopicRequest, silent []api.NodeID) *api
 	t := s.newTopic(r)
 	s.lastTopic++
 	t.ID = s.lastTopic
-	s.addPartitionsTo(t, int(r.Partitions), placement{r.Assignments, s.loads(silent), replicas})
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), replicas})
 	s.topics = append(s.topics, t)
 	return api.NewResponse(&api.CreateTopicResponse{Id: uint64(t.ID)})
 }
@@ -114,7 +115,7 @@ func (s *State) newTopic(r *api.CreateTopicRequest) *Topic {
 		t.configs.setTo(SegmentBytes, int64(r.SegmentBytes))
 	}
 	if r.Name == api.GroupsTopic && askedFactor(r) != 0 && s.level >= api.ReplicaChangesLevel {
-		t.configs.setTo(ReplicationFactor, int64(askedFactor(r))) // an operator's choice; see GroupsCanGrow
+		t.configs.setTo(ReplicationFactor, int64(askedFactor(r))) // an operator's choice; see groupsLackReplicas
 	}
 	segmentBytes, _ := s.Config(t, SegmentBytes)
 	t.SegmentBytes = uint64(segmentBytes)
@@ -124,23 +125,23 @@ func (s *State) newTopic(r *api.CreateTopicRequest) *Topic {
 	return t
 }
 
-// placement says where new partitions go: to the assigned nodes, or else to those with the least load.
-type placement struct {
+// destination says where new partitions go: to the assigned nodes, or else to those that place chooses.
+type destination struct {
 	assigned []*api.Assignment
 	loads    []replicaCount
 	replicas int
 }
 
 // nodes returns the nodes of the i-th new partition.
-func (p placement) nodes(i int) []api.NodeID {
-	if len(p.assigned) > 0 {
-		return nodeIDs(p.assigned[i].Nodes)
+func (d destination) nodes(i int) []api.NodeID {
+	if len(d.assigned) > 0 {
+		return nodeIDs(d.assigned[i].Nodes)
 	}
-	return place(p.loads, p.replicas)
+	return place(d.loads, d.replicas)
 }
 
 // addPartitionsTo adds partitions to a topic until it has the given number of them.
-func (s *State) addPartitionsTo(t *Topic, partitions int, where placement) {
+func (s *State) addPartitionsTo(t *Topic, partitions int, where destination) {
 	for i := range partitions - len(t.Partitions) {
 		s.lastGroup++
 		p := &Partition{Topic: t, Number: api.Partition(len(t.Partitions)), Group: s.lastGroup, Founders: where.nodes(i)}
@@ -160,7 +161,7 @@ func (s *State) addPartitions(r *api.AddPartitionsRequest, silent []api.NodeID) 
 	if err != nil {
 		return &api.Response{Error: err}
 	}
-	s.addPartitionsTo(t, int(r.Partitions), placement{r.Assignments, s.loads(silent), s.replicasToAdd(t)})
+	s.addPartitionsTo(t, int(r.Partitions), destination{r.Assignments, s.loads(silent), s.replicasToAdd(t)})
 	return api.NewResponse(&api.AddPartitionsResponse{})
 }
 
@@ -229,22 +230,20 @@ func refuseGroupsTopic(t *Topic) *api.Error {
 
 // replicaCount is the number of replicas on a node.
 type replicaCount struct {
-	node api.NodeID
+	// Node.Load includes the replicas that are being added, but not those being removed.
+	placement.Node
 	// silent: the leader has not heard from the node for a while.
 	silent bool
-	// replicas counts the replicas assigned to the node, including those being added but not those
-	// being removed. leaders is how many of them are preferred leaders.
-	replicas, leaders int
+	// leaders is how many of its replicas are preferred leaders.
+	leaders int
 }
 
 // loads counts the replicas and preferred leaders on every node that is not being removed,
 // ascending by id. silent lists the nodes that the leader has not heard from for a while.
 func (s *State) loads(silent []api.NodeID) []replicaCount {
-	var loads []replicaCount
-	at := make(map[api.NodeID]int)
-	for _, n := range s.stayingNodes() {
-		at[n.ID] = len(loads)
-		loads = append(loads, replicaCount{node: n.ID, silent: slices.Contains(silent, n.ID)})
+	loads, at := s.emptyLoads(silent), make(map[api.NodeID]int)
+	for i, l := range loads {
+		at[l.ID] = i
 	}
 	for _, t := range s.topics {
 		for _, p := range t.Partitions {
@@ -253,7 +252,7 @@ func (s *State) loads(silent []api.NodeID) []replicaCount {
 				if !ok {
 					continue
 				}
-				loads[l].replicas++
+				loads[l].Load++
 				if i == 0 {
 					loads[l].leaders++
 				}
@@ -263,45 +262,57 @@ func (s *State) loads(silent []api.NodeID) []replicaCount {
 	return loads
 }
 
-// place chooses n nodes for a new partition: the ones with the fewest replicas, taking unresponsive
-// (silent) nodes last. Of these, the node with the fewest preferred leaders comes first, and so
-// becomes the preferred leader. Ties go to the lowest id. place also counts the new replicas in
-// loads.
+// emptyLoads is like loads, but counts nothing.
+func (s *State) emptyLoads(silent []api.NodeID) (loads []replicaCount) {
+	for _, n := range s.stayingNodes() {
+		loads = append(loads, replicaCount{Node: placement.Node{ID: n.ID, Rack: n.Rack}, silent: slices.Contains(silent, n.ID)})
+	}
+	return loads
+}
+
+// place chooses n nodes for a new partition, and counts the new replicas in loads. The live node with
+// the fewest preferred leaders comes first, and so becomes the preferred leader. Ties go to the lowest id.
 func place(loads []replicaCount, n int) []api.NodeID {
-	chosen := make([]*replicaCount, 0, n)
-	for range n {
-		var best *replicaCount
-		for i := range loads {
-			l := &loads[i]
-			if (best == nil || l.comesBefore(best, l.replicas, best.replicas)) && !slices.Contains(chosen, l) {
-				best = l
-			}
-		}
-		chosen = append(chosen, best)
-	}
-	leader := 0
-	for i, l := range chosen {
-		if first := chosen[leader]; l.comesBefore(first, l.leaders, first.leaders) {
-			leader = i
-		}
-	}
-	moveToFront(chosen, leader)
-	chosen[0].leaders++
+	chosen := chooseFounders(loads, n)
+	leader := slices.MinFunc(chosen, func(a, b *replicaCount) int {
+		return cmp.Or(before(!a.silent, !b.silent), cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.ID, b.ID))
+	})
+	moveToFront(chosen, slices.Index(chosen, leader))
+	leader.leaders++
 	nodes := make([]api.NodeID, 0, n)
 	for _, l := range chosen {
-		l.replicas++
-		nodes = append(nodes, l.node)
+		l.Load++
+		nodes = append(nodes, l.ID)
 	}
 	return nodes
 }
 
-// comesBefore reports whether the node l is chosen before the node other. mine and theirs are the
-// numbers to compare: how many replicas, or how many preferred leaders, the two nodes have.
-func (l *replicaCount) comesBefore(other *replicaCount, mine, theirs int) bool {
-	if l.silent != other.silent {
-		return other.silent
+// chooseFounders chooses n nodes by rack, then live before silent, then by load. So a partition that
+// is created while a rack is away is spread well when the rack returns. But a live majority counts
+// more than racks.
+func chooseFounders(loads []replicaCount, n int) (chosen []*replicaCount) {
+	var members placement.Group
+	maySilent := (n - 1) / 2
+	order := func(a, b *replicaCount) int {
+		live := before(!a.silent, !b.silent)
+		if live != 0 && maySilent <= 0 {
+			return live
+		}
+		return cmp.Or(members.Sharing(&a.Node)-members.Sharing(&b.Node), live, a.Load-b.Load)
 	}
-	return cmp.Or(cmp.Compare(mine, theirs), cmp.Compare(l.node, other.node)) < 0
+	for range n {
+		var best *replicaCount
+		for i := range loads {
+			if l := &loads[i]; (best == nil || order(l, best) < 0) && !slices.Contains(chosen, l) {
+				best = l
+			}
+		}
+		if best.silent {
+			maySilent--
+		}
+		chosen, members = append(chosen, best), append(members, &best.Node)
+	}
+	return chosen
 }
 
 // moveToFront moves element i to the front; the others keep their order.

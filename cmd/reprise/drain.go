@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -13,11 +15,9 @@ import (
 )
 
 type drainFlags struct {
-	connection
-	node     uint64
-	to       []string
-	parallel int
-	dryRun   bool
+	moveFlags
+	node uint64
+	to   []string
 }
 
 func newDrain() *cobra.Command {
@@ -25,8 +25,9 @@ func newDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain --node N [--to N,...] [--dry-run]",
 		Short: "Move all replicas of a node to others, and wait until they have",
-		Long: `Move all replicas of a node, be it alive or dead, to others: each to a node that answers, has
-none of its partition, and by then the fewest in all. Then 'cluster remove' can remove the node.
+		Long: `Move all replicas of a node, be it alive or dead, to others: each to a node that answers and has
+none of its partition, chosen by rack and then by the fewest replicas.
+Then 'cluster remove' can remove the node.
 A move to the node that is under way is cancelled.
 What has begun goes on if this command is stopped; started again, it goes on with the rest.
 --timeout bounds the whole drain.`,
@@ -35,12 +36,10 @@ What has begun goes on if this command is stopped; started again, it goes on wit
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	f.connection.register(cmd)
+	f.register(cmd)
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.node, "node", 0, "the node that gives its replicas up")
 	flags.StringSliceVar(&f.to, "to", nil, "the nodes that may get them (default: all others that answer)")
-	flags.IntVar(&f.parallel, "parallel", 2, "how many replicas move at the same time: each copies its whole log")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "print where each replica would go, and move none")
 	return cmd
 }
 
@@ -48,23 +47,17 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 	if f.node == 0 {
 		return cli.Usagef("drain needs --node")
 	}
-	if f.parallel < 1 {
-		return cli.Usagef("--parallel %d: at least 1 replica moves at a time", f.parallel)
+	to, err := parseNodes("--to", f.to)
+	if err = cmp.Or(f.checkParallel(), err); err != nil {
+		return err
 	}
-	d := client.Drain{Parallel: f.parallel, Progress: func(left int) {
+	d := client.Drain{To: to, Parallel: f.parallel, Progress: func(left int) {
 		replicas := "replicas"
 		if left == 1 {
 			replicas = "replica"
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "node %d has %d %s left\n", f.node, left, replicas)
 	}}
-	for _, text := range f.to {
-		id, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return cli.Usagef("--to %q is no node's number", text)
-		}
-		d.To = append(d.To, id)
-	}
 	return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
 		defer cancel()
@@ -79,10 +72,45 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		table := newTable(cmd.OutOrStdout(), "PARTITION", "FROM", "TO")
-		for _, m := range moves {
-			fmt.Fprintf(table, "%s/%d\t%d\t%s\n", m.Topic, m.Partition, m.From, nodeOrNone(m.To))
-		}
-		return table.Flush()
+		return printMoves(cmd.OutOrStdout(), moves)
 	})
+}
+
+// moveFlags are the flags that drain and rebalance share.
+type moveFlags struct {
+	connection
+	parallel int
+	dryRun   bool
+}
+
+func (f *moveFlags) register(cmd *cobra.Command) {
+	f.connection.register(cmd)
+	cmd.Flags().IntVar(&f.parallel, "parallel", 2, "how many replicas move at the same time: each copies its whole log")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print where each replica would go, and move none")
+}
+
+func (f *moveFlags) checkParallel() error {
+	if f.parallel < 1 {
+		return cli.Usagef("--parallel %d: at least 1 replica moves at a time", f.parallel)
+	}
+	return nil
+}
+
+func parseNodes(flag string, texts []string) (nodes []uint64, err error) {
+	for _, text := range texts {
+		id, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return nil, cli.Usagef("%s %q is no node's number", flag, text)
+		}
+		nodes = append(nodes, id)
+	}
+	return nodes, nil
+}
+
+func printMoves(out io.Writer, moves []client.Move) error {
+	table := newTable(out, "PARTITION", "FROM", "TO")
+	for _, m := range moves {
+		fmt.Fprintf(table, "%s/%d\t%d\t%s\n", m.Topic, m.Partition, m.From, nodeOrNone(m.To))
+	}
+	return table.Flush()
 }

@@ -56,6 +56,7 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 			v.Partitions = append(v.Partitions, view)
 		}
 	}
+	v.Placement = v.viewPlacement(m)
 	v.judge()
 	return v, passing || v.Meta.State == noLeader
 }
@@ -239,7 +240,7 @@ func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView
 
 // viewNode describes a member of the cluster.
 func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
-	n := nodeView{ID: node.Id, Address: node.Address, Meta: metaRole(node, metaLeader)}
+	n := nodeView{ID: node.Id, Address: node.Address, Rack: node.Rack, Meta: metaRole(node, metaLeader)}
 	t := w.nodes[node.Id]
 	if t == nil {
 		n.Error = w.silenceReason(node)

@@ -32,6 +32,7 @@ const minMemoryBytes = 8 << 20
 type serveFlags struct {
 	data              string
 	listen, advertise []string
+	rack              string
 	autoCreateTopics  bool
 	init              bool
 	join              []string
@@ -89,6 +90,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.StringVar(&f.data, "data", "", "`folder` of the node's data, made if it is not there")
 	flags.StringSliceVar(&f.listen, "listen", nil, "`HOST:PORT` to take connections at, for gRPC and Kafka's protocol; further ones are for clients in other networks")
 	flags.StringSliceVar(&f.advertise, "advertise", nil, "`HOST:PORT` that others are told, one for each --listen (default: that of --listen, unless it is for all addresses of this machine)")
+	flags.StringVar(&f.rack, "rack", "", "`name` of the node's rack or availability zone; replicas are spread over racks (default: a rack of its own)")
 	flags.BoolVar(&f.init, "init", false, "found a new cluster, if the folder is empty; with --join only if no other node has one")
 	flags.StringSliceVar(&f.join, "join", nil, "nodes of the cluster: to join it if the folder is empty, and to find it again at new addresses")
 	flags.Uint64Var(&f.segmentBytes, "segment-bytes", meta.DefaultSegmentBytes, "with --init: size at which segments roll, where a topic does not say")
@@ -130,6 +132,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 			strings.Join(f.listen, ","), strings.Join(f.advertise, ","))
 	case !f.init && cmd.Flags().Changed("segment-bytes"):
 		return server.Config{}, cli.Usagef("--segment-bytes belongs to --init: the cluster's default is set once, when it is founded")
+	case meta.CheckRack(f.rack) != nil:
+		return server.Config{}, cli.Usagef("--rack %s", meta.CheckRack(f.rack).GetMessage())
 	case f.slow < 0:
 		return server.Config{}, cli.Usagef("--slow %v: it is a time, 0 or more", f.slow)
 	case f.reserveBytes < 0:
@@ -168,7 +172,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		node.Address, node.ExtraAddresses = env.Endpoint(f.advertise[0]), f.advertise[1:]
 	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
-	node.CleanRate = f.cleanRate
+	node.CleanRate, node.Rack = f.cleanRate, f.rack
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0
 	}

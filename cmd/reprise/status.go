@@ -28,6 +28,7 @@ type clusterView struct {
 	Meta       metaView        `json:"meta_group"`
 	Nodes      []nodeView      `json:"nodes"`
 	Partitions []partitionView `json:"partitions"`
+	Placement  placementView   `json:"placement"`
 	// Strangers are nodes that answer at one of the asked addresses, but do not belong to the
 	// cluster.
 	Strangers []strangerView `json:"strangers,omitempty"`
@@ -49,6 +50,7 @@ type metaView struct {
 type nodeView struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
+	Rack    string `json:"rack,omitempty"`
 	// Meta is the node's role in the meta group: leader, voter or learner.
 	Meta string `json:"meta"`
 	// Answers is true if the node answered, and so has reported the fields after Error.
@@ -122,7 +124,8 @@ command answers within 2 seconds also when there is no majority.
 
 The exit code is 0 if the meta group has a majority, else 1. With --exit-code it is 0 if all
 is well, 4 if no node answers or a majority is missing somewhere, and 3 if anything else is:
-a node, a replica, or room on a disk. A stalled compaction gives 3, too.`,
+a node, a replica, or room on a disk. A stalled compaction gives 3, too. Notes about replicas
+that are unevenly spread or share a rack do not change the exit code.`,
 		Example: `  reprise cluster status
   reprise cluster status --exit-code >status.txt || mail -s "orders: $?" ops <status.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -149,30 +150,46 @@ func (v *clusterView) shape(silent error) string {
 func (v *clusterView) table(out io.Writer) error {
 	fmt.Fprintf(out, "cluster %s, level %d: ", v.Cluster, v.Level)
 	if v.State == healthy {
-		fmt.Fprint(out, "all is well\n\n")
+		fmt.Fprint(out, "all is well\n")
 	} else {
 		fmt.Fprintf(out, "%s\n", strings.ToUpper(string(v.State)))
 		for _, problem := range v.Problems {
 			fmt.Fprintf(out, "- %s\n", problem)
 		}
-		fmt.Fprintf(out, "still works: %s\n\n", v.Works)
+		fmt.Fprintf(out, "still works: %s\n", v.Works)
 	}
-	table := newTable(out, "NODE", "ADDRESS", "META", "VERSION", "LEVEL", "REPLICAS", "LEADS")
+	for _, note := range v.Placement.Notes {
+		fmt.Fprintf(out, "note: %s\n", note)
+	}
+	fmt.Fprintln(out)
+	if err := v.nodeTable(out); err != nil {
+		return err
+	}
+	fmt.Fprintln(out)
+	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END", "LAG")
+	for _, p := range v.Partitions {
+		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\t%s\n",
+			p.Topic, p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
+	}
+	return table.Flush()
+}
+
+// nodeTable prints the nodes. Racks, if there are any, come last, so that no other column shifts.
+func (v *clusterView) nodeTable(out io.Writer) error {
+	columns, racks := []string{"NODE", "ADDRESS", "META", "VERSION", "LEVEL", "REPLICAS", "LEADS"}, v.hasRacks()
+	if racks {
+		columns = append(columns, "RACK")
+	}
+	table := newTable(out, columns...)
 	for _, n := range v.Nodes {
 		says := "does not answer\t\t\t"
 		if n.Answers {
 			says = fmt.Sprintf("%s\t%d\t%d\t%d", n.Version, n.HighestLevel, n.Replicas, n.Leads)
 		}
+		if racks {
+			says += "\t" + cmp.Or(n.Rack, "-")
+		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", n.ID, n.Address, n.Meta, says)
-	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	fmt.Fprintln(out)
-	table = newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END", "LAG")
-	for _, p := range v.Partitions {
-		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\t%s\n",
-			p.Topic, p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End), p.lags())
 	}
 	return table.Flush()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/placement"
 )
 
 // Move is the move of a replica from one node to another. To is 0 if a replica that is still being
@@ -17,7 +18,8 @@ type Move struct {
 }
 
 // PlanDrain returns the moves that empty a node. Each replica goes to a node that has no replica of
-// the same partition. If there are several such nodes, it goes to the one with the fewest replicas.
+// the same partition. Of those in the racks with the fewest of the partition's other replicas, it
+// goes to the one with the fewest replicas.
 // If the list "to" is not empty, replicas go only to the nodes in it.
 //
 // If the node's replica is the new one of a move, it goes back to where it came from. Where it cannot
@@ -25,22 +27,19 @@ type Move struct {
 // change is over; see canMoveReplica.
 // An error names the partitions that no node can take.
 func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error) {
-	load := map[uint64]int{}
-	for _, n := range m.GetNodes() {
-		load[n.GetId()] = 0
-	}
-	if _, member := load[node]; !member {
+	l := layoutOf(m)
+	if l[node] == nil {
 		return nil, fmt.Errorf("drain node %d: the cluster has no such node", node)
 	}
 	for _, id := range to {
-		if _, member := load[id]; !member || id == node {
+		if l[id] == nil || id == node {
 			return nil, fmt.Errorf("drain node %d to node %d: it is no other node of the cluster", node, id)
 		}
 	}
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
 			for _, r := range p.GetReplicas() {
-				load[r.GetNode()]++
+				l.addLoad(r.GetNode())
 			}
 		}
 	}
@@ -53,13 +52,13 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 				continue
 			}
 			if !found {
-				replacement, found = replacementFor(m, p, node, to, load)
+				replacement, found = l.replacementFor(m, p, node, to)
 			}
 			if !found && !(replicaOn(p, node).GetAdding() && canCancel(m)) {
 				stuck = append(stuck, fmt.Sprintf("%s/%d", t.GetName(), p.GetPartition()))
 				continue
 			}
-			load[replacement]++
+			l.addLoad(replacement)
 			moves = append(moves, Move{t.GetName(), p.GetPartition(), node, replacement})
 		}
 	}
@@ -89,15 +88,16 @@ func wayBack(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []ui
 	return 0, false
 }
 
-// replacementFor returns the node that takes over a replica: of all nodes that can, the one with
-// the fewest replicas.
-func replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []uint64, load map[uint64]int) (replacement uint64, found bool) {
+// replacementFor returns the node that takes over a replica: of all nodes that can, the best by
+// rack, and then by load.
+func (l layout) replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []uint64) (replacement uint64, found bool) {
+	staying := slices.DeleteFunc(l.members(p), func(n *placement.Node) bool { return n == l[node] })
 	for _, n := range m.GetNodes() {
 		id := n.GetId()
 		switch {
 		case id == node, n.GetRemoving(), len(to) > 0 && !slices.Contains(to, id):
 		case replicaOn(p, id) != nil && !(replicaOn(p, id).GetRemoving() && canCancel(m)):
-		case !found || load[id] < load[replacement]:
+		case !found || staying.Compare(l[id], l[replacement]) < 0:
 			replacement, found = id, true
 		}
 	}

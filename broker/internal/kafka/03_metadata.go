@@ -101,9 +101,17 @@ func describeNodes(v *view, out *kmsg.MetadataResponse) {
 	for _, node := range v.GetNodes() {
 		if v.isUp(node.GetId()) {
 			host, port := splitAddress(node.GetAddress())
-			out.Brokers = append(out.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port})
+			out.Brokers = append(out.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(node.GetId()), Host: host, Port: port, Rack: rackOf(node)})
 		}
 	}
+}
+
+// rackOf returns a node's rack, or nil if it has none.
+func rackOf(node *api.NodeInfo) *string {
+	if node.GetRack() == "" {
+		return nil
+	}
+	return new(node.GetRack())
 }
 
 // splitAddress splits HOST:PORT. An IPv6 address loses its brackets.

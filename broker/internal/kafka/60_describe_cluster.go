@@ -29,7 +29,7 @@ func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.Desc
 		describeNodes(v, &m)
 		out.ClusterID, out.ControllerID = *m.ClusterID, m.ControllerID
 		for _, b := range m.Brokers {
-			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
+			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
 		}
 	})
 }

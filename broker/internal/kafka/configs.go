@@ -66,7 +66,7 @@ func sourceOf(c meta.ConfigInfo) kmsg.ConfigSource {
 	switch {
 	case c.Set:
 		return kmsg.ConfigSourceDynamicTopicConfig
-	case c.Name == "node.id", c.Name == "broker.id":
+	case c.Name == "node.id", c.Name == "broker.id", c.Name == "broker.rack":
 		return kmsg.ConfigSourceStaticBrokerConfig
 	}
 	return kmsg.ConfigSourceDefaultConfig
@@ -118,6 +118,11 @@ func (x *exchange) brokerConfigs(v *view) []meta.ConfigInfo {
 		flag("auto.create.topics.enable", x.conn.cfg.AutoCreateTopics, "the flag --auto-create-topics"),
 		flag("auto.leader.rebalance.enable", true, "a preferred replica leads again soon after it has caught up"),
 		flag("delete.topic.enable", true, "topics can be deleted"),
+	}
+	for _, n := range v.Nodes {
+		if n.GetId() == v.NodeId && n.GetRack() != "" {
+			list = append(list, meta.ConfigInfo{Name: "broker.rack", Value: n.GetRack(), Type: meta.StringConfig, Note: "the flag --rack"})
+		}
 	}
 	segments := &api.TopicConfig{Name: "segment.bytes", Value: fmt.Sprint(v.DefaultSegmentBytes), IsDefault: true}
 	for _, c := range meta.AllConfigs([]*api.TopicConfig{segments}, replicas) {

@@ -39,6 +39,8 @@ var plan = map[string]int{
 	"sim/prng":         1,
 	"histories":        1,
 
+	"broker/internal/placement": 1,
+
 	"broker/batch/zstd":    2,
 	"broker/env/envtest":   2,
 	"broker/client/hosted": 2,

@@ -1,0 +1,99 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// maxPlans limits how often one rebalance plans. Without a limit, it and a drain would undo each
+// other's moves for ever.
+const maxPlans = 5
+
+// Rebalancer decides the steps of one rebalance. It keeps to its plan, so that the moves are those of
+// a dry run. At the end it plans again, because the cluster may have changed.
+type Rebalancer struct {
+	// Exclude lists the nodes that neither get nor lose replicas.
+	Exclude []uint64
+	// Parallel limits the partitions whose replicas change at a time, whoever has begun the change.
+	Parallel int
+
+	pending []Move
+	plans   int
+}
+
+// Plan returns all moves. It fails if a node that is not excluded is down, because its return would
+// call for other moves.
+func (r *Rebalancer) Plan(m *api.MetadataResponse) ([]Move, error) {
+	if err := r.check(m); err != nil {
+		return nil, err
+	}
+	return ReviewPlacement(m, r.Exclude).Moves, nil
+}
+
+func (r *Rebalancer) check(m *api.MetadataResponse) error {
+	l := layoutOf(m)
+	for _, id := range r.Exclude {
+		if l[id] == nil && r.plans == 0 { // later it may have been removed
+			return fmt.Errorf("rebalance without node %d: the cluster has no such node", id)
+		}
+	}
+	var down []uint64
+	for _, n := range m.GetNodes() {
+		if n.GetDown() && !n.GetRemoving() && !slices.Contains(r.Exclude, n.GetId()) {
+			down = append(down, n.GetId())
+		}
+	}
+	if len(down) > 0 {
+		return fmt.Errorf("rebalance: nodes %v do not answer; start them, drain and remove them, or exclude them", down)
+	}
+	return nil
+}
+
+// Next returns the moves to begin now. m must show the moves that were begun before. left counts the
+// moves that are not complete; the rebalance is over when it is 0.
+func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err error) {
+	if err := r.check(m); err != nil {
+		return nil, 0, err
+	}
+	resting, moving := restingPartitions(m)
+	if r.plans == 0 || len(r.pending)+len(moving) == 0 {
+		r.pending = ReviewPlacement(m, r.Exclude).Moves
+		if r.plans++; r.plans > maxPlans && len(r.pending) > 0 {
+			return nil, 0, fmt.Errorf("rebalance: replicas are still uneven after %d plans; wait until other changes, such as a drain, are over", maxPlans)
+		}
+	}
+	left = len(r.pending) + len(moving)
+	l := layoutOf(m)
+	r.pending = slices.DeleteFunc(r.pending, func(move Move) bool {
+		name := partitionName{move.Topic, move.Partition}
+		if len(moving) >= r.Parallel || moving[name] {
+			return false
+		}
+		// A move that others' changes have outdated is dropped.
+		if to := l[move.To]; to != nil && l.members(resting[name]).Allows(l[move.From], to) {
+			begin, moving[name] = append(begin, move), true
+		}
+		return true
+	})
+	return begin, left, nil
+}
+
+// restingPartitions sorts the partitions by whether their replicas are changing. Stuck ones are in neither map.
+func restingPartitions(m *api.MetadataResponse) (resting map[partitionName]*api.PartitionInfo, moving map[partitionName]bool) {
+	resting, moving = make(map[partitionName]*api.PartitionInfo), make(map[partitionName]bool)
+	down := downNodes(m)
+	for _, t := range m.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			switch name := (partitionName{t.GetName(), p.GetPartition()}); {
+			case isStuck(p, down):
+			case isChanging(p):
+				moving[name] = true
+			default:
+				resting[name] = p
+			}
+		}
+	}
+	return resting, moving
+}

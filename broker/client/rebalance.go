@@ -1,0 +1,73 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+)
+
+// ReplicaRebalance configures how replicas are spread over racks and nodes.
+type ReplicaRebalance struct {
+	// Exclude lists nodes that neither get nor lose replicas, such as a node that was drained. All
+	// other nodes must answer.
+	Exclude []uint64
+	// Parallel is how many replicas move at the same time (default 2). Each move copies the whole
+	// log.
+	Parallel int
+	// Progress, if set, is called with the number of moves left, whenever it changes.
+	Progress func(left int)
+}
+
+// PlanRebalance returns the moves that Rebalance would begin.
+func (c *Client) PlanRebalance(ctx context.Context, r ReplicaRebalance) ([]Move, error) {
+	m, err := c.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m, err = c.probeNodes(ctx, m, func(*NodeInfo) bool { return true }); err != nil {
+		return nil, err
+	}
+	return (&core.Rebalancer{Exclude: r.Exclude}).Plan(m)
+}
+
+// Rebalance spreads each partition over the racks, and evens out the nodes' numbers of replicas as far
+// as racks allow. It returns when all moves are complete. If ctx ends first or a node fails, moves
+// that have begun continue. Call Rebalance again to do the rest.
+func (c *Client) Rebalance(ctx context.Context, r ReplicaRebalance) error {
+	if r.Parallel < 0 {
+		return fmt.Errorf("rebalance: Parallel is %d; at least 1 replica moves at a time", r.Parallel)
+	}
+	steps, first := core.Rebalancer{Exclude: r.Exclude, Parallel: cmp.Or(r.Parallel, defaultParallel)}, true
+	return c.moveReplicas(ctx, r.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
+		m, err = c.probeNodes(ctx, m, func(n *NodeInfo) bool { return first || n.GetDown() && !slices.Contains(r.Exclude, n.GetId()) })
+		if first = false; err != nil {
+			return s, err
+		}
+		s.begin, s.left, err = steps.Next(m)
+		s.state = fmt.Sprintf("rebalance: %d moves are left; those under way go on", s.left)
+		return s, err
+	})
+}
+
+// probeNodes returns the topics and nodes of m. The chosen nodes are down if they do not answer
+// now. The cluster itself takes some seconds to notice.
+func (c *Client) probeNodes(ctx context.Context, m *api.MetadataResponse, chosen func(*NodeInfo) bool) (*api.MetadataResponse, error) {
+	probed := &api.MetadataResponse{Topics: m.GetTopics()}
+	var probes sync.WaitGroup
+	for _, n := range m.GetNodes() {
+		if chosen(n) {
+			n = proto.CloneOf(n)
+			probes.Go(func() { n.Down = !c.answers(ctx, n.GetAddress()) })
+		}
+		probed.Nodes = append(probed.Nodes, n)
+	}
+	probes.Wait()
+	return probed, ctx.Err()
+}

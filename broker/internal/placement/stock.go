@@ -1,0 +1,79 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// sampleSize is how many of a node's partitions are compared for one move. To compare all would take
+// quadratic time.
+const sampleSize = 128
+
+// stock is the partitions that are planned for one node.
+type stock struct {
+	// ring is shuffled, so that any stretch of it is a fair sample of the topics.
+	ring []*Partition
+	// cursor, modulo the ring's length, is where the next search begins.
+	cursor int
+	// topics counts the ring's partitions by topic.
+	topics map[api.TopicID]int
+}
+
+func (s *stock) add(p *Partition) {
+	s.ring = append(s.ring, p)
+	s.topics[p.Topic]++
+}
+
+func (s *stock) addAnywhere(p *Partition, random *prng.Stream) {
+	s.add(p)
+	at := random.Below(int64(len(s.ring)))
+	s.ring[len(s.ring)-1], s.ring[at] = s.ring[at], p
+}
+
+// seek advances the cursor to a partition that allows a move, and reports whether there is one.
+func (s *stock) seek(m Move) bool {
+	for range s.ring {
+		if s.cursor %= len(s.ring); s.ring[s.cursor].Planned.Allows(m.From, m.To) {
+			return true
+		}
+		s.cursor++
+	}
+	return false
+}
+
+// give passes the cheapest partition of a sample to another stock. seek must just have succeeded.
+func (s *stock) give(m Move, to *stock) *Partition {
+	best, least := s.cursor, s.cost(s.ring[s.cursor], m, to)
+	for range min(sampleSize, len(s.ring)) {
+		s.cursor = (s.cursor + 1) % len(s.ring)
+		if p := s.ring[s.cursor]; p.Planned.Allows(m.From, m.To) {
+			if cost := s.cost(p, m, to); slices.Compare(cost[:], least[:]) < 0 {
+				best, least = s.cursor, cost
+			}
+		}
+	}
+	p, last := s.ring[best], len(s.ring)-1
+	s.ring[best], s.ring = s.ring[last], s.ring[:last]
+	s.topics[p.Topic]--
+	to.add(p)
+	return p
+}
+
+// cost rates a partition for a move. In the order of importance: whether an elected leader goes, how
+// many copies the plan gains (amending a planned move is free), and how much of the topic the target
+// has compared with the source.
+func (s *stock) cost(p *Partition, m Move, to *stock) [3]int {
+	elected, copies := 0, 0
+	if p.Elected == m.From {
+		elected++
+	}
+	if slices.Contains(p.Nodes, m.From) {
+		copies++
+	}
+	if slices.Contains(p.Nodes, m.To) {
+		copies--
+	}
+	return [...]int{elected, copies, to.topics[p.Topic] - s.topics[p.Topic]}
+}

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+type rebalanceFlags struct {
+	moveFlags
+	exclude []string
+}
+
+func newRebalance() *cobra.Command {
+	var f rebalanceFlags
+	cmd := &cobra.Command{
+		Use:   "rebalance [--exclude N,...] [--dry-run]",
+		Short: "Spread replicas evenly over racks and nodes, and wait until they have moved",
+		Long: `Spread each partition's replicas over the racks, and even out the nodes' numbers of replicas
+as far as racks allow, with few moves. Run it after nodes have joined or changed their racks.
+
+All nodes must answer, except those in --exclude. A drained node gets replicas again, unless
+it is removed or excluded. Moves that have begun go on if this command is stopped; run it again
+to do the rest. It takes as long as the moves do, unless --timeout is given.`,
+		Example: `  reprise cluster rebalance --dry-run
+  reprise cluster rebalance --parallel 8`,
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	f.register(cmd)
+	cmd.Flags().StringSliceVar(&f.exclude, "exclude", nil, "nodes that neither get nor lose replicas")
+	return cmd
+}
+
+func (f *rebalanceFlags) run(cmd *cobra.Command) error {
+	exclude, err := parseNodes("--exclude", f.exclude)
+	if err = cmp.Or(err, f.checkParallel()); err != nil {
+		return err
+	}
+	out, moved := cmd.OutOrStdout(), false
+	r := client.ReplicaRebalance{Exclude: exclude, Parallel: f.parallel, Progress: func(left int) {
+		if moved = moved || left > 0; moved {
+			fmt.Fprintf(out, "moves left: %d\n", left)
+		} else {
+			fmt.Fprintln(out, "nothing to move")
+		}
+	}}
+	ctx := cmd.Context()
+	if cmd.Flags().Changed("timeout") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+	}
+	return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+		if f.dryRun {
+			moves, err := cl.PlanRebalance(ctx, r)
+			if err != nil {
+				return err
+			}
+			return printMoves(out, moves)
+		}
+		err := cl.Rebalance(ctx, r)
+		if err == nil && moved {
+			f.reportChange("rebalanced the replicas")
+		}
+		return err
+	})
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+)
+
+// placementView says how well the replicas are placed; see core.Placement. It has no part in the
+// cluster's state, because scripts wait for that state after a node has joined or was drained.
+type placementView struct {
+	Moves       int      `json:"moves"`
+	Uneven      bool     `json:"uneven"`
+	Crowded     []string `json:"sharing_a_rack,omitempty"`
+	Exposed     []string `json:"stopped_by_rack_loss,omitempty"`
+	MetaExposed bool     `json:"meta_stopped_by_rack_loss"`
+	// Notes says the same in words, with what to do.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// viewPlacement reviews the placement as if all nodes were up, so that an outage does not change it.
+func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
+	allUp := &api.MetadataResponse{Topics: m.Topics}
+	var rackless []string
+	for _, n := range m.Nodes {
+		allUp.Nodes = append(allUp.Nodes, &api.NodeInfo{Id: n.Id, Rack: n.Rack, MetaVoter: n.MetaVoter, Removing: n.Removing})
+		if n.Rack == "" {
+			rackless = append(rackless, fmt.Sprintf("node %d", n.Id))
+		}
+	}
+	r := core.ReviewPlacement(allUp, nil)
+	p := placementView{Moves: len(r.Moves), Uneven: r.Uneven, Crowded: r.Crowded, Exposed: r.Exposed, MetaExposed: r.MetaExposed}
+	note := func(applies bool, text string) {
+		if applies {
+			p.Notes = append(p.Notes, text)
+		}
+	}
+	some := func(list []string) string {
+		return fmt.Sprintf("%d of %d partitions: %s", len(list), len(v.Partitions), firstOf(list))
+	}
+	fix := "; run 'reprise cluster rebalance'"
+	if slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return !n.Answers }) {
+		fix += " when the missing nodes are back or removed"
+	}
+	note(r.Uneven, "replicas are unevenly spread over the nodes"+fix)
+	note(len(r.Crowded) > 0, "replicas share a rack although another could take one, in "+some(r.Crowded)+fix)
+	note(len(r.Exposed) > 0, "the loss of one rack would stop "+some(r.Exposed)+
+		"; half of their replicas or more must share a rack: add nodes in other racks, or use 3 replicas over 3 racks")
+	note(r.MetaExposed, "the loss of one rack would stop the meta group; its voters spread by themselves once nodes run in 3 racks")
+	note(len(rackless) > 0 && v.hasRacks(), "nodes without --rack count as a rack each: "+firstOf(rackless))
+	return p
+}
+
+func (v *clusterView) hasRacks() bool {
+	return slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.Rack != "" })
+}
