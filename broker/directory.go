@@ -27,12 +27,12 @@ type directory struct {
 	newer map[api.NodeID]location
 	// hints has the latest announced leader of each raft group. It is how this node knows the
 	// leaders of groups that have no replica here.
-	hints map[api.GroupID]*api.LeaderHint
+	hints map[api.GroupID]heardHint
 }
 
 func newDirectory(me *self) *directory {
 	return &directory{
-		self: me, sightings: make(map[api.NodeID]sighting), newer: make(map[api.NodeID]location), hints: make(map[api.GroupID]*api.LeaderHint),
+		self: me, sightings: make(map[api.NodeID]sighting), newer: make(map[api.NodeID]location), hints: make(map[api.GroupID]heardHint),
 	}
 }
 
@@ -110,10 +110,7 @@ func (d *directory) joinedLater(id api.NodeID) bool { return id > d.meta.state.L
 
 // leaderTerm is the term of the leader that leaderOf returns.
 func (d *directory) leaderTerm(id api.GroupID) api.Term {
-	var term api.Term
-	if hint := d.hints[id]; hint != nil {
-		term = api.Term(hint.GetTerm())
-	}
+	term := api.Term(d.hints[id].GetTerm())
 	if g := d.local.groups[id]; g != nil && g.replica != nil && g.replica.Role().Leader != 0 {
 		term = max(term, g.replica.Role().Term)
 	}
@@ -167,16 +164,22 @@ func (d *directory) silentNodes() (nodes []api.NodeID) {
 }
 
 func (d *directory) noteHint(hint *api.LeaderHint) {
-	known := d.hints[api.GroupID(hint.GetGroup())]
-	if known == nil || known.GetTerm() < hint.GetTerm() {
-		d.hints[api.GroupID(hint.GetGroup())] = hint
+	if id := api.GroupID(hint.GetGroup()); d.hints[id].GetTerm() <= hint.GetTerm() {
+		d.hints[id] = heardHint{hint, d.clock.ticks}
 	}
+}
+
+// isAnnounced reports whether a partition's leader still repeats its announcement. It allows for one
+// that is lost, and for one that is late.
+func (d *directory) isAnnounced(id api.GroupID) bool {
+	hint, ok := d.hints[id]
+	return ok && d.clock.ticks-hint.tick < 3*announceEvery*reconcileEvery
 }
 
 // dropHints forgets the last announced leaders of the raft groups whose topic was deleted.
 func (d *directory) dropHints() {
 	//detvet:allow maporder the same hints are dropped in any order
-	maps.DeleteFunc(d.hints, func(id api.GroupID, _ *api.LeaderHint) bool { return d.isDeleted(id) })
+	maps.DeleteFunc(d.hints, func(id api.GroupID, _ heardHint) bool { return d.isDeleted(id) })
 }
 
 // nodeOf returns the node of a replica, from the metadata. If the metadata lacks the replica, it is
@@ -245,7 +248,7 @@ func (d *directory) notLeaderError(id api.GroupID) *api.Error {
 // leaderOf returns the node that leads a raft group, as far as this node knows: from its own
 // replica of the group, or from a hint of another node.
 func (d *directory) leaderOf(id api.GroupID) (api.NodeID, bool) {
-	hint := d.hints[id]
+	hint := d.hints[id].LeaderHint
 	if g := d.local.groups[id]; g != nil && g.replica != nil {
 		role := g.replica.Role()
 		if role.Leader != 0 && (hint == nil || role.Term >= api.Term(hint.GetTerm())) {
@@ -279,6 +282,12 @@ func (d *directory) groupName(id api.GroupID) string {
 		return fmt.Sprintf("%s (group %d)", name, id)
 	}
 	return fmt.Sprintf("group %d", id)
+}
+
+// heardHint is a leader's announcement, and the tick at which it last arrived.
+type heardHint struct {
+	*api.LeaderHint
+	tick uint64
 }
 
 // location is a node's address, and its revision: the number of times that the address has changed.

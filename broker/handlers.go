@@ -26,6 +26,7 @@ type handlers struct {
 	space     *diskSpace
 	stall     *diskStall
 	strangers *strangers
+	traffic   *traffic
 }
 
 func (h *handlers) reply(c caller, response *api.Response) {

@@ -28,6 +28,7 @@ type replicaKeeper struct {
 	local     *localGroups
 	meta      *metaGroup
 	space     *diskSpace
+	traffic   *traffic
 	// serve is called when all replicas are open.
 	serve func()
 	// creations and removals count the replicas that were created and removed in this tick.
@@ -86,6 +87,7 @@ func (k *replicaKeeper) followMeta() {
 		k.createReplica(p)
 	}
 	k.directory.dropHints()
+	k.traffic.dropDeleted()
 }
 
 // isUnwanted reports whether this node must destroy its replica of a group, because the meta group

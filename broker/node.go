@@ -105,6 +105,8 @@ func assemble(me *self, world World) *Node {
 		self: me, network: network, announcer: n.announcer, directory: directory, local: local, meta: meta,
 		reader: n.reader, roster: n.roster, shutdown: n.shutdown, space: n.space, stall: n.stall, strangers: n.strangers,
 	}
+	n.handlers.traffic = &traffic{meta: meta, topics: make(map[api.TopicID]topicTraffic)}
+	n.keeper.traffic = n.handlers.traffic
 	n.handlers.checker.Codecs = me.cfg.Codecs
 	return n
 }

@@ -43,6 +43,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 			refuse(e)
 			return
 		}
+		h.traffic.add(q.GetTopic(), len(q.GetBatch()), 0)
 		if !info.Transactional {
 			g.proposeBatch(q, 0, answer)
 			return

@@ -31,7 +31,11 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 // fetch passes a fetch to its partition, if this node leads it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
-		p.Fetch(c.endpoint, q, func(response *api.Response) { answer(h.reader.Transcode(q, response)) })
+		p.Fetch(c.endpoint, q, func(response *api.Response) {
+			response = h.reader.Transcode(q, response)
+			h.traffic.add(q.GetTopic(), 0, len(response.GetFetch().GetBatches()))
+			answer(response)
+		})
 	})
 }
 

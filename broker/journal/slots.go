@@ -70,6 +70,17 @@ type slots struct {
 // waits for checkpoints to shrink them.
 const cheapShare = 4
 
+// Bytes returns the space that the journal's files take, used or not.
+func (j *Journal) Bytes() (sum int64) {
+	for _, f := range j.live {
+		sum += f.slot.size
+	}
+	for _, s := range j.free {
+		sum += s.size
+	}
+	return sum
+}
+
 // needsRoll reports whether a batch of this size needs another file. An empty file takes a batch of
 // any size.
 func (j *Journal) needsRoll(size int64) bool {

@@ -30,6 +30,15 @@ func (s *State) factorOf(t *Topic) int {
 	return factor
 }
 
+// ExpectedReplicas returns how many replicas the partition should have: those assigned to it, or its
+// topic's replication.factor if that is set and higher.
+func (p *Partition) ExpectedReplicas() int {
+	if k := &p.Topic.configs; k.set[ReplicationFactor] {
+		return max(len(p.wanted()), int(k.values[ReplicationFactor]))
+	}
+	return len(p.wanted())
+}
+
 // factorIn returns the replication factor that a list of configs sets, or 0.
 func factorIn(list []*api.TopicConfig) int {
 	var k configs

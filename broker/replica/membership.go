@@ -122,6 +122,18 @@ func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 	return ok
 }
 
+// InSync is like CaughtUp, but leaves it to the caller to find out whether the follower is alive. So
+// its answer does not flicker when raft clears RecentActive, which an idle follower sets only seconds
+// later.
+func (r *followers) InSync(id api.ReplicaID) (ok bool) {
+	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
+		if peer == uint64(id) {
+			ok = p.State == tracker.StateReplicate && api.Index(p.Match) >= r.earlier
+		}
+	})
+	return ok
+}
+
 // Settled reports whether this replica is a leader with nothing to do. The leader has applied its
 // whole log, all followers are active and up to date, and no transfer of leadership is under way.
 func (r *followers) Settled() bool {

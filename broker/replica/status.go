@@ -46,6 +46,9 @@ func (r *Replica) Copying() (done, of int64) {
 	return 0, 0
 }
 
+// Votes reports whether the replica is a voter in the configuration that it has applied.
+func (r *Replica) Votes() bool { return slices.Contains(r.conf.GetVoters(), uint64(r.cfg.ID)) }
+
 func (r *Replica) roleName(state raft.StateType) string {
 	switch state {
 	case raft.StateLeader:
@@ -55,7 +58,7 @@ func (r *Replica) roleName(state raft.StateType) string {
 	case raft.StatePreCandidate:
 		return "pre-candidate"
 	}
-	if !slices.Contains(r.conf.GetVoters(), uint64(r.cfg.ID)) {
+	if !r.Votes() {
 		return "learner"
 	}
 	return "follower"

@@ -138,6 +138,17 @@ func (c *accepted) Close() error {
 	return c.Conn.Close()
 }
 
+// countIn adds the connection to a count until it is closed. Call it only during the handshake,
+// when no other goroutine can close the connection.
+func (c *accepted) countIn(open *atomic.Int64) {
+	open.Add(1)
+	leave := c.leave
+	c.leave = sync.OnceFunc(func() {
+		open.Add(-1)
+		leave()
+	})
+}
+
 // RemoteAddr implements net.Conn. The returned address also points back to c, so that a gRPC
 // handler can find its connection.
 func (c *accepted) RemoteAddr() net.Addr { return origin{c.Conn.RemoteAddr(), c} }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/access"
@@ -28,6 +29,8 @@ type Network struct {
 	secure  bool // whether the server uses TLS
 	// places has room for as many tokens as connections may be open.
 	places chan struct{}
+	// open counts the accepted connections that speak gRPC.
+	open atomic.Int64
 	// full is called once, when that limit is first reached.
 	full func()
 	// serveKafka is nil if all connections go to gRPC.
@@ -146,6 +149,14 @@ func (n *Network) Send(to env.Endpoint, m *api.Message) {
 // Accepts reports whether something at an address accepted this node's latest connection, even if
 // the handshake then failed. It never waits.
 func (n *Network) Accepts(at env.Endpoint) bool { return n.peers.accepts(at) }
+
+// Connections counts the open gRPC connections that clients and other nodes have made to this node.
+func (n *Network) Connections() (clients, peers int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	// A peer's link outlives its connection for a moment.
+	return max(0, int(n.open.Load())-len(n.heard)), len(n.heard)
+}
 
 // exchange is a stream to a peer. The peer sends no messages back on it.
 type exchange struct {

@@ -93,6 +93,19 @@ func (d *dialer) logRenewals(to *slog.Logger) *renewed {
 	return r
 }
 
+// Certificates returns the certificates in effect: the node's own chain, and the authorities that it
+// trusts. Both are empty unless the credentials are from TLS files. The caller must not change them.
+func (n *Network) Certificates() (chain, authorities []*x509.Certificate) {
+	r, ok := n.peers.credentials.(*renewed)
+	if !ok {
+		return nil, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	chain, _ = parseCertificates(r.last.texts.cert)
+	return chain, r.last.authorities
+}
+
 // pemTexts are the contents of the files that a TLS names.
 type pemTexts struct{ cert, key, ca string }
 

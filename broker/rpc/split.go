@@ -40,18 +40,19 @@ func (s splitter) Clone() credentials.TransportCredentials {
 func (s splitter) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	n, buffered := s.network, conn.(*bufferedConn)
 	secured, info, err := s.TransportCredentials.ServerHandshake(conn)
-	if err != nil || n.serveKafka == nil {
-		return secured, info, err
+	if err != nil {
+		return nil, nil, err
 	}
 	c := buffered.Conn.(*accepted)
 	// Writes bypass the wrappers, because only a bare TCP connection has writev.
 	socket := session.Socket{Reader: secured, Writer: c.Conn, Closer: c.Conn}
 	socket.Client = session.Client{Address: c.Conn.RemoteAddr().String(), Listener: c.listener, Trust: c.trust}
 	switch encrypted, isTLS := secured.(*tls.Conn); {
-	case isTLS && encrypted.ConnectionState().NegotiatedProtocol != http2ALPN:
+	case n.serveKafka != nil && isTLS && encrypted.ConnectionState().NegotiatedProtocol != http2ALPN:
 		socket.Writer, socket.Client.Secure = encrypted, true
 		socket.Client.Owner, _ = verifiedOwner(encrypted.ConnectionState())
-	case n.secure || !beginsAsKafka(buffered):
+	case n.serveKafka == nil || n.secure || !beginsAsKafka(buffered):
+		c.countIn(&n.open)
 		return secured, info, nil
 	}
 	// gRPC, too, clears the deadline of its handshake, but only after this method. That does no harm,

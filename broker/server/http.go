@@ -101,6 +101,7 @@ func (s *Server) view() (v view) {
 			v.partitions, v.groups = s.node.Partitions(), s.node.ConsumerGroups()
 			v.transactions, v.oldestTransaction = s.node.OpenTransactions()
 			v.metaLed, v.level = s.node.Meta()
+			v.health, v.topics, v.diskBytes = s.node.Cluster(), s.node.Topics(), s.node.DiskBytes()
 		}
 	})
 	return v

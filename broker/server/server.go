@@ -90,6 +90,7 @@ type Server struct {
 	node    *monitoredProcess
 	metrics *metrics
 	version string
+	reserve int64 // Config.Node.ReserveBytes
 	log     *slog.Logger
 	slow    slowRequests
 	access  published
@@ -126,7 +127,7 @@ func Start(cfg Config) (*Server, error) {
 		return nil, errors.Join(err, folder.Close())
 	}
 	s := &Server{
-		address: ports[0].Addr().String(), folder: folder, driver: osenv.NewDriver(),
+		address: ports[0].Addr().String(), folder: folder, driver: osenv.NewDriver(), reserve: cfg.Node.ReserveBytes,
 		version: cfg.Node.Version, log: cfg.Log, slow: slowRequests{log: cfg.Log, least: cfg.Slow, now: time.Now},
 	}
 	s.metrics = newMetrics(s)

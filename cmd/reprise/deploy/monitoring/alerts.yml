@@ -1,0 +1,207 @@
+# Prometheus alert rules for Reprise; see docs/monitoring.md. Test them with
+#
+#   promtool test rules alerts_test.yml
+#
+# critical: clients fail, or soon will. warning: the cluster works, but needs attention.
+# Scrape all nodes of a cluster in one job, at least once a minute. A job may have several clusters.
+groups:
+  - name: reprise
+    rules:
+      # A target counts as a node if its job is named reprise, or if it was a node within the last day.
+      - alert: RepriseNodeDown
+        expr: |
+          (up == 0 and (up{job="reprise"} or last_over_time(reprise_node_serves[1d])))
+          or reprise_node_serves == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} does not answer, or does not serve.
+          description: >-
+            Read the node's log, and start the node if it has stopped. Stop no other node meanwhile.
+
+      # This also finds a node that is cut off from the others, or has vanished from service discovery.
+      - alert: RepriseMemberLost
+        expr: max by (job, cluster_id, node_id) (reprise_cluster_node_down) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.cluster_id }} does not hear its node {{ $labels.node_id }}.
+          description: >-
+            `reprise cluster status` shows its address. Start it or repair its network. If it is gone for
+            good, drain and remove it.
+
+      - alert: RepriseNodeRestarting
+        expr: changes(process_start_time_seconds[30m]) > 3 and last_over_time(reprise_node_serves[30m])
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} keeps restarting.
+          description: >-
+            Look for `node failed` in its log. Check its memory limit and its liveness probe.
+
+      - alert: RepriseClusterDown
+        expr: |
+          count by (job, cluster_id) (
+            last_over_time(reprise_cluster_nodes[1d]) and ignoring (cluster_id) (up == 0 or reprise_node_serves == 0)
+          )
+          unless count by (job, cluster_id) (reprise_cluster_nodes)
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of cluster {{ $labels.cluster_id }} answers and serves.
+          description: >-
+            Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+
+      - alert: RepriseNoMajority
+        expr: |
+          count by (job, cluster_id) (reprise_cluster_nodes)
+          unless count by (job, cluster_id) (reprise_cluster_nodes and ignoring (cluster_id) reprise_meta_reachable == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The meta group of cluster {{ $labels.cluster_id }} has no leader.
+          description: >-
+            New clients and changes of topics wait. Start the nodes that `reprise cluster status` names, and
+            do not restart the others. If their data is lost, see `reprise recover --help`.
+
+      # The minimum ignores a node that is cut off, and so sees no leader at all.
+      - alert: ReprisePartitionsLeaderless
+        expr: min by (job, cluster_id) (reprise_leaderless_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Cluster {{ $labels.cluster_id }} has {{ $value }} partitions without a leader.
+          description: >-
+            They can be neither written nor read. `reprise cluster status` names them, and the nodes to start.
+
+      # During a rolling restart some replica is always missing. So each start of a node begins the wait anew.
+      - alert: ReprisePartitionsUnderReplicated
+        expr: |
+          sum by (job, cluster_id) (reprise_under_replicated_partitions) > 0
+          unless count by (job, cluster_id) (
+            reprise_cluster_nodes and ignoring (cluster_id) time() - process_start_time_seconds < 120
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.cluster_id }} has {{ $value }} under-replicated partitions.
+          description: >-
+            Another failure may stop them. `reprise cluster status` shows the replicas that are missing or
+            behind. If there are none, set the topic's replication.factor again.
+
+      - alert: RepriseFollowerBehind
+        expr: max without (topic, partition) (reprise_partition_follower_lag_entries) > 100000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A follower of {{ $labels.instance }} is {{ $value }} entries behind.
+          description: >-
+            `reprise cluster status` shows which one. Check its node's disk and network.
+
+      - alert: RepriseLogDamaged
+        expr: |
+          max without (topic, partition) (reprise_partition_restoring) == 1
+          or max without (event) (increase(reprise_events_total{event="damaged segment found"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has found a damaged log.
+          description: >-
+            The node repairs the log from other replicas, if there are any. Check the disk, and replace it.
+
+      # The forecast counts only once half of the space is used, because a new node fills quickly at first.
+      - alert: RepriseDiskFillingUp
+        expr: |
+          reprise_disk_free_bytes < 2 * reprise_disk_reserve_bytes
+          or (
+            reprise_disk_free_bytes < reprise_disk_used_bytes
+            and predict_linear(reprise_disk_free_bytes[1h], 4 * 3600) < reprise_disk_reserve_bytes
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} is nearly full, or will be within 4 hours.
+          description: >-
+            Enlarge the disk, shorten retention, or move replicas away.
+
+      - alert: RepriseDiskFull
+        expr: |
+          reprise_disk_free_bytes <= reprise_disk_reserve_bytes
+          or sum without (request, code) (rate(reprise_requests_total{code="STORAGE_FULL"}[3m])) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} refuses records for lack of disk space.
+          description: >-
+            `reprise cluster status` names the full disks. Enlarge them, delete records, or move replicas
+            away.
+
+      - alert: RepriseDiskSlow
+        expr: histogram_quantile(0.99, rate(reprise_disk_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Syncs on {{ $labels.instance }} take over 100 ms at the 99th percentile.
+          description: >-
+            Producers wait for them. Find out what else uses the disk, or get a faster one.
+
+      - alert: RepriseCertificateExpiring
+        expr: reprise_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} has less than 14 days left.
+          description: >-
+            Replace the files of --tls-cert and --tls-key, or of --tls-ca, and drop authorities that are no
+            longer used. No restart is needed.
+
+      - alert: RepriseCertificateExpiryImminent
+        expr: reprise_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} has less than 2 days left.
+          description: >-
+            Replace the files of --tls-cert and --tls-key, or of --tls-ca, and drop authorities that are no
+            longer used. No restart is needed.
+
+      - alert: RepriseTransactionStuck
+        expr: reprise_transaction_oldest_age_seconds > 120
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction on {{ $labels.instance }} holds back readers of committed records.
+          description: >-
+            Find it with `reprise transaction list`. Abort it if it is Ongoing. Otherwise see which of its
+            partitions has no leader.
+
+      - alert: RepriseCompactionStalled
+        expr: max without (partition) (reprise_partition_compaction_stalled) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Compaction of {{ $labels.topic }} is stalled on {{ $labels.instance }}.
+          description: >-
+            `reprise cluster status` and the node's log say why.
+
+      - alert: RepriseCompactionBehind
+        expr: |
+          max without (partition) (
+            reprise_partition_dirty_bytes > 2 * reprise_partition_clean_bytes + 2^30
+            and deriv(reprise_partition_dirty_bytes[15m]) > 0
+            and reprise_partition_leader == 1
+          )
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Compaction of {{ $labels.topic }} falls behind on {{ $labels.instance }}.
+          description: >-
+            Raise --clean-rate, or look for an open transaction or a long min.compaction.lag.ms.
+
+      - alert: RepriseGroupFallingBehind
+        expr: reprise_group_lag_records > 1000 and delta(reprise_group_lag_records[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The lag of consumer group {{ $labels.group }} keeps growing.
+          description: >-
+            See with `reprise group describe` whether its members run, and add some. Delete the group if it is
+            no longer used.

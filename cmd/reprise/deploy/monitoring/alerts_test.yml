@@ -1,0 +1,507 @@
+# Tests of alerts.yml, for `promtool test rules`. Series have one sample a minute.
+# Instances a1 and a2 belong to cluster a, and b1 to cluster b.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+
+tests:
+  - name: nodes that die, do not serve or never started, beside a target that is no node
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1 0x9 1
+      - series: 'reprise_node_serves{job="mq", instance="a1"}'
+        values: 1 stale _x9 1
+      - series: 'reprise_node_serves{job="mq", instance="a2"}'
+        values: 1 0x9 1
+      - series: 'up{job="reprise", instance="b1"}'
+        values: 0x10 1
+      - series: 'up{job="mq", instance="db"}'
+        values: 0x11
+    alert_rule_test:
+      - {alertname: RepriseNodeDown, eval_time: 2m, exp_alerts: []}
+      - alertname: RepriseNodeDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: Node a1 does not answer, or does not serve.
+              description: &NodeDown >-
+                Read the node's log, and start the node if it has stopped. Stop no other node meanwhile.
+          - exp_labels: {severity: warning, job: mq, instance: a2}
+            exp_annotations:
+              summary: Node a2 does not answer, or does not serve.
+              description: *NodeDown
+          - exp_labels: {severity: warning, job: reprise, instance: b1}
+            exp_annotations:
+              summary: Node b1 does not answer, or does not serve.
+              description: *NodeDown
+      - {alertname: RepriseNodeDown, eval_time: 11m, exp_alerts: []}
+
+  - name: a member stays lost while the leader of the meta group changes
+    interval: 1m
+    input_series:
+      - series: 'reprise_cluster_node_down{job="mq", instance="a1", cluster_id="a", node_id="3"}'
+        values: 0 1 1 stale
+      - series: 'reprise_cluster_node_down{job="mq", instance="a2", cluster_id="a", node_id="3"}'
+        values: _x3 1x5 0
+      - series: 'reprise_cluster_node_down{job="mq", instance="b1", cluster_id="b", node_id="3"}'
+        values: 0x9
+    alert_rule_test:
+      - {alertname: RepriseMemberLost, eval_time: 5m, exp_alerts: []}
+      - alertname: RepriseMemberLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, cluster_id: a, node_id: 3}
+            exp_annotations:
+              summary: Cluster a does not hear its node 3.
+              description: >-
+                `reprise cluster status` shows its address. Start it or repair its network. If it is gone for
+                good, drain and remove it.
+      - {alertname: RepriseMemberLost, eval_time: 9m, exp_alerts: []}
+
+  - name: a crash loop, beside that of another program
+    interval: 1m
+    input_series:
+      - series: 'process_start_time_seconds{job="mq", instance="a1"}'
+        values: 0+60x5
+      - series: 'reprise_node_serves{job="mq", instance="a1"}'
+        values: 1x5
+      - series: 'process_start_time_seconds{job="mq", instance="db"}'
+        values: 0+60x5
+    alert_rule_test:
+      - {alertname: RepriseNodeRestarting, eval_time: 3m, exp_alerts: []}
+      - alertname: RepriseNodeRestarting
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: Node a1 keeps restarting.
+              description: >-
+                Look for `node failed` in its log. Check its memory limit and its liveness probe.
+
+  - name: all nodes die in turn, and another cluster is retired
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1 0x11
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 2 stale
+      - series: 'up{job="mq", instance="a2"}'
+        values: 1x5 0x6
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="a"}'
+        values: 2x5 stale
+      - series: 'up{job="mq", instance="b1"}'
+        values: 1 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="b1", cluster_id="b"}'
+        values: 1 stale
+    alert_rule_test:
+      - {alertname: RepriseClusterDown, eval_time: 8m, exp_alerts: []}
+      - alertname: RepriseClusterDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: No node of cluster a answers and serves.
+              description: >-
+                Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+
+  - name: one node loses the meta group, and then all do, beside a healthy cluster
+    interval: 1m
+    input_series:
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 3x9
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="a"}'
+        values: 3x9
+      - series: 'reprise_cluster_nodes{job="mq", instance="b1", cluster_id="b"}'
+        values: 3x9
+      - series: 'reprise_meta_reachable{job="mq", instance="a1"}'
+        values: 0x9
+      - series: 'reprise_meta_reachable{job="mq", instance="a2"}'
+        values: 1x4 0x3 1
+      - series: 'reprise_meta_reachable{job="mq", instance="b1"}'
+        values: 1x9
+    alert_rule_test:
+      - {alertname: RepriseNoMajority, eval_time: 5m, exp_alerts: []}
+      - alertname: RepriseNoMajority
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: The meta group of cluster a has no leader.
+              description: >-
+                New clients and changes of topics wait. Start the nodes that `reprise cluster status` names,
+                and do not restart the others. If their data is lost, see `reprise recover --help`.
+      - {alertname: RepriseNoMajority, eval_time: 9m, exp_alerts: []}
+
+  - name: a node that is cut off sees no leaders, and then two are really missing
+    interval: 1m
+    input_series:
+      - series: 'reprise_leaderless_partitions{job="mq", instance="a1", cluster_id="a"}'
+        values: 50x9
+      - series: 'reprise_leaderless_partitions{job="mq", instance="a2", cluster_id="a"}'
+        values: 0x4 2x3 0
+      - series: 'reprise_leaderless_partitions{job="mq", instance="b1", cluster_id="b"}'
+        values: 0x9
+    alert_rule_test:
+      - {alertname: ReprisePartitionsLeaderless, eval_time: 5m, exp_alerts: []}
+      - alertname: ReprisePartitionsLeaderless
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: Cluster a has 2 partitions without a leader.
+              description: >-
+                They can be neither written nor read. `reprise cluster status` names them, and the nodes to
+                start.
+      - {alertname: ReprisePartitionsLeaderless, eval_time: 9m, exp_alerts: []}
+
+  - name: replicas stay missing, while another cluster restarts
+    interval: 1m
+    input_series:
+      - series: 'reprise_under_replicated_partitions{job="mq", instance="a1", cluster_id="a"}'
+        values: 0x4 3x9 0
+      - series: 'reprise_under_replicated_partitions{job="mq", instance="a2", cluster_id="a"}'
+        values: 0x4 4x9 0
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 3x15
+      - series: 'process_start_time_seconds{job="mq", instance="a1"}'
+        values: 0x15
+      - series: 'reprise_cluster_nodes{job="mq", instance="b1", cluster_id="b"}'
+        values: 3x15
+      - series: 'process_start_time_seconds{job="mq", instance="b1"}'
+        values: 0x7 480x7
+    alert_rule_test:
+      - {alertname: ReprisePartitionsUnderReplicated, eval_time: 9m, exp_alerts: []}
+      - alertname: ReprisePartitionsUnderReplicated
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: Cluster a has 7 under-replicated partitions.
+              description: >-
+                Another failure may stop them. `reprise cluster status` shows the replicas that are missing or
+                behind. If there are none, set the topic's replication.factor again.
+      - {alertname: ReprisePartitionsUnderReplicated, eval_time: 15m, exp_alerts: []}
+
+  - name: one follower stays behind, and another catches up
+    interval: 1m
+    input_series:
+      - series: 'reprise_partition_follower_lag_entries{job="mq", instance="a1", topic="orders", partition="0"}'
+        values: 200000x10
+      - series: 'reprise_partition_follower_lag_entries{job="mq", instance="a2", topic="orders", partition="1"}'
+        values: 200000-20000x10
+    alert_rule_test:
+      - {alertname: RepriseFollowerBehind, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseFollowerBehind
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: A follower of a1 is 200000 entries behind.
+              description: >-
+                `reprise cluster status` shows which one. Check its node's disk and network.
+
+  - name: a damaged segment, and a log that does not open
+    interval: 1m
+    input_series:
+      - series: 'reprise_events_total{job="mq", instance="a1", event="damaged segment found"}'
+        values: 0x2 1x70
+      - series: 'reprise_partition_restoring{job="mq", instance="a2", topic="orders", partition="0"}'
+        values: 0x2 1 0x70
+      - series: 'reprise_events_total{job="mq", instance="b1", event="became leader"}'
+        values: 0+1x70
+    alert_rule_test:
+      - {alertname: RepriseLogDamaged, eval_time: 2m, exp_alerts: []}
+      - alertname: RepriseLogDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: Node a1 has found a damaged log.
+              description: &LogDamaged >-
+                The node repairs the log from other replicas, if there are any. Check the disk, and replace
+                it.
+          - exp_labels: {severity: warning, job: mq, instance: a2}
+            exp_annotations:
+              summary: Node a2 has found a damaged log.
+              description: *LogDamaged
+      - {alertname: RepriseLogDamaged, eval_time: 70m, exp_alerts: []}
+
+  - name: a disk that fills, one near its reserve, and one that retention keeps level
+    interval: 1m
+    input_series:
+      - series: 'reprise_disk_free_bytes{job="mq", instance="a1"}'
+        values: 100000-1000x20
+      - series: 'reprise_disk_used_bytes{job="mq", instance="a1"}'
+        values: 200000x20
+      - series: 'reprise_disk_reserve_bytes{job="mq", instance="a1"}'
+        values: 256x20
+      - series: 'reprise_disk_free_bytes{job="mq", instance="a2"}'
+        values: 400x20
+      - series: 'reprise_disk_used_bytes{job="mq", instance="a2"}'
+        values: 200000x20
+      - series: 'reprise_disk_reserve_bytes{job="mq", instance="a2"}'
+        values: 256x20
+      - series: 'reprise_disk_free_bytes{job="mq", instance="b1"}'
+        values: 100000x20
+      - series: 'reprise_disk_used_bytes{job="mq", instance="b1"}'
+        values: 200000x20
+      - series: 'reprise_disk_reserve_bytes{job="mq", instance="b1"}'
+        values: 256x20
+    alert_rule_test:
+      - {alertname: RepriseDiskFillingUp, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseDiskFillingUp
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: The disk of a1 is nearly full, or will be within 4 hours.
+              description: &DiskFillingUp >-
+                Enlarge the disk, shorten retention, or move replicas away.
+          - exp_labels: {severity: warning, job: mq, instance: a2}
+            exp_annotations:
+              summary: The disk of a2 is nearly full, or will be within 4 hours.
+              description: *DiskFillingUp
+
+  - name: a disk falls below its reserve, and a leader refuses records
+    interval: 1m
+    input_series:
+      - series: 'reprise_disk_free_bytes{job="mq", instance="a1"}'
+        values: 300x2 200x3 900x5
+      - series: 'reprise_disk_reserve_bytes{job="mq", instance="a1"}'
+        values: 256x12
+      - series: 'reprise_requests_total{job="mq", instance="a2", request="produce", code="STORAGE_FULL"}'
+        values: 0x2 5+5x3 20x5
+    alert_rule_test:
+      - {alertname: RepriseDiskFull, eval_time: 3m, exp_alerts: []}
+      - alertname: RepriseDiskFull
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, instance: a1}
+            exp_annotations:
+              summary: Node a1 refuses records for lack of disk space.
+              description: &DiskFull >-
+                `reprise cluster status` names the full disks. Enlarge them, delete records, or move replicas
+                away.
+          - exp_labels: {severity: critical, job: mq, instance: a2}
+            exp_annotations:
+              summary: Node a2 refuses records for lack of disk space.
+              description: *DiskFull
+      - {alertname: RepriseDiskFull, eval_time: 12m, exp_alerts: []}
+
+  - name: a slow disk, a fast one and an idle one
+    interval: 1m
+    input_series:
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a1", le="0.064"}'
+        values: 0+50x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a1", le="0.256"}'
+        values: 0+100x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a1", le="+Inf"}'
+        values: 0+100x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a2", le="0.064"}'
+        values: 0+100x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a2", le="0.256"}'
+        values: 0+100x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="a2", le="+Inf"}'
+        values: 0+100x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="b1", le="0.064"}'
+        values: 0x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="b1", le="0.256"}'
+        values: 1x15
+      - series: 'reprise_disk_sync_duration_seconds_bucket{job="mq", instance="b1", le="+Inf"}'
+        values: 1x15
+    alert_rule_test:
+      - {alertname: RepriseDiskSlow, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseDiskSlow
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: Syncs on a1 take over 100 ms at the 99th percentile.
+              description: >-
+                Producers wait for them. Find out what else uses the disk, or get a faster one.
+
+  - name: a certificate gets within 14 days of its end, and is renewed
+    interval: 1m
+    input_series:
+      - series: 'reprise_certificate_expiry_timestamp_seconds{job="mq", instance="a1", certificate="authority"}'
+        values: 1209930x14 9000000
+    alert_rule_test:
+      - {alertname: RepriseCertificateExpiring, eval_time: 10m, exp_alerts: []}
+      - alertname: RepriseCertificateExpiring
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, certificate: authority}
+            exp_annotations:
+              summary: The authority certificate of a1 has less than 14 days left.
+              description: >-
+                Replace the files of --tls-cert and --tls-key, or of --tls-ca, and drop authorities that are
+                no longer used. No restart is needed.
+      - {alertname: RepriseCertificateExpiring, eval_time: 15m, exp_alerts: []}
+
+  - name: a certificate gets within 2 days of its end, and is renewed
+    interval: 1m
+    input_series:
+      - series: 'reprise_certificate_expiry_timestamp_seconds{job="mq", instance="a1", certificate="node"}'
+        values: 173130x14 9000000
+    alert_rule_test:
+      - {alertname: RepriseCertificateExpiryImminent, eval_time: 10m, exp_alerts: []}
+      - alertname: RepriseCertificateExpiryImminent
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, instance: a1, certificate: node}
+            exp_annotations:
+              summary: The node certificate of a1 has less than 2 days left.
+              description: >-
+                Replace the files of --tls-cert and --tls-key, or of --tls-ca, and drop authorities that are
+                no longer used. No restart is needed.
+      - {alertname: RepriseCertificateExpiryImminent, eval_time: 15m, exp_alerts: []}
+
+  - name: a transaction stays open, beside short ones
+    interval: 1m
+    input_series:
+      - series: 'reprise_transaction_oldest_age_seconds{job="mq", instance="a1"}'
+        values: 0+60x8 0
+      - series: 'reprise_transaction_oldest_age_seconds{job="mq", instance="a2"}'
+        values: 50x9
+    alert_rule_test:
+      - {alertname: RepriseTransactionStuck, eval_time: 5m, exp_alerts: []}
+      - alertname: RepriseTransactionStuck
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1}
+            exp_annotations:
+              summary: A transaction on a1 holds back readers of committed records.
+              description: >-
+                Find it with `reprise transaction list`. Abort it if it is Ongoing. Otherwise see which of its
+                partitions has no leader.
+      - {alertname: RepriseTransactionStuck, eval_time: 9m, exp_alerts: []}
+
+  - name: compaction stalls, and goes on
+    interval: 1m
+    input_series:
+      - series: 'reprise_partition_compaction_stalled{job="mq", instance="a1", topic="orders", partition="0"}'
+        values: 1x11 0
+      - series: 'reprise_partition_compaction_stalled{job="mq", instance="a1", topic="orders", partition="1"}'
+        values: 0x12
+    alert_rule_test:
+      - {alertname: RepriseCompactionStalled, eval_time: 9m, exp_alerts: []}
+      - alertname: RepriseCompactionStalled
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, topic: orders}
+            exp_annotations:
+              summary: Compaction of orders is stalled on a1.
+              description: >-
+                `reprise cluster status` and the node's log say why.
+      - {alertname: RepriseCompactionStalled, eval_time: 12m, exp_alerts: []}
+
+  - name: dirty bytes grow on a leader and its follower, and shrink elsewhere
+    interval: 1m
+    input_series:
+      - series: 'reprise_partition_dirty_bytes{job="mq", instance="a1", topic="orders", partition="0"}'
+        values: 2e9+1e7x65
+      - series: 'reprise_partition_clean_bytes{job="mq", instance="a1", topic="orders", partition="0"}'
+        values: 1e8x65
+      - series: 'reprise_partition_leader{job="mq", instance="a1", topic="orders", partition="0"}'
+        values: 1x65
+      - series: 'reprise_partition_dirty_bytes{job="mq", instance="a2", topic="orders", partition="0"}'
+        values: 2e9+1e7x65
+      - series: 'reprise_partition_clean_bytes{job="mq", instance="a2", topic="orders", partition="0"}'
+        values: 1e8x65
+      - series: 'reprise_partition_leader{job="mq", instance="a2", topic="orders", partition="0"}'
+        values: 0x65
+      - series: 'reprise_partition_dirty_bytes{job="mq", instance="b1", topic="orders", partition="0"}'
+        values: 9e9-1e7x65
+      - series: 'reprise_partition_clean_bytes{job="mq", instance="b1", topic="orders", partition="0"}'
+        values: 1e8x65
+      - series: 'reprise_partition_leader{job="mq", instance="b1", topic="orders", partition="0"}'
+        values: 1x65
+    alert_rule_test:
+      - {alertname: RepriseCompactionBehind, eval_time: 59m, exp_alerts: []}
+      - alertname: RepriseCompactionBehind
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, topic: orders}
+            exp_annotations:
+              summary: Compaction of orders falls behind on a1.
+              description: >-
+                Raise --clean-rate, or look for an open transaction or a long min.compaction.lag.ms.
+
+  - name: one group falls behind, one catches up, and one is idle
+    interval: 1m
+    input_series:
+      - series: 'reprise_group_lag_records{job="mq", instance="a1", group="billing"}'
+        values: 2000+500x20
+      - series: 'reprise_group_lag_records{job="mq", instance="a1", group="audit"}'
+        values: 90000-500x20
+      - series: 'reprise_group_lag_records{job="mq", instance="a1", group="idle"}'
+        values: 5000x20
+    alert_rule_test:
+      - {alertname: RepriseGroupFallingBehind, eval_time: 15m, exp_alerts: []}
+      - alertname: RepriseGroupFallingBehind
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq, instance: a1, group: billing}
+            exp_annotations:
+              summary: The lag of consumer group billing keeps growing.
+              description: >-
+                See with `reprise group describe` whether its members run, and add some. Delete the group if
+                it is no longer used.
+
+  # Each node is down for 2 minutes, and then catches up for 2. So replicas are missing for 12 minutes.
+  - name: no alert fires in an idle cluster, nor in its rolling restart
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1x9 0x1 1x18
+      - series: 'process_start_time_seconds{job="mq", instance="a1"}'
+        values: 0x9 stale _ 715x18
+      - series: 'reprise_node_serves{job="mq", instance="a1"}'
+        values: 1x9 stale _ 1x18
+      - series: 'reprise_meta_reachable{job="mq", instance="a1"}'
+        values: 1x9 stale _ 0 1x17
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 3x9 stale _ 3x18
+      - series: 'reprise_leaderless_partitions{job="mq", instance="a1", cluster_id="a"}'
+        values: 0x9 stale _ 9 0x17
+      - series: 'reprise_under_replicated_partitions{job="mq", instance="a1", cluster_id="a"}'
+        values: 0x9 stale _ 0x1 4x7 0x8
+      - series: 'reprise_cluster_node_down{job="mq", instance="a2", cluster_id="a", node_id="1"}'
+        values: _x10 1 1 0 stale
+      - series: 'up{job="mq", instance="a2"}'
+        values: 1x13 0x1 1x14
+      - series: 'process_start_time_seconds{job="mq", instance="a2"}'
+        values: 0x13 stale _ 955x14
+      - series: 'reprise_node_serves{job="mq", instance="a2"}'
+        values: 1x13 stale _ 1x14
+      - series: 'reprise_meta_reachable{job="mq", instance="a2"}'
+        values: 1x13 stale _ 0 1x13
+      - series: 'reprise_cluster_nodes{job="mq", instance="a2", cluster_id="a"}'
+        values: 3x13 stale _ 3x14
+      - series: 'reprise_leaderless_partitions{job="mq", instance="a2", cluster_id="a"}'
+        values: 0x13 stale _ 9 0x13
+      - series: 'reprise_under_replicated_partitions{job="mq", instance="a2", cluster_id="a"}'
+        values: 0x9 4x3 stale _ 0x1 4x3 0x8
+      - series: 'reprise_cluster_node_down{job="mq", instance="a3", cluster_id="a", node_id="2"}'
+        values: _x14 1 1 0 stale
+      - series: 'up{job="mq", instance="a3"}'
+        values: 1x17 0x1 1x10
+      - series: 'process_start_time_seconds{job="mq", instance="a3"}'
+        values: 0x17 stale _ 1195x10
+      - series: 'reprise_node_serves{job="mq", instance="a3"}'
+        values: 1x17 stale _ 1x10
+      - series: 'reprise_meta_reachable{job="mq", instance="a3"}'
+        values: 1x17 stale _ 0 1x9
+      - series: 'reprise_cluster_nodes{job="mq", instance="a3", cluster_id="a"}'
+        values: 3x17 stale _ 3x10
+      - series: 'reprise_leaderless_partitions{job="mq", instance="a3", cluster_id="a"}'
+        values: 0x17 stale _ 9 0x9
+      - series: 'reprise_under_replicated_partitions{job="mq", instance="a3", cluster_id="a"}'
+        values: 0x9 4x7 stale _ 0x10
+      - series: 'reprise_cluster_node_down{job="mq", instance="a1", cluster_id="a", node_id="3"}'
+        values: _x18 1 1 0 stale
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples: []
