@@ -72,7 +72,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	for _, name := range regexp.MustCompile(`reprise_[a-z_]+`).FindAllString(string(page), -1) {
 		if _, ok := there[strings.TrimSuffix(name, "_bucket")]; !ok {
-			t.Errorf("%s: an alert asks for %s, which no node has", monitoringPage, name)
+			t.Errorf("%s: the text names %s, which no node has", monitoringPage, name)
 		}
 	}
 }
