@@ -3298,7 +3298,9 @@ type PartitionInfo struct {
 	Leader     uint64 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	LeaderTerm uint64 `protobuf:"varint,4,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	// The wanted replicas; the first is the preferred leader.
-	Replicas      []*ReplicaInfo `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Replicas []*ReplicaInfo `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// Replicas that a recovery has removed, and that the partition gets back once there are nodes.
+	LostReplicas  int32 `protobuf:"varint,220,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3366,6 +3368,13 @@ func (x *PartitionInfo) GetReplicas() []*ReplicaInfo {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *PartitionInfo) GetLostReplicas() int32 {
+	if x != nil {
+		return x.LostReplicas
+	}
+	return 0
 }
 
 type ReplicaInfo struct {
@@ -12391,14 +12400,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1d\n" +
 	"\n" +
-	"is_default\x18\x03 \x01(\bR\tisDefault\"\xb5\x01\n" +
+	"is_default\x18\x03 \x01(\bR\tisDefault\"\xdb\x01\n" +
 	"\rPartitionInfo\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\x04R\x05group\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x04R\x06leader\x12\x1f\n" +
 	"\vleader_term\x18\x04 \x01(\x04R\n" +
 	"leaderTerm\x127\n" +
-	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\"\x89\x01\n" +
+	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\x12$\n" +
+	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\"\x89\x01\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x16\n" +
