@@ -19,7 +19,7 @@ import (
 //	bytes    address
 //	fixed    CRC-32C of the above
 const (
-	addressFile  = "address"
+	AddressFile  = "address"
 	addressMagic = "reprise address 1"
 	addressSlot  = 512
 )
@@ -49,10 +49,16 @@ func decodeLocation(file []byte) (latest location) {
 	return latest
 }
 
+// DecodeAddress returns the latest address in the contents of AddressFile, or "".
+func DecodeAddress(file []byte) (at env.Endpoint, revision uint64) {
+	latest := decodeLocation(file)
+	return latest.at, latest.revision
+}
+
 // load reads the node's last address from the disk. If that is the configured address, the node may
 // act there; otherwise proveAddress decides later. load calls then() when it is done.
 func (a *announcer) load(then func()) {
-	a.files.Load(addressFile, 0, 2*addressSlot, func(data []byte, err error) {
+	a.files.Load(AddressFile, 0, 2*addressSlot, func(data []byte, err error) {
 		last := decodeLocation(data)
 		a.stored, a.fileExists = last, err == nil
 		settle := func() {
@@ -61,7 +67,7 @@ func (a *announcer) load(then func()) {
 		}
 		switch {
 		case err != nil && !errors.Is(err, env.ErrNotExist):
-			a.Fail(fmt.Errorf("read %s: %w", addressFile, err))
+			a.Fail(fmt.Errorf("read %s: %w", AddressFile, err))
 		case last.at == "" && a.identity.Founded == "" && a.journal.Image(api.MetaGroup) == nil:
 			// The node has just joined, and may have moved since it sent the join request. Without
 			// metadata it cannot tell. So it stores its current address with revision 1, which
@@ -80,11 +86,11 @@ func (a *announcer) load(then func()) {
 // and later announce another one with the same revision.
 func (a *announcer) store(revision uint64, then func()) {
 	if !a.fileExists {
-		a.files.Create(addressFile, 2*addressSlot)
+		a.files.Create(AddressFile, 2*addressSlot)
 		a.fileExists = true
 	}
-	a.files.WriteAt(addressFile, int64(revision%2)*addressSlot, location{at: a.cfg.Address, revision: revision}.encode())
-	bootstrap.Sync(a.files, addressFile, a.Fail, func() {
+	a.files.WriteAt(AddressFile, int64(revision%2)*addressSlot, location{at: a.cfg.Address, revision: revision}.encode())
+	bootstrap.Sync(a.files, AddressFile, a.Fail, func() {
 		a.directory.revision = revision
 		then()
 	})

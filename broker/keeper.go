@@ -110,7 +110,7 @@ func (k *replicaKeeper) removeReplica(g *group) {
 	gone := func() {
 		// Keep the folder if the group has a newer replica here, because that one uses it, too.
 		if k.directory.isDeleted(g.id) && k.local.groups[g.id] == nil {
-			k.removeGroupFolder(groupFolder(g.id), k.checkRemoval)
+			k.removeGroupFolder(GroupFolder(g.id), k.checkRemoval)
 		}
 	}
 	if g.restoring {
@@ -175,7 +175,7 @@ func (k *replicaKeeper) start(g *group, r *replica.Replica) {
 
 func (k *replicaKeeper) replicaConfig(g *group, id api.ReplicaID) replica.Config {
 	cfg := replica.Config{
-		Group: g.id, ID: id, Folder: groupFolder(g.id),
+		Group: g.id, ID: id, Folder: GroupFolder(g.id),
 		Host: k.host, Copier: k.host, Files: k.files, Journal: k.journal, Cache: &k.cache, Trace: k.trace,
 		Nonce: k.host.nonce, CheckpointBytes: k.cfg.CheckpointBytes, CopyBytes: k.cfg.CopyBytes, Limits: k.limits,
 	}
@@ -365,6 +365,7 @@ func founders(p *meta.Partition, mine api.ReplicaID) (ids []api.ReplicaID, place
 	return ids, slices.Index(ids, mine)
 }
 
-func groupFolder(id api.GroupID) string { return fmt.Sprintf("%s%d/", groupsFolder, id) }
+// GroupFolder returns the folder with the logs of a raft group.
+func GroupFolder(id api.GroupID) string { return fmt.Sprintf("%s%d/", groupsFolder, id) }
 
 const groupsFolder = "groups/"

@@ -114,7 +114,7 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 		Name: t.Name, Id: uint64(t.ID), SegmentBytes: uint64(segmentBytes), Configs: h.meta.state.Configs(t),
 	}
 	for _, p := range t.Partitions {
-		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group)}
+		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group), LostReplicas: int32(p.LostReplicas())}
 		if leader, ok := h.directory.leaderOf(p.Group); ok {
 			part.Leader, part.LeaderTerm = uint64(leader), uint64(h.directory.leaderTerm(p.Group))
 		}

@@ -92,8 +92,8 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 // false if that node has to be asked again.
 //
 // If this node has heard from peers in its own cluster, noteCluster only warns: the listed node may
-// have lost its disk and founded a new cluster. Otherwise this node may be the one in the wrong
-// cluster, and may have to refuse all requests or stop with ErrWrongCluster.
+// have lost its disk and founded a new cluster. A recovered node only warns, too. Otherwise this node
+// may be the one in the wrong cluster, and may have to refuse all requests or stop with ErrWrongCluster.
 func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false
@@ -106,6 +106,9 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 	case len(x.directory.sightings) > 0:
 		x.trace(trace.Event{Level: trace.Warn, Name: "a node of another cluster is among those to join", Detail: fmt.Sprintf(
 			"this node and others are of cluster %s, and %s is of %s", x.identity.Cluster, to, theirs.GetClusterId())})
+	case x.identity.Recovered():
+		x.trace(trace.Event{Level: trace.Warn, Name: "a node of another cluster is among those to join", Detail: fmt.Sprintf(
+			"this node was recovered into cluster %s, and %s is of %s; if that node is from before the recovery, stop it", x.identity.Cluster, to, theirs.GetClusterId())})
 	case x.cfg.Init && x.isUnused() && first < x.cfg.Address:
 		x.stepAside(to, theirs.GetClusterId())
 	case x.cfg.Init && x.isUnused(): // both clusters are empty; the lower address (ours) wins

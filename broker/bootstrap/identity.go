@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/codec"
 )
 
-// Identity says which node this is. It is in the file "identity", which is written once and never
-// changed. A node that joins a cluster first writes the file "token", which has the same format:
+// Identity says which node this is. It is in the file "identity", which only a recovery
+// changes. A node that joins a cluster first writes the file "token", which has the same format:
 //
 //	bytes    magic "reprise identity 1"
 //	bytes    cluster id; empty in "token"
@@ -16,7 +16,7 @@ import (
 //	uvarint  raft id of its replica of the meta group
 //	bytes    token
 //	bytes    the address at which it founded the cluster; empty if it joined
-//	uvarint  default segment bytes of the cluster it founded, else 0
+//	uvarint  default segment bytes of the cluster it founded or was recovered into, else 0
 //	fixed    CRC-32C of the above
 type Identity struct {
 	Cluster string
@@ -29,13 +29,21 @@ type Identity struct {
 	// Founded is the address at which this node founded the cluster; empty if it joined. After a
 	// crash, the founder rebuilds the meta group's initial state from Founded and SegmentBytes.
 	Founded string
-	// SegmentBytes is the default segment size of the cluster that this node founded; 0 if it
-	// joined.
+	// SegmentBytes is the default segment size of the cluster that this node founded, or was
+	// recovered into; 0 if it joined.
 	SegmentBytes uint64
 }
 
+// Recovered reports whether the node came into its cluster by a recovery: it neither founded nor
+// joined it.
+func (i Identity) Recovered() bool { return i.Founded == "" && i.SegmentBytes != 0 }
+
 const (
-	identityFile  = "identity"
+	// IdentityFile holds the Identity.
+	IdentityFile = "identity"
+	// RecoveryFile exists from the beginning of a recovery until the node starts; see package recovery.
+	RecoveryFile = "recovery"
+
 	tokenFile     = "token"
 	identityMagic = "reprise identity 1"
 	// maxIdentityBytes is larger than any identity file.
@@ -43,7 +51,8 @@ const (
 	tokenBytes       = 16
 )
 
-func (i Identity) encode() []byte {
+// Encode returns the contents of IdentityFile.
+func (i Identity) Encode() []byte {
 	b := codec.AppendBytes(nil, identityMagic)
 	b = codec.AppendBytes(b, i.Cluster)
 	b = codec.AppendUvarint(b, uint64(i.Node))
@@ -54,7 +63,8 @@ func (i Identity) encode() []byte {
 	return codec.AppendFixed(b, Sum(b))
 }
 
-func decodeIdentity(b []byte) (Identity, bool) {
+// DecodeIdentity reads the contents of IdentityFile. It returns false if they are invalid.
+func DecodeIdentity(b []byte) (Identity, bool) {
 	r := codec.NewReader(b)
 	magic := r.String()
 	i := Identity{

@@ -61,7 +61,7 @@ func (s *start) foundCluster() {
 		s.Fail(fmt.Errorf("found a cluster: %w", e))
 		return
 	}
-	s.create(identityFile, who, func() {
+	s.create(IdentityFile, who, func() {
 		s.Files.Remove(tokenFile) // exists if the node first tried to join a cluster
 		s.Belongs(who, false)
 		s.done()
@@ -80,7 +80,7 @@ func (s *start) findToken() {
 		}
 	}
 	s.Files.Load(tokenFile, 0, maxIdentityBytes, func(data []byte, err error) {
-		who, ok := decodeIdentity(data)
+		who, ok := DecodeIdentity(data)
 		switch {
 		case err == nil && ok:
 			s.write(tokenFile, who, join(who.Token))
@@ -191,7 +191,7 @@ func (s *start) askToJoin(to env.Endpoint, cluster string, again func(*api.Error
 				Cluster: j.GetClusterId(), Node: api.NodeID(j.GetNodeId()),
 				Replica: api.ReplicaID(j.GetMetaReplica()), Token: s.token,
 			}
-			s.create(identityFile, who, func() {
+			s.create(IdentityFile, who, func() {
 				// Remove the token so that it cannot be reused. A later join with it would get this
 				// same identity, even if the node had lost the identity's data by then.
 				s.Files.Remove(tokenFile)

@@ -28,9 +28,12 @@ var (
 	// ErrIdentity: there is a journal, but the node's identity is missing or damaged. Move the
 	// folder away and join again; the node gets a new identity.
 	ErrIdentity = errors.New("the file identity is missing or damaged, and without it the journal cannot be trusted: move the data folder away and join the cluster again")
+	// ErrRecovering: the recovery of this folder was interrupted. Run it again.
+	ErrRecovering = errors.New("the recovery of this data folder was interrupted: run 'reprise recover' on it again")
 )
 
-const journalFolder = "journal/"
+// JournalFolder holds the files of the journal.
+const JournalFolder = "journal/"
 
 // Config says what to do with an empty disk.
 type Config struct {
@@ -97,12 +100,12 @@ func Start(cfg Config, host Host, world World, done func()) {
 		return
 	}
 	s := &start{Host: host, World: world, cfg: cfg, done: done}
-	s.Files.Load(identityFile, 0, maxIdentityBytes, func(data []byte, err error) {
+	s.Files.Load(IdentityFile, 0, maxIdentityBytes, func(data []byte, err error) {
 		switch {
 		case errors.Is(err, env.ErrNotExist):
 			s.begin(false)
 		case err != nil:
-			s.Fail(fmt.Errorf("read %s: %w", identityFile, err))
+			s.Fail(fmt.Errorf("read %s: %w", IdentityFile, err))
 		default:
 			s.load(data)
 		}
@@ -113,23 +116,44 @@ func Start(cfg Config, host Host, world World, done func()) {
 // written counts as missing. A valid one is first rewritten and synced, because the previous
 // process may have died before its sync.
 func (s *start) load(data []byte) {
-	who, ok := decodeIdentity(data)
+	who, ok := DecodeIdentity(data)
 	if !ok {
-		s.begin(true)
+		s.unlessRecovering(func() { s.begin(true) })
 		return
 	}
-	s.write(identityFile, who, func() {
+	s.write(IdentityFile, who, func() {
 		s.Files.Remove(tokenFile) // a power loss may have undone its earlier removal
 		s.Belongs(who, false)
-		s.openJournal(true, s.done)
+		s.endRecovery(who, func() { s.openJournal(true, s.done) })
 	})
+}
+
+// unlessRecovering fails if it is a recovery that has made the identity invalid.
+func (s *start) unlessRecovering(then func()) {
+	s.Files.Load(RecoveryFile, 0, 1, func(_ []byte, err error) {
+		if !errors.Is(err, env.ErrNotExist) {
+			s.Fail(cmp.Or(err, ErrRecovering))
+			return
+		}
+		then()
+	})
+}
+
+// endRecovery removes RecoveryFile, so that the next recovery is not taken for a repeat of the last.
+func (s *start) endRecovery(who Identity, then func()) {
+	if !who.Recovered() {
+		then()
+		return
+	}
+	s.Files.Remove(RecoveryFile)
+	Sync(s.Files, IdentityFile, s.Fail, then)
 }
 
 // begin creates a journal and then an identity on an empty disk. torn is true if there is a
 // half-written identity.
 func (s *start) begin(torn bool) {
 	told := s.cfg.Init || len(s.cfg.Join) > 0
-	s.Files.List(journalFolder, func(entries []env.FileInfo, err error) {
+	s.Files.List(JournalFolder, func(entries []env.FileInfo, err error) {
 		if err != nil || len(entries) == 0 && !told {
 			s.Fail(cmp.Or(err, ErrNoCluster))
 			return
@@ -143,7 +167,7 @@ func (s *start) begin(torn bool) {
 				s.Fail(ErrNoCluster)
 				return
 			case torn:
-				s.Files.Remove(identityFile)
+				s.Files.Remove(IdentityFile)
 			}
 			s.identify()
 		})
@@ -159,7 +183,7 @@ func (s *start) create(name string, who Identity, then func()) {
 // write writes an identity to its file, and calls then() when the file and its directory entry are
 // durable.
 func (s *start) write(name string, who Identity, then func()) {
-	s.Files.WriteAt(name, 0, who.encode())
+	s.Files.WriteAt(name, 0, who.Encode())
 	Sync(s.Files, name, s.Fail, then)
 }
 
@@ -185,7 +209,7 @@ func Sync(files *files.Files, name string, fail func(error), then func()) {
 // exist.
 func (s *start) openJournal(must bool, then func()) {
 	options := s.cfg.Journal
-	options.Folder, options.MustExist = journalFolder, must
+	options.Folder, options.MustExist = JournalFolder, must
 	journal.Open(s.Files, options, func(j *journal.Journal, err error) {
 		if err != nil {
 			s.Fail(err)

@@ -77,6 +77,9 @@ func (s *State) reassign(r *api.ReassignRequest) *api.Response {
 	s.noteOperatorMove(p)
 	had := len(p.wanted())
 	p.reassign(r.Target)
+	if len(p.wanted()) < had {
+		p.Topic.Regrow = 0 // or the replicas would come back
+	}
 	if has := len(p.wanted()); has < had && r.Target != nil && p.Topic.Name == api.GroupsTopic {
 		p.Topic.configs.setTo(ReplicationFactor, int64(has)) // or growGroups would add replicas again
 	}

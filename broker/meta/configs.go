@@ -150,6 +150,7 @@ func (s *State) alterTopic(r *api.AlterTopicRequest, silent []api.NodeID) *api.R
 	t.configs.alter(r)
 	t.ConfigVersion++
 	if factor := factorIn(r.Set); factor > 0 {
+		t.Regrow = 0
 		loads := s.loads(silent)
 		for _, p := range t.Partitions {
 			p.resize(loads, factor)

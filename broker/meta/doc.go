@@ -116,6 +116,8 @@
 //	      uvarint  replica
 //	      byte     flags: 1 adding, 2 removing, 4 elected, and from level 4 on 8 wanted
 //	               before the reassignment that is under way
+//	  byte     replication factor to grow back to, or 0; only in a recovered cluster: from
+//	           version 7 on, if the highest producer id is at least 2^40
 //	uvarint  the highest epoch of a producer that was forgotten
 //	uvarint  number of producers with an epoch above 0, then for each, the longest
 //	         idle first

@@ -14,6 +14,8 @@ func (s *State) factorOf(t *Topic) int {
 	switch {
 	case t.configs.set[ReplicationFactor]:
 		return int(t.configs.values[ReplicationFactor])
+	case t.Regrow > 0:
+		return t.Regrow
 	case s.level < api.ReplicaChangesLevel:
 		return len(t.Partitions[0].wanted())
 	}
@@ -31,12 +33,12 @@ func (s *State) factorOf(t *Topic) int {
 }
 
 // ExpectedReplicas returns how many replicas the partition should have: those assigned to it, or its
-// topic's replication.factor if that is set and higher.
+// topic's replication.factor if that is set and higher. Those that a recovery has removed count, too.
 func (p *Partition) ExpectedReplicas() int {
 	if k := &p.Topic.configs; k.set[ReplicationFactor] {
 		return max(len(p.wanted()), int(k.values[ReplicationFactor]))
 	}
-	return len(p.wanted())
+	return len(p.wanted()) + p.LostReplicas()
 }
 
 // factorIn returns the replication factor that a list of configs sets, or 0.
@@ -127,9 +129,10 @@ func before(a, b bool) int {
 	return 1
 }
 
-// GroupsCanGrow reports whether the topic of the consumer groups should get more replicas or more racks.
+// GroupsCanGrow reports whether the topic of the consumer groups should get more replicas or more racks,
+// or any topic the replicas that it had before a recovery.
 func (s *State) GroupsCanGrow(silent []api.NodeID) bool {
-	return s.groupsLackReplicas(silent) || s.groupsCanSpread(silent)
+	return s.groupsLackReplicas(silent) || s.groupsCanSpread(silent) || s.canRegrow(silent)
 }
 
 // groupsLackReplicas reports whether the topic of the consumer groups should get more replicas. That topic
@@ -143,8 +146,12 @@ func (s *State) groupsLackReplicas(silent []api.NodeID) bool {
 	if !slices.ContainsFunc(t.Partitions, (*Partition).isBelowDefault) {
 		return false
 	}
-	live := slices.DeleteFunc(s.stayingNodes(), func(n *Node) bool { return slices.Contains(silent, n.ID) })
-	return len(live) >= DefaultReplicas
+	return s.liveNodes(silent) >= DefaultReplicas
+}
+
+// liveNodes counts the nodes that can take a replica now.
+func (s *State) liveNodes(silent []api.NodeID) int {
+	return len(slices.DeleteFunc(s.stayingNodes(), func(n *Node) bool { return slices.Contains(silent, n.ID) }))
 }
 
 func (p *Partition) isBelowDefault() bool {
@@ -158,6 +165,10 @@ func EncodeGrowGroups(tag Tag, now api.Milliseconds, silent []api.NodeID) []byte
 }
 
 func (s *State) growGroups(silent []api.NodeID) *api.Response {
+	if s.canRegrow(silent) {
+		s.regrow(silent)
+		return &api.Response{}
+	}
 	if !s.GroupsCanGrow(silent) {
 		return refuse(api.Code_NOT_READY, "the cluster has changed since topic %s was to grow", api.GroupsTopic)
 	}

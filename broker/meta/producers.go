@@ -52,6 +52,9 @@ func (s *State) initProducer(r *api.InitProducerRequest) *api.Response {
 	if id > s.lastProducer {
 		return refuse(api.Code_UNKNOWN_PRODUCER, "producer %d was never given out; ask for a new id", id)
 	}
+	if id <= s.RetiredProducers() {
+		id = 0 // nobody knows which epochs it has had
+	}
 	low, high := s.producers.epochs(id)
 	if id != 0 && (epoch < low || epoch > high) {
 		return refuse(api.Code_PRODUCER_FENCED,

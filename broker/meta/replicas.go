@@ -34,6 +34,9 @@ func (s *State) moveReplica(r *api.MoveReplicaRequest) *api.Response {
 		p.Topic.configs.setTo(ReplicationFactor, int64(len(p.wanted())-1))
 	}
 	s.noteOperatorMove(p)
+	if to == 0 {
+		p.Topic.Regrow = 0 // or the replica would come back
+	}
 	p.move(from, to)
 	return api.NewResponse(&api.MoveReplicaResponse{})
 }

@@ -57,6 +57,9 @@ func (s *State) Save() []byte {
 	b = codec.AppendUvarint(b, uint64(len(s.topics)))
 	for _, t := range s.topics {
 		b = t.append(b, s.level)
+		if s.wasRecovered() {
+			b = append(b, byte(t.Regrow))
+		}
 	}
 	b = appendView(s.producers.append(b), s.level, &s.access)
 	return s.answers.append(b, s.level)
@@ -258,6 +261,10 @@ func (r *loader) readTopics() {
 		r.need(t.ID > last && t.ID <= s.lastTopic && checkSegmentBytes(t.SegmentBytes) == nil)
 		r.need(ValidName(t.Name) && s.byName[t.Name] == nil)
 		r.readPartitions(t)
+		if s.wasRecovered() {
+			t.Regrow = int(r.Byte())
+			r.need(t.Regrow <= MaxReplicas)
+		}
 		if r.bad {
 			return
 		}

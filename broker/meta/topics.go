@@ -23,6 +23,9 @@ type Topic struct {
 	// versions, so that it never replaces newer configs with older ones.
 	ConfigVersion uint64
 	configs       configs
+	// Regrow is the replication factor from before a recovery. It is 0 once all partitions have it
+	// again, or an operator has chosen another.
+	Regrow int
 	// Partitions has the partitions by number.
 	Partitions []*Partition
 }

@@ -19,3 +19,6 @@ func checkAccess(string) error { return lockFile(nil) }
 
 // fileLimit is how many files and connections this process may have open.
 func fileLimit() int { return math.MaxInt32 }
+
+// Owner returns -1, because this system has no user ids.
+func Owner(os.FileInfo) int { return -1 }

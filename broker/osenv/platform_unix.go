@@ -31,3 +31,6 @@ func fileLimit() int {
 	}
 	return int(min(uint64(limit.Cur), math.MaxInt32))
 }
+
+// Owner returns the id of the user who owns a file.
+func Owner(file os.FileInfo) int { return int(file.Sys().(*syscall.Stat_t).Uid) }

@@ -76,6 +76,13 @@ func (l *Ledger) OpenBelow(offset api.Offset) (firsts []api.Offset) {
 	return firsts
 }
 
+// VisitOpen calls visit for each open transaction, the oldest first.
+func (l *Ledger) VisitOpen(visit func(producer api.ProducerID, epoch api.Epoch, number uint64)) {
+	for _, t := range l.open {
+		visit(t.producer, t.epoch, t.number)
+	}
+}
+
 // HasEnded reports whether the transaction that began at an offset is no longer open.
 func (l *Ledger) HasEnded(first api.Offset) bool {
 	_, open := l.search(first)

@@ -108,7 +108,7 @@ type Auth struct {
 }
 
 // ownNames are the files and folders that a node keeps at the top of its data folder.
-var ownNames = []string{"identity", "token", "address", "journal", "groups"}
+var ownNames = []string{"identity", "token", "address", "recovery", "journal", "groups"}
 
 // CheckData returns an error if a node of this process could not use a data folder; see
 // osenv.CheckFolder.

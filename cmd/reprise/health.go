@@ -306,7 +306,7 @@ func (w *nodeReports) viewPartition(topic string, p *api.PartitionInfo, confirme
 		q.leader = 0
 	}
 	v = viewPartition(topic, p, q.leader, w.groups)
-	q.whole = q.whole && v.adding() == 0
+	q.whole = q.whole && v.adding() == 0 && v.LostReplicas == 0
 	v.State = q.health()
 	return v, v.State == noLeader || q.missing || doubtful
 }

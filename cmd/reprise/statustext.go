@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -70,6 +71,9 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 	}
 	if list := names[degraded]; len(list) > 0 {
 		worsen(degraded, "a replica is missing, or copies its log, in %d of %d partitions: %s", len(list), all, firstOf(list))
+	}
+	if slices.ContainsFunc(v.Partitions, func(p partitionView) bool { return p.LostReplicas > 0 }) {
+		worsen(degraded, "topics have fewer replicas than before the recovery; join new nodes, or set a lower replication.factor")
 	}
 	led := all - len(names[noMajority]) - len(names[noLeader])
 	switch meta := v.Meta.State.serves(); {

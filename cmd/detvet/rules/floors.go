@@ -83,6 +83,7 @@ var plan = map[string]int{
 	"broker/kafkaport":        6,
 
 	"broker/rpc":             7,
+	"broker/recovery":        7,
 	"broker/osenv":           7,
 	"broker/server/eventlog": 7,
 	"sim/oracle":             7,

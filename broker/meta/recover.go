@@ -1,0 +1,126 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// A recovered state may be far behind the lost one. So a recovery skips more ids than a cluster can
+// have given out meanwhile.
+const (
+	producerIDJump = 1 << 40
+	topicIDJump    = 1_000_000 // also for raft groups
+)
+
+// Survivor is a node of a recovered cluster.
+type Survivor struct {
+	ID       api.NodeID
+	Token    []byte
+	Address  string
+	Revision uint64
+}
+
+// Recover makes the state that of a new cluster of the survivors, which ascend by id. The caller then
+// calls KeepOnly for each partition, and begins a new log with the result.
+func (s *State) Recover(cluster string, survivors []Survivor) {
+	s.cluster, s.level = cluster, max(s.level, api.OperationsLevel)
+	s.preferred, s.changed, s.answers = 0, 0, New().answers
+	s.lastTopic += topicIDJump
+	s.lastGroup += topicIDJump
+	s.lastProducer, s.producers = s.RetiredProducers()+producerIDJump, newProducers()
+	var nodes []*Node
+	for _, v := range survivors {
+		n := &Node{ID: v.ID}
+		if known := s.Node(v.ID); known != nil {
+			n = known
+		}
+		n.token, n.Address, n.Revision, n.Voter, n.Removing = string(v.Token), v.Address, v.Revision, false, false
+		nodes, s.lastNode = append(nodes, n), max(s.lastNode, v.ID)
+	}
+	s.nodes = nodes
+	for _, id := range chooseVoters(nodes, nil) {
+		s.Node(id).Voter = true
+	}
+	for _, t := range s.topics {
+		if factor := s.factorOf(t); factor > 1 {
+			t.Regrow = factor
+		}
+	}
+}
+
+// RetiredProducers is the highest producer id that the cluster may have given out before its last
+// recovery, or 0 if there was none. Each recovery begins the next block of producerIDJump ids.
+func (s *State) RetiredProducers() api.ProducerID {
+	if s.level < api.OperationsLevel {
+		return 0
+	}
+	return s.lastProducer - s.lastProducer%producerIDJump
+}
+
+func (s *State) wasRecovered() bool { return s.RetiredProducers() > 0 }
+
+// Adopt gives a topic of its own to a raft group that the state has never heard of. It is for a
+// recovery whose metadata is older than a partition's log. The topic keeps its records for ever.
+func (s *State) Adopt(group api.GroupID, node api.NodeID) *Topic {
+	name := fmt.Sprintf("recovered-%d", group)
+	for s.byName[name] != nil {
+		name += "_"
+	}
+	s.lastTopic++
+	t := &Topic{ID: s.lastTopic, Name: name, Level: s.level, SegmentBytes: s.segmentBytes}
+	t.configs.setTo(RetentionTime, NoLimit)
+	t.Partitions = []*Partition{{Topic: t, Group: group, Founders: []api.NodeID{node}, lastReplica: 1}}
+	s.topics, s.lastGroup = append(s.topics, t), max(s.lastGroup, group)
+	s.index(t)
+	return t
+}
+
+// KeepOnly makes a replica the only one of a recovered partition. Later replicas get ids above used.
+func (p *Partition) KeepOnly(r Replica, used api.ReplicaID) {
+	p.Replicas, p.lastReplica, p.changed = []Replica{r}, max(p.lastReplica, used, r.ID), 0
+}
+
+// LostReplicas is how many replicas the partition has yet to get back after a recovery.
+func (p *Partition) LostReplicas() int {
+	if p.Topic.Regrow == 0 {
+		return 0
+	}
+	return max(0, p.Topic.Regrow-len(p.wanted()))
+}
+
+// canRegrow reports whether a live node can take a replica that a recovery has removed, or a topic has
+// all its replicas back.
+func (s *State) canRegrow(silent []api.NodeID) bool {
+	if !s.wasRecovered() {
+		return false
+	}
+	live := s.liveNodes(silent)
+	return slices.ContainsFunc(s.topics, func(t *Topic) bool {
+		return t.Regrow > 0 && (t.hasRegrown() || slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.canRegrow(live) }))
+	})
+}
+
+func (s *State) regrow(silent []api.NodeID) {
+	loads, live := s.loads(silent), s.liveNodes(silent)
+	for _, t := range s.topics {
+		for _, p := range t.Partitions {
+			if p.canRegrow(live) {
+				p.resize(loads, min(t.Regrow, live))
+			}
+		}
+		if t.hasRegrown() {
+			t.Regrow = 0
+		}
+	}
+}
+
+func (p *Partition) canRegrow(liveNodes int) bool {
+	factor := min(p.Topic.Regrow, liveNodes)
+	return len(p.wanted()) < factor && p.hasPlaceFor(factor)
+}
+
+func (t *Topic) hasRegrown() bool {
+	return !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.LostReplicas() > 0 })
+}

@@ -1,0 +1,162 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// noIdentity stands in the identity file during a recovery. No release starts a node with it.
+const noIdentity = "being recovered: run 'reprise recover' on this folder again\n"
+
+// Apply returns a process that carries out a plan in one survivor's folder, and calls done once. Each
+// step is durable before the next begins, and can be repeated:
+//
+//  1. Store the surveys, from which a later run gets the same plan.
+//  2. Void the identity. From here on the folder is Interrupted.
+//  3. Write the new logs beside the old ones, and cut damage off.
+//  4. Change all raft groups, in one batch of the journal.
+//  5. Write the new identity.
+//
+// The node removes the stored surveys and the replaced logs when it starts.
+func Apply(o Options, w broker.World, p *Plan, done func(error)) env.Process {
+	a := &applier{job: job{Files: files.New(w.Disk), Options: o, world: w, done: done}, plan: p}
+	a.readStage(func(f *Folder) { a.openJournal(func() { a.resume(f) }) })
+	return a
+}
+
+type applier struct {
+	job
+	plan *Plan
+	self meta.Survivor
+	// updates is the batch of step 4.
+	updates []journal.Update
+}
+
+func (a *applier) resume(f *Folder) {
+	if f.Stage == Untouched {
+		f.Survey = &Survey{Cluster: a.identity.Cluster, Node: meta.Survivor{ID: a.identity.Node, Token: a.identity.Token}, Journal: a.fingerprint()}
+	}
+	a.self = f.Survey.Node
+	image := a.journal.Image(api.MetaGroup)
+	switch err := f.checkAmong(a.plan.surveys); {
+	case err != nil:
+		a.end(err)
+	case f.Stage == Untouched:
+		a.storeSurveys()
+	case image != nil && image.Base.Term == a.plan.Term:
+		a.writeIdentity()
+	case a.fingerprint() != f.Survey.Journal:
+		a.end(ErrStale)
+	default:
+		a.rewrite()
+	}
+}
+
+func (a *applier) storeSurveys() {
+	data := seal(a.self.ID, a.plan.surveys).encode()
+	if len(data) > MaxSurveyBytes {
+		a.end(fmt.Errorf("the surveys have %d bytes, and %d is the most; recover from fewer survivors", len(data), MaxSurveyBytes))
+		return
+	}
+	a.write(bootstrap.RecoveryFile, data, a.rewrite)
+}
+
+func (a *applier) rewrite() {
+	mine := []Partition{{Group: api.MetaGroup, replica: api.ReplicaID(a.self.ID), fresh: &a.plan.metadata}}
+	continued := make(map[api.GroupID]bool)
+	for _, part := range a.plan.Partitions {
+		if part.Node == a.self.ID {
+			mine, continued[part.Group] = append(mine, part), part.fresh == nil
+		}
+	}
+	for _, group := range a.journal.Groups() {
+		if !continued[group] {
+			a.updates = append(a.updates, journal.Update{Group: group, Forget: true})
+		}
+	}
+	a.write(bootstrap.IdentityFile, []byte(noIdentity), func() { inTurn(mine, a.prepare, a.commit) })
+}
+
+func (a *applier) prepare(part Partition, next func()) {
+	if part.fresh != nil {
+		a.beginLog(part, next)
+	} else {
+		a.continueLog(part, next)
+	}
+}
+
+func (a *applier) beginLog(part Partition, next func()) {
+	install := &journal.Install{Replica: part.replica, Folder: 1, Index: part.fresh.Index, Term: a.plan.Term}
+	if image := a.journal.Image(part.Group); image != nil {
+		install.Folder += image.Folder
+	}
+	hard := &journal.HardState{Term: a.plan.Term, Commit: install.Index}
+	if slices.Index(part.fresh.Conf.GetVoters(), uint64(part.replica)) == 0 {
+		hard.Vote = part.replica // so it calls an election as soon as it starts
+	}
+	log := a.logOf(part.Group, part.replica, install.Folder)
+	segment.RemoveAll(a.Files, log.Folder, a.ifOK(func() {
+		segment.Create(log, *part.fresh).Checkpoint(func(at segment.Position, err error) {
+			a.updates = append(a.updates, journal.Update{Group: part.Group, Install: install, Hard: hard, Checkpoint: new(journal.Checkpoint(at))})
+			a.ifOK(next)(err)
+		})
+	}))
+}
+
+// continueLog appends the plan's entries, and commits the whole log. The node applies it when it starts.
+func (a *applier) continueLog(part Partition, next func()) {
+	old, image := part.Log, a.journal.Image(part.Group)
+	update := journal.Update{
+		Group: part.Group, Entries: part.entries,
+		Hard: &journal.HardState{Term: a.plan.Term, Vote: part.replica, Commit: old.Last + api.Index(len(part.entries))},
+	}
+	if at := image.Checkpoint; old.LostTail && (old.Last < at.Index || old.Cut.Segment < at.Segment) {
+		update.Install = &journal.Install{Replica: image.Replica, Folder: image.Folder, Index: old.Last, Term: old.LastTerm}
+		update.Checkpoint = &journal.Checkpoint{Index: old.Last, Segment: old.Cut.Segment, Length: old.Cut.Length}
+	}
+	a.updates = append(a.updates, update)
+	log := a.logOf(part.Group, image.Replica, image.Folder)
+	segment.RemoveUpTo(a.Files, log.Folder, old.First-1, a.ifOK(func() {
+		if old.LostTail {
+			segment.CutAfter(log, old.Cut, a.ifOK(next))
+		} else {
+			a.Sync(log.Folder, a.ifOK(next)) // an earlier run may have removed files
+		}
+	}))
+}
+
+func (a *applier) commit() {
+	for _, u := range a.updates {
+		a.journal.Append(u, nil)
+	}
+	a.journal.Append(journal.Update{}, a.writeIdentity)
+	a.journal.Flush()
+}
+
+func (a *applier) writeIdentity() {
+	who := bootstrap.Identity{
+		Cluster: a.plan.Cluster, Node: a.self.ID, Replica: api.ReplicaID(a.self.ID), Token: a.self.Token, SegmentBytes: a.plan.segmentBytes,
+	}
+	a.write(bootstrap.IdentityFile, who.Encode(), func() { a.end(nil) })
+}
+
+// write durably replaces the contents of a file at the top of the data folder.
+func (a *applier) write(name string, data []byte, then func()) {
+	a.find(name, func(_ int64, exists bool) {
+		if !exists {
+			a.Create(name, 0)
+		}
+		a.WriteAt(name, 0, data)
+		a.Truncate(name, int64(len(data)))
+		bootstrap.Sync(a.Files, name, a.end, then)
+	})
+}

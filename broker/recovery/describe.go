@@ -1,0 +1,123 @@
+package recovery
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+const warnings = `
+Warnings:
+- Whatever only the lost nodes had is lost, even if it was acknowledged. New records reuse those offsets.
+- Topics, users and ACLs are as node %d last knew them. A deleted user or an old password may be back.
+- Each partition keeps one replica, and gets the others back when there are nodes for them.
+- The new cluster refuses the lost nodes. But if a majority of them returns, the old cluster works
+  again and can still serve old clients. Make sure that those nodes never start on their old data.
+- All clients must be restarted. A recovery cannot be undone: copy the data folders first if you can.
+`
+
+// Describe writes what the plan keeps and what may be lost, for the operator who has to confirm it.
+func (p *Plan) Describe(w io.Writer) error {
+	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(out, "old cluster:\t%s\nnew cluster:\t%s\nsurvivors:\t%s\nlost nodes:\t%s\n", p.Former, p.Cluster, nodeList(p.Survivors), nodeList(p.Lost))
+	p.describePartitions(out)
+	if len(p.Clamps) > 0 {
+		fmt.Fprint(out, "\nGROUP\tPARTITION\tOFFSET\tCLAMPED TO\n")
+	}
+	for _, c := range p.Clamps {
+		fmt.Fprintf(out, "%q\t%s\t%d\t%d\n", c.Group, c.Partition, c.From, c.To)
+	}
+	p.describeTransactions(out)
+	lost := 0
+	for _, part := range p.Partitions {
+		if part.Log == nil {
+			lost++
+		}
+	}
+	fmt.Fprintf(out, "\nPartitions kept: %d. Partitions lost: %d. Group offsets clamped: %d. Open transactions ended: %d.\n",
+		len(p.Partitions)-lost, lost, len(p.Clamps), len(p.Transactions))
+	fmt.Fprintf(out, warnings, p.source.node)
+	for _, note := range p.notes {
+		fmt.Fprintf(out, "- %s\n", note)
+	}
+	for _, part := range p.Partitions {
+		if l := part.Log; l != nil && (l.LostHead || l.LostTail) {
+			fmt.Fprintf(out, "- %s is DAMAGED. The recovery deletes the part of its log that the damage cuts off.\n", part.Name)
+		}
+		if l := part.Log; l != nil && l.DamagedBelow > 0 {
+			fmt.Fprintf(out, "- %s is DAMAGED. It gets no further replica until you delete its records before offset %d.\n", part.Name, l.DamagedBelow)
+		}
+	}
+	return out.Flush()
+}
+
+func nodeList(nodes []meta.Survivor) string {
+	if len(nodes) == 0 {
+		return "none"
+	}
+	var names []string
+	for _, n := range nodes {
+		names = append(names, fmt.Sprintf("node %d at %s", n.ID, n.Address))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (p *Plan) describePartitions(out io.Writer) {
+	if len(p.Partitions) > 0 {
+		fmt.Fprint(out, "\nPARTITION\tFROM NODE\tKEEPS\tUNCONFIRMED\tMAY BE LOST\n")
+	}
+	for _, part := range p.Partitions {
+		switch l := part.Log; {
+		case l == nil:
+			fmt.Fprintf(out, "%s\t-\tnothing\t-\tEVERYTHING: no replica survives, so it comes back empty\n", part.Name)
+		case part.shard:
+			fmt.Fprintf(out, "%s\t%d\tgroup offsets\t-\t%s\n", part.Name, part.Node, part.risk())
+		case l.Start == l.End:
+			fmt.Fprintf(out, "%s\t%d\tno records\t0\t%s\n", part.Name, part.Node, part.risk())
+		default:
+			fmt.Fprintf(out, "%s\t%d\toffsets %d-%d\t%d\t%s\n", part.Name, part.Node, l.Start, l.End-1, l.End-l.Committed, part.risk())
+		}
+	}
+}
+
+// risk says what a partition with a surviving log may lose.
+func (p *Partition) risk() string {
+	l := p.Log
+	text := fmt.Sprintf("offsets from %d", l.End)
+	switch {
+	case p.majority && !l.LostTail:
+		text = "no later writes: a majority survives"
+	case p.shard:
+		text = "later commits"
+	}
+	if l.LostTail {
+		text += " (damaged)"
+	}
+	if l.LostHead {
+		text += fmt.Sprintf("; all offsets before %d (damaged)", l.Start)
+	}
+	if l.DamagedBelow > 0 {
+		text += fmt.Sprintf("; some offsets before %d (damaged)", l.DamagedBelow)
+	}
+	return text
+}
+
+func (p *Plan) describeTransactions(out io.Writer) {
+	if len(p.Transactions) > 0 {
+		fmt.Fprint(out, "\nTRANSACTION\tPRODUCER\tENDS WITH\tOPEN IN\n")
+	}
+	for _, t := range p.Transactions {
+		name, end := "unknown", "abort"
+		if t.Name != "" {
+			name = strconv.Quote(t.Name)
+		}
+		if t.Commit {
+			end = "commit (may lack lost records)"
+		}
+		fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", name, t.Producer, end, strings.Join(t.OpenIn, ", "))
+	}
+}

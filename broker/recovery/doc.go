@@ -1,0 +1,18 @@
+// Not a stable API:
+// package recovery makes a new cluster of the stopped survivors of one that has lost its majority.
+// It never uses the network. docs/design/recovery.md gives the reasons.
+//
+//	Inspect   reads one data folder, and changes nothing
+//	NewPlan   decides everything, from the surveys of all survivors alone
+//	Apply     rewrites one data folder
+//
+// # Formats
+//
+// A survey file, and the file "recovery" of a data folder, are JSON:
+//
+//	{"Format": 1, "SHA256": "...", "Node": 2, "Surveys": [...]}
+//
+// A survey file has the one survey of Node. The file "recovery" belongs to Node, and has the surveys
+// of all survivors. The checksum is that of the compact encoding without a checksum, so white space
+// does not matter. Format changes whenever the same surveys would give another plan.
+package recovery

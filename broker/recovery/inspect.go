@@ -1,0 +1,164 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// historyBytes is how much of each log is searched at least for the outcomes of transactions. A shard
+// keeps no more than that.
+const historyBytes = 16 << 20
+
+// Inspect returns a process that surveys the data folder of a stopped node, and calls done once.
+func Inspect(o Options, w broker.World, done func(*Folder, error)) env.Process {
+	var found *Folder
+	in := &inspector{job: job{Files: files.New(readOnly{w.Disk}), Options: o, world: w, done: func(err error) { done(found, err) }}}
+	in.readStage(func(f *Folder) {
+		if f.Stage != Untouched {
+			found = f
+			in.end(nil)
+			return
+		}
+		in.takeSurvey(func() {
+			found = &Folder{Survey: in.survey}
+			in.end(nil)
+		})
+	})
+	return in
+}
+
+// readOnly drops the writes with which journal and segments clean up when they are opened. It passes
+// syncs on, so that a power failure cannot take back what a survey has seen of the journal.
+type readOnly struct{ env.Disk }
+
+func (readOnly) Create(string, int64)          {}
+func (readOnly) Append(string, []byte)         {}
+func (readOnly) WriteAt(string, int64, []byte) {}
+func (readOnly) Truncate(string, int64)        {}
+func (readOnly) Remove(string)                 {}
+
+type inspector struct {
+	job
+	survey *Survey
+}
+
+// Synced ignores that a file is missing, because readOnly has dropped its creation.
+func (in *inspector) Synced(t env.Ticket, err error) {
+	if errors.Is(err, env.ErrNotExist) {
+		err = nil
+	}
+	in.Files.Synced(t, err)
+}
+
+func (in *inspector) takeSurvey(then func()) {
+	who := in.identity
+	s := &Survey{
+		Cluster: who.Cluster, Node: meta.Survivor{ID: who.Node, Token: who.Token, Address: who.Founded},
+		Taken: api.Milliseconds(in.world.Clock.Wall()), Nonce: codec.AppendFixed(nil, in.world.Random.Uint64()), Markers: outcomes{},
+	}
+	in.survey = s
+	in.read(broker.AddressFile, func(data []byte) {
+		if address, revision := broker.DecodeAddress(data); address != "" {
+			s.Node.Address, s.Node.Revision = string(address), revision
+		}
+		in.openJournal(func() {
+			if image := in.journal.Image(api.MetaGroup); image != nil && image.Replica != who.Replica {
+				in.end(broker.ErrMixed)
+				return
+			}
+			s.Journal = in.fingerprint()
+			inTurn(in.journal.Groups(), in.surveyLog, then)
+		})
+	})
+}
+
+func (in *inspector) surveyLog(group api.GroupID, next func()) {
+	image := in.journal.Image(group)
+	in.survey.Term = max(in.survey.Term, image.Hard.Term)
+	if image.Folder == 0 {
+		next()
+		return
+	}
+	r := &replay{Log: Log{Group: group, Replica: image.Replica}, markers: in.survey.Markers}
+	salvage := segment.Salvage{
+		Log: in.logOf(group, image.Replica, image.Folder), Synced: segment.Position(image.Checkpoint), HistoryBytes: historyBytes, Replayer: r,
+	}
+	if in.Verify {
+		salvage.HistoryBytes = math.MaxInt64
+	}
+	salvage.Run(func(files segment.Salvaged, err error) {
+		finish := func() {
+			in.survey.Logs = append(in.survey.Logs, r.result(files))
+			next()
+		}
+		r.Committed = r.End
+		switch {
+		case errors.Is(err, segment.ErrDamaged):
+			in.survey.Unreadable = append(in.survey.Unreadable, group)
+			next()
+		case err != nil:
+			in.end(fmt.Errorf("read %s: %w", salvage.Log.Folder, err))
+		case r.Last > image.Last() || r.LastTerm > image.Hard.Term:
+			in.end(ErrJournal)
+		case files.Short:
+			r.LostTail, r.Cut = true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
+			finish()
+		default:
+			in.replayJournal(r, image.Extents(), finish)
+		}
+	})
+}
+
+// replayJournal applies the entries that only the journal has, up to the first whose data is damaged.
+func (in *inspector) replayJournal(r *replay, extents []journal.Extent, then func()) {
+	image := in.journal.Image(r.Group)
+	for len(extents) > 0 && extents[0].Index <= r.Last {
+		extents = extents[1:]
+	}
+	for r.Last < image.Last() && (len(extents) == 0 || r.Last+1 < extents[0].Index) {
+		if !in.replayNext(r, nil) {
+			return
+		}
+	}
+	if len(extents) == 0 {
+		then()
+		return
+	}
+	x := segment.Extent(extents[0])
+	x.Load(in.logOf(r.Group, image.Replica, image.Folder), func(data []byte, err error) {
+		if err != nil {
+			r.LostTail, r.Cut = true, segment.File{Segment: x.Segment, Length: x.Position}
+			then()
+		} else if in.replayNext(r, data) {
+			in.replayJournal(r, extents, then)
+		}
+	})
+}
+
+// replayNext applies the journal's next entry. data is that of its extent, if it has one. On an error
+// replayNext ends the job, and returns false.
+func (in *inspector) replayNext(r *replay, data []byte) bool {
+	image := in.journal.Image(r.Group)
+	e := image.Entries(r.Last+1, r.Last+2, 0)[0]
+	if data == nil {
+		data = e.GetData()
+	}
+	if err := r.ApplyFrame(segment.Frame{Type: e.GetType(), Index: r.Last + 1, Term: api.Term(e.GetTerm()), Data: data}); err != nil {
+		in.end(fmt.Errorf("entry %d of group %d: %w", e.GetIndex(), r.Group, err))
+		return false
+	}
+	if r.Last <= image.Hard.Commit {
+		r.Committed = r.End
+	}
+	return true
+}

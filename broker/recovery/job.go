@@ -1,0 +1,170 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/files"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/replica"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// Options are the settings of Inspect and Apply.
+type Options struct {
+	// Node has the sizes of the journal.
+	Node broker.Config
+	// Verify makes Inspect read every segment, and not only the end of each log.
+	Verify bool
+}
+
+// Folder is what Inspect has found in a data folder.
+type Folder struct {
+	// Survey describes the folder as it was before the recovery.
+	Survey *Survey
+	Stage  Stage
+	// agreed has the surveys of all survivors, unless the folder is untouched.
+	agreed []*Survey
+}
+
+// Stage says how far the recovery of a folder is.
+type Stage int
+
+const (
+	// Untouched folders can be served as they are.
+	Untouched Stage = iota
+	// Interrupted folders cannot be served until Apply has finished.
+	Interrupted
+	// Finished folders are recovered, and their node has not started since.
+	Finished
+)
+
+// ErrNoNode: the folder has no valid identity. Name the folder that was given to serve.
+var ErrNoNode = errors.New("not the data folder of a node: the file identity is missing or damaged")
+
+// job is a process that only uses its disk.
+type job struct {
+	*files.Files
+	Options
+	world   broker.World
+	journal *journal.Journal
+	// identity is valid unless the folder is Interrupted.
+	identity bootstrap.Identity
+	// done is nil once the job has ended.
+	done func(error)
+}
+
+func (*job) Wake()                              {}
+func (*job) Receive(env.Endpoint, *api.Message) {}
+func (*job) Lost(env.Endpoint)                  {}
+func (*job) Flush()                             {}
+
+func (j *job) end(err error) {
+	if done := j.done; done != nil {
+		j.done = nil
+		done(err)
+	}
+}
+
+// ifOK returns a callback that ends the job on an error, and otherwise goes on.
+func (j *job) ifOK(then func()) func(error) {
+	return func(err error) {
+		if err != nil {
+			j.end(err)
+		} else if j.done != nil {
+			then()
+		}
+	}
+}
+
+// inTurn takes one asynchronous step for each element of a list.
+func inTurn[T any](list []T, step func(element T, next func()), then func()) {
+	if len(list) == 0 {
+		then()
+		return
+	}
+	step(list[0], func() { inTurn(list[1:], step, then) })
+}
+
+// find looks for a file at the top of the data folder.
+func (j *job) find(name string, then func(size int64, exists bool)) {
+	j.List("", func(entries []env.FileInfo, err error) {
+		for _, e := range entries {
+			if e.Name == name {
+				then(e.Size, true)
+				return
+			}
+		}
+		j.ifOK(func() { then(0, false) })(err)
+	})
+}
+
+// read loads a file at the top of the data folder. A missing file is empty.
+func (j *job) read(name string, then func([]byte)) {
+	j.find(name, func(size int64, _ bool) {
+		if size == 0 {
+			then(nil)
+			return
+		}
+		j.Load(name, 0, int(min(size, MaxSurveyBytes)), func(data []byte, err error) { j.ifOK(func() { then(data) })(err) })
+	})
+}
+
+// readStage finds out how far the folder is. An untouched folder has no survey yet.
+func (j *job) readStage(then func(*Folder)) {
+	j.read(bootstrap.IdentityFile, func(identity []byte) {
+		j.read(bootstrap.RecoveryFile, func(data []byte) {
+			var valid bool
+			j.identity, valid = bootstrap.DecodeIdentity(identity)
+			switch e, err := unseal(data); {
+			case !valid && len(data) == 0:
+				j.end(ErrNoNode)
+			case !valid && err != nil:
+				j.end(fmt.Errorf("read the file %s: %w", bootstrap.RecoveryFile, err))
+			case !valid:
+				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Interrupted, agreed: e.Surveys})
+			case err == nil && j.identity.Cluster == clusterOf(e.Surveys):
+				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Finished, agreed: e.Surveys})
+			default:
+				then(&Folder{})
+			}
+		})
+	})
+}
+
+func (j *job) openJournal(then func()) {
+	journal.Open(j.Files, journal.Options{
+		Folder: bootstrap.JournalFolder, MustExist: true, FileBytes: j.Node.JournalFileBytes, Files: j.Node.JournalFiles,
+		ReadBytes: int64(j.world.Limits.OrDefault().RecoveryBytes), Limits: j.world.Limits,
+		HasSpace: func(int64) bool { return false }, Salt: j.world.Random.Uint64, Fail: j.end, Trace: func(trace.Event) {},
+	}, func(opened *journal.Journal, err error) {
+		if errors.Is(err, journal.ErrDamaged) {
+			err = ErrJournal
+		}
+		j.journal = opened
+		j.ifOK(then)(err)
+	})
+}
+
+// ErrJournal: the folder's journal is damaged, so nobody knows which logs it has and where they end.
+var ErrJournal = errors.New("the journal is damaged; check that the folder is complete, or recover from other survivors, or restore a backup")
+
+// fingerprint sums up where each log ends. By raft's log matching, that fixes all entries.
+func (j *job) fingerprint() string {
+	var b []byte
+	for _, group := range j.journal.Groups() {
+		i := j.journal.Image(group)
+		term, _ := i.Term(i.Last())
+		b = fmt.Appendln(b, group, i.Replica, i.Folder, i.Hard.Term, i.Checkpoint, i.Last(), term)
+	}
+	return digest(b)
+}
+
+func (j *job) logOf(group api.GroupID, id api.ReplicaID, number uint64) segment.Log {
+	return segment.Log{Files: j.Files, Folder: replica.LogFolder(broker.GroupFolder(group), id, number), Group: group, Limits: j.world.Limits}
+}

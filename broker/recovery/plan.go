@@ -1,0 +1,225 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// termJump takes the term beyond any that the lost nodes have reached. Kafka's clients know terms as
+// leader epochs, and ignore a leader with a lower one than they have seen.
+const termJump = 100_000
+
+// ErrNoMetadata: no survivor has a readable log of the meta group. Add another survivor.
+var ErrNoMetadata = errors.New("no survivor has readable metadata, so topics and users are unknown; add another survivor, or restore a backup")
+
+// Plan says what a recovery keeps, and how it changes each survivor.
+type Plan struct {
+	// Former and Cluster are the ids of the cluster before and after.
+	Former, Cluster string
+	// Term is the new term of all raft groups.
+	Term api.Term
+	// Needless is set if the survivors have a majority in every raft group.
+	Needless bool
+	// Survivors and Lost are the nodes of the former cluster, by id.
+	Survivors, Lost []meta.Survivor
+	Partitions      []Partition
+	Clamps          []Clamp
+	Transactions    []Transaction
+
+	surveys []*Survey
+	// source is the log from which the metadata comes. metadata begins the meta group's new log.
+	source       candidate
+	metadata     segment.State
+	segmentBytes uint64
+	// notes are sentences about rare findings.
+	notes []string
+}
+
+// Partition is a partition, or a shard of the consumer groups, after the recovery.
+type Partition struct {
+	Name  string
+	Group api.GroupID
+	// Node has the only replica. Log is its log before the recovery, or nil if no log has survived.
+	Node api.NodeID
+	Log  *Log
+	// End is the offset of the next record, after the markers of the recovery. It is 0 for a shard.
+	End api.Offset
+
+	replica api.ReplicaID
+	// majority: most voters have survived, so one of them has each acknowledged entry.
+	shard, majority bool
+	// Either entries are appended to Log, or fresh begins a new log.
+	entries []*raftpb.Entry
+	fresh   *segment.State
+}
+
+// Clamp is a committed offset that was beyond the end of its partition.
+type Clamp struct {
+	Group, Partition string
+	From, To         api.Offset
+}
+
+// NewPlan plans the recovery of some folders. If they are not all survivors, exchanged has the surveys
+// of all, including theirs. The same surveys give the same plan, in any order and on any machine.
+func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
+	surveys, err := agree(folders, exchanged)
+	if err != nil {
+		return nil, err
+	}
+	p := &planner{
+		Plan: &Plan{Cluster: clusterOf(surveys), surveys: surveys}, state: meta.New(), arbiter: newArbiter(surveys),
+		logs: make(map[api.GroupID]candidates), load: make(map[api.NodeID]int), ends: make(map[api.GroupID]api.Offset),
+	}
+	for _, s := range surveys {
+		p.Former, p.Term, p.now = s.Cluster, max(p.Term, s.Term+termJump), max(p.now, s.Taken)
+		for i := range s.Logs {
+			log := &s.Logs[i]
+			p.logs[log.Group] = append(p.logs[log.Group], candidate{log, s.Node.ID})
+		}
+	}
+	for _, step := range []func() error{p.chooseMetadata, p.chooseNodes, p.choosePartitions, p.endLogs, p.saveMetadata} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return p.Plan, nil
+}
+
+type planner struct {
+	*Plan
+	now     api.Milliseconds
+	state   *meta.State
+	arbiter *arbiter
+	logs    map[api.GroupID]candidates
+	// lastGroup is the newest raft group that the former metadata knows.
+	lastGroup api.GroupID
+	// load counts the partitions that each node has got so far.
+	load map[api.NodeID]int
+	ends map[api.GroupID]api.Offset
+}
+
+func (p *planner) note(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) chooseMetadata() error {
+	logs := p.logs[api.MetaGroup]
+	if len(logs) == 0 {
+		return ErrNoMetadata
+	}
+	p.source = logs.best(nil)
+	p.Needless = logs.hasMajority(p.source.Log)
+	if p.source.LostTail {
+		p.note("The metadata of node %d is DAMAGED after entry %d. Later changes of topics, users and ACLs are lost.", p.source.node, p.source.Last)
+	}
+	err := p.state.Restore(p.source.State)
+	p.lastGroup, p.segmentBytes = p.state.LastGroup(), p.state.SegmentBytes()
+	return err
+}
+
+func (p *planner) chooseNodes() error {
+	for _, n := range p.state.Nodes() {
+		if surveyOf(p.surveys, n.ID) == nil {
+			p.Lost = append(p.Lost, meta.Survivor{ID: n.ID, Address: n.Address})
+		}
+	}
+	for _, s := range p.surveys {
+		node := s.Node
+		if n := p.state.Node(node.ID); n != nil && (node.Address == "" || n.Revision > node.Revision) {
+			node.Address, node.Revision = n.Address, n.Revision
+		}
+		if node.Address == "" {
+			return fmt.Errorf("node %d is not in the survivors' metadata; recover without it", node.ID)
+		}
+		p.Survivors = append(p.Survivors, node)
+	}
+	p.state.Recover(p.Cluster, p.Survivors)
+	return nil
+}
+
+func (p *planner) choosePartitions() error {
+	p.adoptUnknownLogs()
+	for _, t := range p.state.Topics() {
+		applied := t.ConfigVersion
+		for _, part := range t.Partitions {
+			chosen := p.choose(part)
+			p.Partitions = append(p.Partitions, chosen)
+			if chosen.Log != nil {
+				applied = max(applied, chosen.Log.ConfigVersion)
+			}
+		}
+		if applied > t.ConfigVersion {
+			t.ConfigVersion = applied + 1 // or the partitions would ignore the next changes
+			p.note("Topic %s loses the latest change of its configs. The earlier retention applies again.", t.Name)
+		}
+	}
+	for _, s := range p.surveys {
+		for _, group := range s.Unreadable {
+			if part := p.state.PartitionOf(group); part != nil {
+				p.note("The log of %s on node %d is DAMAGED or missing, and is removed.", part, s.Node.ID)
+			}
+		}
+	}
+	return nil
+}
+
+// adoptUnknownLogs handles the logs that belong to no topic.
+func (p *planner) adoptUnknownLogs() {
+	deleted := 0
+	for _, group := range slices.Sorted(maps.Keys(p.logs)) {
+		switch log := p.logs[group][0]; {
+		case group == api.MetaGroup || p.state.PartitionOf(group) != nil:
+		case group <= p.lastGroup:
+			deleted++
+		case consumergroup.IsState(log.State):
+			p.note("The metadata does not know raft group %d. The consumer groups in it are lost.", group)
+		default:
+			p.note("The metadata does not know raft group %d. Its records become topic %s.", group, p.state.Adopt(group, log.node).Name)
+		}
+	}
+	if deleted > 0 {
+		p.note("The logs of deleted topics are removed (partitions: %d).", deleted)
+	}
+}
+
+// choose picks a partition's only replica.
+func (p *planner) choose(part *meta.Partition) Partition {
+	out := Partition{Name: part.String(), Group: part.Group, shard: part.Topic.Name == api.GroupsTopic}
+	logs := p.logs[part.Group]
+	if len(logs) > 0 {
+		best := logs.best(p.load)
+		out.Node, out.Log, out.replica, out.majority = best.node, best.Log, best.Replica, logs.hasMajority(best.Log)
+	} else {
+		out.Node = slices.MinFunc(p.Survivors, func(a, b meta.Survivor) int { return p.load[a.ID] - p.load[b.ID] }).ID
+		out.replica = part.LastReplica() + 1
+	}
+	p.load[out.Node]++
+	p.Needless = p.Needless && out.majority
+	part.KeepOnly(meta.Replica{Node: out.Node, ID: out.replica}, logs.lastReplica())
+	return out
+}
+
+func (p *planner) saveMetadata() error {
+	conf := &raftpb.ConfState{}
+	for _, n := range p.state.Nodes() {
+		if n.Voter {
+			conf.Voters = append(conf.Voters, uint64(n.MetaReplica()))
+		} else {
+			conf.Learners = append(conf.Learners, uint64(n.MetaReplica()))
+		}
+	}
+	p.metadata = segment.State{Index: p.source.Last + 1, Term: p.Term, Conf: conf, Machine: p.state.Save()}
+	if err := meta.New().Restore(p.metadata.Machine); err != nil {
+		return fmt.Errorf("the surveys make no valid cluster: %w", err)
+	}
+	return nil
+}

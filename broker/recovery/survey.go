@@ -1,0 +1,129 @@
+package recovery
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// Survey is all that a plan needs to know of one survivor. It has no records, but it has the
+// cluster's metadata with the nodes' tokens and the users' credentials.
+type Survey struct {
+	Cluster string
+	Node    meta.Survivor
+	// Taken and Nonce make the surveys of two copies of a folder differ, and so the new cluster ids.
+	Taken api.Milliseconds
+	Nonce []byte
+	// Journal is a fingerprint of the node's journal. It changes when any log does.
+	Journal string
+	// Term is the highest term of any replica.
+	Term api.Term
+	// Logs has the logs of which some part is readable, and Unreadable the others. Both ascend.
+	Logs       []Log
+	Unreadable []api.GroupID
+	// Markers has the recent markers of all logs.
+	Markers outcomes
+}
+
+// Log describes a replica's log as if all its entries were committed.
+type Log struct {
+	Group    api.GroupID
+	Replica  api.ReplicaID
+	Last     api.Index
+	LastTerm api.Term
+	Conf     *raftpb.ConfState
+	// The log has the offsets from Start up to End. Those below Committed were known to be committed.
+	Start, Committed, End api.Offset
+	// ConfigVersion is that of the topic's configs that the partition has applied.
+	ConfigVersion uint64
+	// Open has the open transactions of a partition.
+	Open []openTransaction `json:",omitempty"`
+	// State is the saved state of the meta group or of a shard. Decisions are a shard's recent ones.
+	State     []byte   `json:",omitempty"`
+	Decisions outcomes `json:",omitempty"`
+
+	// First names the oldest segment that stays. LostHead is set if records before Start are lost with
+	// a damaged or missing file.
+	First    api.Index
+	LostHead bool `json:",omitempty"`
+	// LostTail is set if the entry after Last is damaged. The files then have to end at Cut.
+	LostTail bool         `json:",omitempty"`
+	Cut      segment.File `json:",omitzero"`
+	// DamagedBelow is the offset after the last damaged segment that stays, or 0.
+	DamagedBelow api.Offset `json:",omitempty"`
+}
+
+// MaxSurveyBytes limits a survey file, and all surveys of a recovery together.
+const MaxSurveyBytes = 1 << 30
+
+// ErrSurvey: a file is no survey, or is damaged. Write it again.
+var ErrSurvey = errors.New("not a survey, or a damaged one")
+
+const format = 1
+
+// envelope is the contents of a file; see the package comment.
+type envelope struct {
+	Format  int
+	SHA256  string
+	Node    api.NodeID
+	Surveys []*Survey
+}
+
+// Encode returns the contents of a survey file.
+func (s *Survey) Encode() []byte { return seal(s.Node.ID, []*Survey{s}).encode() }
+
+// DecodeSurvey reads a survey file.
+func DecodeSurvey(data []byte) (*Survey, error) {
+	e, err := unseal(data)
+	if err != nil {
+		return nil, err
+	}
+	return surveyOf(e.Surveys, e.Node), nil
+}
+
+func seal(node api.NodeID, surveys []*Survey) envelope {
+	e := envelope{Format: format, Node: node, Surveys: surveys}
+	e.SHA256 = digest(e.encode())
+	return e
+}
+
+func (e envelope) encode() []byte {
+	data, err := json.Marshal(e)
+	if err != nil {
+		panic(fmt.Sprintf("recovery: encode surveys: %v", err))
+	}
+	return append(data, '\n')
+}
+
+func unseal(data []byte) (envelope, error) {
+	var e envelope
+	switch err := json.Unmarshal(data, &e); {
+	case e.Format > format:
+		return e, fmt.Errorf("the survey has format %d, and this release knows %d; use the same release on all survivors", e.Format, format)
+	case err != nil || slices.Contains(e.Surveys, nil) || surveyOf(e.Surveys, e.Node) == nil || seal(e.Node, e.Surveys).SHA256 != e.SHA256:
+		return e, ErrSurvey
+	}
+	return e, nil
+}
+
+// surveyOf returns the survey of a node, or nil.
+func surveyOf(surveys []*Survey, node api.NodeID) *Survey {
+	if i := slices.IndexFunc(surveys, func(s *Survey) bool { return s.Node.ID == node }); i >= 0 {
+		return surveys[i]
+	}
+	return nil
+}
+
+func digest(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,147 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// Salvaged is the part of a log that opens without the help of another replica.
+type Salvaged struct {
+	// Store lacks the oldest files if damage separates them from the rest.
+	Store *Store
+	// End is the end of Store. Short is set if that is before the synced position.
+	End   Position
+	Short bool
+	// DamagedBelow is the first offset after the last damaged segment that Store still has, or 0.
+	DamagedBelow api.Offset
+}
+
+// Salvage is Open for a log that cannot be repaired. It gives up as little as it must.
+type Salvage struct {
+	Log    Log
+	Synced Position
+	// HistoryBytes is how much of the log before Synced is replayed at least, if it is intact.
+	HistoryBytes int64
+	// Replayer begins again after each damage.
+	Replayer Replayer
+}
+
+// Run opens the log. The error is ErrDamaged if no part of it opens. Run writes as Open does, and
+// removes no file before Store.First.
+func (s Salvage) Run(done func(Salvaged, error)) {
+	List(s.Log.Files, s.Log.Folder, func(found []File, err error) {
+		if err != nil {
+			done(Salvaged{}, err)
+			return
+		}
+		v := &salvager{Salvage: s, found: found, trusted: s.Synced, done: done}
+		v.findAnchor(len(found) - 1)
+	})
+}
+
+// salvager opens a log repeatedly, and asks for less after each failure.
+type salvager struct {
+	Salvage
+	found []File
+	// anchor is the end of the newest synced state frame that can be read. trusted is the position up
+	// to which the log must be valid: Synced, or anchor.
+	anchor, trusted Position
+	// replayFrom is the first segment to replay. damaged is the last one that could not be replayed.
+	replayFrom, damaged api.Index
+	done                func(Salvaged, error)
+}
+
+// findAnchor searches backwards from the file found[n].
+func (v *salvager) findAnchor(n int) {
+	for n >= 0 && v.found[n].Segment > v.Synced.Segment {
+		n--
+	}
+	if n < 0 {
+		v.done(Salvaged{}, fmt.Errorf("%w: no readable segment in %s", ErrDamaged, v.Log.Folder))
+		return
+	}
+	readState(v.Log, v.found[n], func(fr *Frame, err error) {
+		if err != nil {
+			v.findAnchor(n - 1)
+			return
+		}
+		v.anchor = Position{fr.Index, fr.Index, int64(fr.bytes())}
+		if fr.Index != v.Synced.Segment {
+			v.trusted = v.anchor
+		}
+		for bytes := v.found[n].Length; n > 0 && bytes < v.HistoryBytes; n-- {
+			bytes += v.found[n-1].Length
+		}
+		v.replayFrom = v.found[n].Segment
+		v.open()
+	})
+}
+
+func (v *salvager) open() {
+	var r *recovery
+	r = newRecovery(v.Log, v.trusted, v.Replayer, func(s *Store, _ Torn, err error) {
+		switch {
+		case err == nil:
+			v.done(v.result(s), nil)
+		case errors.Is(err, ErrDamaged) && v.avoid(r.at, len(r.s.segments) > r.at):
+			v.open()
+		default:
+			v.done(Salvaged{}, err)
+		}
+	})
+	r.found, r.readWholeFrom = v.found, v.replayFrom
+	r.listed()
+}
+
+// avoid prepares the next attempt after a failure in found[n]. inEntries says that the file's state
+// frame was accepted. avoid returns false if there is nothing left to give up.
+func (v *salvager) avoid(n int, inEntries bool) bool {
+	switch segment := v.found[n].Segment; {
+	case segment < v.anchor.Segment && segment >= v.replayFrom:
+		v.damaged, v.replayFrom = segment, v.found[n+1].Segment
+	case inEntries && v.trusted != v.anchor:
+		v.trusted = v.anchor
+	case n > 0: // the file may be intact, and its predecessor missing
+		v.found = v.found[n:]
+	case segment < v.anchor.Segment:
+		v.found = v.found[1:]
+	default:
+		return false
+	}
+	return true
+}
+
+func (v *salvager) result(s *Store) Salvaged {
+	out := Salvaged{Store: s, End: Position{s.last, s.active().index, s.active().length}}
+	out.Short = v.Synced.newer(out.End)
+	if i, held := s.find(v.damaged); held {
+		out.DamagedBelow = s.segments[i+1].base
+	}
+	return out
+}
+
+// CutAfter durably removes what follows the first end.Length bytes of a segment. No store may use
+// the log.
+func CutAfter(log Log, end File, done func(error)) {
+	List(log.Files, log.Folder, func(found []File, err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		for _, file := range found {
+			if file.Segment > end.Segment {
+				log.Files.Remove(file.Name(log.Folder))
+			}
+		}
+		i := slices.IndexFunc(found, func(f File) bool { return f.Segment == end.Segment })
+		if i < 0 {
+			log.Files.Sync(log.Folder, done)
+			return
+		}
+		log.Files.Truncate(end.Name(log.Folder), min(end.Length, found[i].Length))
+		SyncFile(log.Files, log.Folder, end.Segment, done)
+	})
+}

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/osenv"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/recovery"
+)
+
+// Stopped is the data folder of a node that does not run. No node can start on it until Close.
+type Stopped struct {
+	path   string
+	folder *osenv.Folder
+}
+
+// OpenStopped locks an existing data folder.
+func OpenStopped(path string) (*Stopped, error) {
+	identity, err := os.Stat(filepath.Join(path, bootstrap.IdentityFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%q is not the data folder of a node: there is no file %s in it", path, bootstrap.IdentityFile)
+	case err == nil && osenv.Owner(identity) != os.Geteuid() && os.Geteuid() == 0:
+		return nil, fmt.Errorf("data folder %q belongs to user %d, whose node could not use the files that root creates; run this command with sudo -u '#%[2]d'", path, osenv.Owner(identity))
+	}
+	folder, err := osenv.OpenFolder(path, ownNames...)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, fmt.Errorf("data folder %q is in use; stop its node first, and name each folder once", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Stopped{path, folder}, nil
+}
+
+// Close unlocks the folder.
+func (s *Stopped) Close() error { return s.folder.Close() }
+
+// Inspect runs recovery.Inspect.
+func (s *Stopped) Inspect(ctx context.Context, verify bool) (found *recovery.Folder, err error) {
+	err = s.run(ctx, func(w broker.World, done func(error)) env.Process {
+		return recovery.Inspect(recovery.Options{Node: broker.DefaultConfig(), Verify: verify}, w, func(f *recovery.Folder, err error) {
+			found = f
+			done(err)
+		})
+	})
+	return found, err
+}
+
+// Apply runs recovery.Apply.
+func (s *Stopped) Apply(ctx context.Context, plan *recovery.Plan) error {
+	return s.run(ctx, func(w broker.World, done func(error)) env.Process {
+		return recovery.Apply(recovery.Options{Node: broker.DefaultConfig()}, w, plan, done)
+	})
+}
+
+// run drives a process on the folder until its first result.
+func (s *Stopped) run(ctx context.Context, start func(w broker.World, done func(error)) env.Process) (err error) {
+	result := make(chan error, 1)
+	done := func(err error) {
+		select {
+		case result <- err:
+		default:
+		}
+	}
+	driver := osenv.NewDriver()
+	disk := osenv.NewDisk(s.folder, s.folder.Free, driver)
+	defer disk.Close()
+	defer driver.Stop()
+	disk.TellDenied(done) // or the file would be taken for damaged
+	disk.TellShortage(done)
+	driver.Start(start(broker.World{Clock: driver.Clock(), Disk: disk, Random: prng.New(seed())}, done))
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+		err = errors.New("interrupted")
+	}
+	if err == nil {
+		return nil
+	}
+	if remedy := osenv.Remedy(s.path, err); remedy != "" {
+		err = fmt.Errorf("%s (%w)", remedy, err)
+	}
+	return fmt.Errorf("data folder %q: %w", s.path, err)
+}

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/recovery"
+	"github.com/reprise-mq/reprise/broker/server"
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/histories/textfile"
+)
+
+type recoverFlags struct {
+	data, surveys              []string
+	writeSurvey                string
+	yes, dryRun, verify, force bool
+}
+
+func newRecover() *cobra.Command {
+	var f recoverFlags
+	cmd := &cobra.Command{
+		Use:   "recover --data DIR [--data DIR]...",
+		Short: "Make a new cluster of the stopped survivors of a lost majority",
+		Long: `Make a new cluster of the data folders that survive, when a majority of the nodes is lost for good.
+Acknowledged records that only the lost nodes had are lost. If those nodes can come back, start them instead.
+
+Stop all survivors first. The command prints what it would keep and what may be lost, and changes
+nothing until you confirm. If it is interrupted, run it again.
+
+If the survivors are on several machines, write a survey on each, copy all surveys to each, and
+recover each folder with the same surveys.`,
+		Example: `  reprise recover --data n1 --dry-run
+  reprise recover --data n1
+  reprise recover --data n1 --write-survey n1.survey
+  reprise recover --data n1 --surveys n1.survey,n2.survey`,
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.data, "data", nil, "data `DIR` of a stopped survivor; repeat it for each survivor on this machine")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
+	flags.BoolVar(&f.verify, "verify", false, "read every segment to find damage, not only the end of each log")
+	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition")
+	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
+	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
+	return cmd
+}
+
+func (f *recoverFlags) check() (err error) {
+	switch {
+	case len(f.data) == 0 || slices.Contains(f.data, ""):
+		return cli.Usagef("recover needs --data: the data folder of a stopped survivor")
+	case f.writeSurvey != "" && (len(f.data) > 1 || len(f.surveys) > 0 || f.yes || f.dryRun || f.force):
+		return cli.Usagef("--write-survey describes one folder; give one --data, and no other flag but --verify")
+	}
+	for _, paths := range [][]string{f.data, f.surveys} {
+		for i := range paths {
+			if paths[i], err = cli.Path(paths[i]); err != nil {
+				return cli.Usagef("%v", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (f *recoverFlags) run(cmd *cobra.Command) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	var exchanged []*recovery.Survey
+	for _, path := range f.surveys {
+		survey, err := cli.Await(cmd.Context(), func() (*recovery.Survey, error) { return readSurvey(path) })
+		if err != nil {
+			return fmt.Errorf("read survey %q: %w", path, err)
+		}
+		exchanged = append(exchanged, survey)
+	}
+	var nodes []*server.Stopped
+	var folders []*recovery.Folder
+	for _, path := range f.data {
+		node, err := server.OpenStopped(path)
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		folder, err := node.Inspect(cmd.Context(), f.verify)
+		if err != nil {
+			return err
+		}
+		nodes, folders = append(nodes, node), append(folders, folder)
+	}
+	if f.writeSurvey != "" {
+		return writeSurvey(cmd.OutOrStdout(), f.writeSurvey, folders[0].Survey)
+	}
+	plan, err := recovery.NewPlan(folders, exchanged)
+	if err != nil {
+		return err
+	}
+	if proceed, err := f.review(cmd, plan, folders); !proceed {
+		return err
+	}
+	return applyRecovery(cmd, plan, nodes)
+}
+
+// review shows a plan, and reports whether to carry it out.
+func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders []*recovery.Folder) (bool, error) {
+	out := cmd.OutOrStdout()
+	allAre := func(stage recovery.Stage) bool {
+		return !slices.ContainsFunc(folders, func(f *recovery.Folder) bool { return f.Stage != stage })
+	}
+	switch {
+	case allAre(recovery.Finished):
+		fmt.Fprintf(out, "Already recovered, as cluster %s. Nothing was changed.\n%s", plan.Cluster, afterRecovery)
+		return false, nil
+	case !allAre(recovery.Untouched):
+		fmt.Fprint(out, "This recovery was interrupted, and goes on with the same plan.\n\n")
+	case plan.Needless && !f.force:
+		fmt.Fprintf(out, "No recovery is needed: the survivors have a majority in the metadata and in every partition of cluster %s.\n"+
+			"Start them with 'reprise serve'. Nothing was changed; --force recovers them anyway.\n", plan.Former)
+		return false, nil
+	}
+	if err := plan.Describe(out); err != nil {
+		return false, err
+	}
+	switch {
+	case f.dryRun:
+		fmt.Fprint(out, "\nDry run: nothing was changed.\n")
+		return false, nil
+	case f.yes:
+		return true, nil
+	case !cli.IsTerminal(cmd.InOrStdin()):
+		return false, errors.New("nothing was changed: there is no terminal to ask for confirmation; confirm with --yes")
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), "\nType yes to recover: ")
+	answer, _ := cli.Await(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
+	if !strings.EqualFold(strings.TrimSpace(answer), "yes") {
+		return false, errors.New("not confirmed: nothing was changed")
+	}
+	return true, nil
+}
+
+const afterRecovery = "Start each survivor with 'reprise serve'. Then add new nodes on empty folders, with --join naming only survivors.\n"
+
+func applyRecovery(cmd *cobra.Command, plan *recovery.Plan, nodes []*server.Stopped) error {
+	for _, node := range nodes {
+		if err := node.Apply(cmd.Context(), plan); err != nil {
+			return fmt.Errorf("%w; run the same command again to finish the recovery", err)
+		}
+	}
+	out := cmd.OutOrStdout()
+	fmt.Fprintf(out, "\nRecovered as cluster %s.\n", plan.Cluster)
+	if len(nodes) < len(plan.Survivors) {
+		fmt.Fprint(out, "Start no node until every other survivor is recovered, and has printed the same id.\n")
+	}
+	_, err := fmt.Fprint(out, afterRecovery)
+	return err
+}
+
+func readSurvey(path string) (*recovery.Survey, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text := bufio.NewReader(textfile.NewReader(textfile.Unpack(file)))
+	if first, err := text.Peek(1); err == nil && !strings.Contains("{ \t\r\n", string(first)) {
+		return nil, recovery.ErrSurvey // without reading all of a large file
+	}
+	data, err := io.ReadAll(io.LimitReader(text, recovery.MaxSurveyBytes))
+	if err != nil {
+		return nil, err
+	}
+	return recovery.DecodeSurvey(data)
+}
+
+// writeSurvey replaces no file, because other survivors may have been recovered with it.
+func writeSurvey(out io.Writer, path string, survey *recovery.Survey) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("write the survey to a new file: %w", err)
+	}
+	_, err = file.Write(survey.Encode())
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	_, err = fmt.Fprintf(out, "Wrote the survey of node %d to %q. Keep the node stopped, and give every survivor all surveys with --surveys.\n", survey.Node.ID, path)
+	return err
+}
