@@ -3,7 +3,9 @@ package oracle
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"slices"
+	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -12,10 +14,10 @@ import (
 
 // cleanLog is a simple model of compaction. It keeps every record, and shares no code with the cleaner.
 type cleanLog struct {
-	// records[o] is the record at offset o. The list reaches at least to the end of the last pass.
+	// records ascend, and include all below the end of the last pass. Only a restored log has gaps.
 	records []cleanRecord
-	// latest has the offset of each key's last committed record in that list.
-	latest map[string]api.Offset
+	// latest has the place of each key's last committed record in that list.
+	latest map[string]int
 	// point is the highest end of a piece.
 	point api.Offset
 	// pieces are those with a record that no later piece covers, oldest first.
@@ -24,6 +26,7 @@ type cleanLog struct {
 
 type cleanRecord struct {
 	batch.Record
+	offset api.Offset
 	status status
 	// successor is the offset of the next committed record with the same key, or 0.
 	successor api.Offset
@@ -63,15 +66,33 @@ type passRules struct {
 
 func (c *cleanLog) add(r cleanRecord) {
 	if c.latest == nil {
-		c.latest = make(map[string]api.Offset)
+		c.latest = make(map[string]int)
 	}
-	if offset := api.Offset(len(c.records)); r.status == committed && r.Key != nil {
+	if r.status == committed && r.Key != nil {
 		if before, ok := c.latest[string(r.Key)]; ok {
-			c.records[before].successor = offset
+			c.records[before].successor = r.offset
 		}
-		c.latest[string(r.Key)] = offset
+		c.latest[string(r.Key)] = len(c.records)
 	}
 	c.records = append(c.records, r)
+}
+
+// end is the offset after the last record.
+func (c *cleanLog) end() api.Offset {
+	if len(c.records) == 0 {
+		return 0
+	}
+	return c.records[len(c.records)-1].offset + 1
+}
+
+// between yields the records from one offset up to, but not including, another.
+func (c *cleanLog) between(from, to api.Offset) iter.Seq2[api.Offset, *cleanRecord] {
+	return func(yield func(api.Offset, *cleanRecord) bool) {
+		i := sort.Search(len(c.records), func(i int) bool { return c.records[i].offset >= from })
+		for i < len(c.records) && c.records[i].offset < to && yield(c.records[i].offset, &c.records[i]) {
+			i++
+		}
+	}
 }
 
 func (r *cleanRecord) isTombstone() bool {

@@ -29,8 +29,8 @@ func TestWhatAPieceMayDo(t *testing.T) {
 		{"last record", []byte("d"), tombstone, committed, 0, true, false},
 	}
 	var log cleanLog
-	for _, c := range cases {
-		log.add(cleanRecord{Record: batch.Record{Key: c.key, Value: c.value}, status: c.status, passedAge: c.passed})
+	for i, c := range cases {
+		log.add(cleanRecord{offset: api.Offset(i), Record: batch.Record{Key: c.key, Value: c.value}, status: c.status, passedAge: c.passed})
 	}
 	last := api.Offset(len(cases) - 1)
 	rules := passRules{end: last, last: last, age: 100, tombstoneTime: 10}

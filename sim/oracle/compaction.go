@@ -56,19 +56,14 @@ func (l *logs) ordered(g *group, subject string) []int64 {
 	return l.possible(t, subject, knownTo(g.machine.partition()))
 }
 
-// batchesFrom returns the entries that have records at or above an offset.
+// batchesFrom returns the batches that have records at or above an offset.
 func (g *group) batchesFrom(offset api.Offset) []located {
 	return g.records[sort.Search(len(g.records), func(i int) bool { return g.records[i].end() > offset }):]
 }
 
-func (g *group) batchOf(b located) []byte {
-	data, _ := partition.Batch(g.at(b.index).frame.Data) // an entry with offsets is a batch
-	return data
-}
-
 func (g *group) statusOf(b located) status {
 	switch commit, ended := g.commits[b.transaction]; {
-	case batch.IsControl(g.batchOf(b)):
+	case batch.IsControl(b.batch):
 		return control
 	case b.transaction == transactionID{} || commit:
 		return committed
@@ -99,17 +94,17 @@ func (l *logs) beginPass(g *group) (wrong string) {
 	if slices.Max(l.ordered(g, compacts)) == 0 {
 		wrong = "the topic's cleanup.policy lacks compact"
 	}
-	for _, b := range g.batchesFrom(api.Offset(len(g.clean.records))) {
+	for _, b := range g.batchesFrom(g.clean.end()) {
 		if b.base >= g.pass.End {
 			break
 		}
-		data, status := g.batchOf(b), g.statusOf(b)
+		data, status := b.batch, g.statusOf(b)
 		records, err := batch.Records(data, l.Codecs)
 		if err != nil {
 			records = make([]batch.Record, b.count) // no piece can equal these, or leave them out
 		}
 		for i, r := range records {
-			g.clean.add(cleanRecord{Record: r, status: status, bytes: share(len(data), i, len(records))})
+			g.clean.add(cleanRecord{Record: r, offset: b.base + api.Offset(i), status: status, bytes: share(len(data), i, len(records))})
 		}
 		switch {
 		case wrong != "" || b.end() <= p.LogStart():
@@ -129,13 +124,12 @@ func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (w
 	switch {
 	case err != nil:
 		return fmt.Sprintf("is malformed: %v", err)
-	case piece.From > max(start, g.pass.Cursor) || piece.To > min(g.pass.End, api.Offset(len(c.records))):
+	case piece.From > max(start, g.pass.Cursor) || piece.To > g.pass.End:
 		return fmt.Sprintf("does not fit the pass, which is at offset %d and ends at %d", g.pass.Cursor, g.pass.End)
 	}
 	rules := passRules{g.pass.End, g.committedEnd(start) - 1, g.machine.partition().Age(), api.Milliseconds(l.ordered(g, tombstoneTime)[0])}
 	live := livePiece{index: g.last(), from: piece.From, bytes: int64(len(piece.Batches))}
-	for offset := max(start, piece.From); offset < piece.To; offset++ {
-		r := &c.records[offset]
+	for offset, r := range c.between(max(start, piece.From), piece.To) {
 		if r.passed == 0 {
 			r.passed, r.passedAge = l.world.Now(), rules.age
 		}
@@ -194,8 +188,8 @@ func (l *logs) overdue(g *group) string {
 	p := g.machine.partition()
 	want, end := p.Settings().Compaction, g.committedEnd(p.LogStart())
 	exceeds := func(age int64, limit api.Milliseconds) bool { return (api.Milliseconds(age)-ageSlack)/2 > limit }
-	for offset := p.LogStart(); offset < min(g.clean.point, end-1); offset++ {
-		if r := &g.clean.records[offset]; r.isTombstone() && exceeds(millis(l.world.Now()-r.passed), want.DeleteRetention) {
+	for offset, r := range g.clean.between(p.LogStart(), min(g.clean.point, end-1)) {
+		if r.isTombstone() && exceeds(millis(l.world.Now()-r.passed), want.DeleteRetention) {
 			return fmt.Sprintf("group %d still has the tombstone at offset %d after %d ms, although delete.retention.ms is %d", g.id, offset, millis(l.world.Now()-r.passed), want.DeleteRetention)
 		}
 	}

@@ -26,7 +26,7 @@ func fields(id api.GroupID, data []byte) ([]field, error) {
 	case consumergroup.IsState(data):
 		r.shard()
 	default:
-		if r.partition(); len(data) > 0 && data[0] >= cleaningVersion {
+		if r.partition(); len(data) > 0 && r.restored(data[0]) {
 			r.cleaning()
 		}
 	}
@@ -139,8 +139,17 @@ func (r *fieldReader) partition() {
 	}
 }
 
-// cleaningVersion is the format version of a partition's state that ends with a cleaning.
-const cleaningVersion = 5
+// Format versions of a partition's state: with a cleaning, and with restored offsets.
+const cleaningVersion, restoredVersion = 5, 6
+
+// restored reads what a state has of a restore, and reports whether a cleaning follows.
+func (r *fieldReader) restored(version byte) bool {
+	if version < restoredVersion {
+		return version == cleaningVersion
+	}
+	r.numbers(" of the restore", "source", "end")
+	return r.in.Bool()
+}
 
 func (r *fieldReader) cleaning() {
 	r.flags("", `"compaction is on"`)

@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -50,7 +49,7 @@ type group struct {
 	machine machine
 	// stateFrames holds the state machine snapshots seen at the starts of segments, by log index.
 	stateFrames map[api.Index]stateFrame
-	// records lists the entries that have records, by base offset in ascending order.
+	// records lists the batches, by base offset in ascending order.
 	records []located
 	kept    retained
 	// commits says of each transaction with a marker in this log whether it committed.
@@ -81,6 +80,7 @@ type stateFrame struct {
 }
 
 type located struct {
+	batch []byte
 	base  api.Offset
 	count int32
 	index api.Index
@@ -305,13 +305,14 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		conf = next
 	}
 	count := did.count
-	if f.Base != base || f.Count != count || (f.Kind == segment.KindRecords) != (count > 0) {
+	_, next := g.machine.bounds(l.ShardCommands)
+	if f.Base != base || f.Count != count || nextOffset(f) != next {
 		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
 			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
 			h.name, f.Index, g.id, f.Count, f.Base, count, base, g.lostBySaving())
 	}
 	if count > 0 {
-		g.records = append(g.records, located{base: base, count: count, index: f.Index, age: did.age, transaction: did.transaction})
+		g.locate(kept.Data, located{base: base, count: count, index: f.Index, age: did.age, transaction: did.transaction})
 	}
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.Save()), conf: conf})
 	l.checkCompaction(g, &kept, did, start)
@@ -394,8 +395,7 @@ func (g *group) nextAfter(index api.Index) api.Offset {
 	if index <= firstIndex {
 		return 0
 	}
-	f := &g.at(index).frame
-	return f.Base + api.Offset(f.Count)
+	return nextOffset(&g.at(index).frame)
 }
 
 // Level returns the format version (api.Level) of the commands in a group's log.
@@ -423,12 +423,8 @@ func (l *logs) Batches(id api.GroupID, f func(base api.Offset, batch []byte)) {
 		return
 	}
 	for _, l := range g.records {
-		data, ok := partition.Batch(g.at(l.index).frame.Data)
-		if !ok {
-			panic(fmt.Sprintf("oracle: entry %d of group %d took offsets and is no batch", l.index, id))
-		}
-		if !batch.IsControl(data) {
-			f(l.base, data)
+		if !batch.IsControl(l.batch) {
+			f(l.base, l.batch)
 		}
 	}
 }

@@ -133,6 +133,9 @@ func (s *orders) parse(q *api.Request) (*api.TopicRef, map[string]int64) {
 	case *api.Request_DeleteRecords:
 		d := body.DeleteRecords
 		return d.GetTopic(), map[string]int64{trimmed(int(d.GetPartition())): orUnlimited(d.GetBefore())}
+	case *api.Request_RestoreRecords:
+		r := body.RestoreRecords
+		return r.GetTopic(), map[string]int64{trimmed(int(r.GetPartition())): r.GetLogStart()}
 	case *api.Request_Reassign:
 		return body.Reassign.GetTopic(), map[string]int64{moved: 1}
 	case *api.Request_MoveReplica:

@@ -117,9 +117,9 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	}
 	k, now, about := &g.kept, l.world.Now(), About(Retention).In(g.id).At(f.Index)
 	strictest, mildest, segments := l.rules(t, p)
-	if data, ok := partition.Batch(f.Data); ok && f.Count > 0 {
+	if data, _ := batchesOf(f.Data); f.Count > 0 {
 		sum, _ := checksum(data)
-		k.batches = append(k.batches, retainedBatch{f.Base + api.Offset(f.Count), int64(len(data)), l.produced[sum], now, segments})
+		k.batches = append(k.batches, retainedBatch{nextOffset(f), int64(len(data)), l.produced[sum], now, segments})
 		k.bytes += int64(len(data))
 	}
 	if most := api.Milliseconds((now-k.began)/env.Millisecond)*fastest/1000 + ageSlack; p.Age() > most {

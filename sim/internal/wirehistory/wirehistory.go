@@ -30,6 +30,9 @@ type Recorder struct {
 	records records
 	// transactions has the latest transaction of each producer id and epoch.
 	transactions map[batch.Producer]*transaction
+	// restored has the partitions that the history leaves to the oracles, because no produce explains
+	// their records.
+	restored map[api.GroupID]bool
 }
 
 // operation is a request. All attempts to produce an idempotent batch are one operation.
@@ -49,7 +52,7 @@ type operation struct {
 func New(run *testbed.Run) *Recorder {
 	r := &Recorder{
 		run: run, asked: make(map[testbed.RequestKey]*operation), open: make(map[histories.Process]*operation), records: newRecords(run.Oracle.Codecs),
-		transactions: make(map[batch.Producer]*transaction),
+		transactions: make(map[batch.Producer]*transaction), restored: make(map[api.GroupID]bool),
 	}
 	// A program may delete records or set a retention at any time. The oracles judge what is deleted.
 	run.Recorder.Note(run.Now(), histories.Note{Op: histories.Retention})
@@ -80,11 +83,15 @@ func (r *Recorder) Request(client env.Endpoint, q *api.Request) {
 	case *api.Request_EndTransaction:
 		r.asked[testbed.RequestKey{Client: client, ID: q.Id}] = r.ending(client, body.EndTransaction)
 		return
+	case *api.Request_RestoreRecords:
+		_, group := r.nameOf(body.RestoreRecords.Topic, body.RestoreRecords.Partition)
+		r.restored[group] = true
+		return
 	default:
 		return
 	}
 	o.Partition = api.Partition(partition)
-	if o.Topic, o.group = r.nameOf(topic, partition); o.Topic == "" || o.Offset < 0 {
+	if o.Topic, o.group = r.nameOf(topic, partition); o.Topic == "" || o.Offset < 0 || r.restored[o.group] {
 		return
 	}
 	first := o
@@ -190,6 +197,9 @@ func (r *Recorder) Logs() *checker.Facts {
 	facts := &checker.Facts{}
 	for _, t := range r.run.Oracle.Topics() {
 		for i, group := range t.Groups {
+			if r.restored[group] {
+				continue
+			}
 			log := checker.Log{Topic: r.run.RecordedTopic(t.Name, t.Nth), Partition: api.Partition(i)}
 			add := func(base api.Offset, data []byte) {
 				info, _ := batch.Parse(data) // the oracle has checked the batch
