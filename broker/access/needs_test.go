@@ -67,6 +67,7 @@ var wanted = map[string]string{
 	"describe_transaction": "DESCRIBE TRANSACTIONAL_ID x",
 	"abort_transaction":    "ALTER CLUSTER cluster",
 	"enlist":               "CLUSTER_ACTION CLUSTER cluster",
+	"restore_records":      "", // see TestNoACLMakesASuperUser
 	"write_marker":         "CLUSTER_ACTION CLUSTER cluster",
 }
 
@@ -301,6 +302,15 @@ func TestUsers(t *testing.T) {
 	for _, other := range []Credential{Decoy("secret", "somebody"), Decoy("another", "nobody")} {
 		if slices.Contains([]string{other.Salt, other.StoredKey, other.ServerKey}, decoy.Salt) || other.Salt == decoy.Salt {
 			t.Error("two decoys share a salt")
+		}
+	}
+}
+
+func TestNoACLMakesASuperUser(t *testing.T) {
+	for _, body := range []api.RequestBody{&api.RestoreRecordsRequest{}, &api.DescribeUsersRequest{WithCredentials: true}} {
+		missing, ok := Check(api.NewRequest(body), func(Need) bool { return true })
+		if e := missing.Error("User:x"); ok || e.Code != api.Code_CLUSTER_AUTHORIZATION_FAILED || !strings.Contains(e.Message, "not a super user") {
+			t.Errorf("%T with all permissions: %v, %v", body, ok, e)
 		}
 	}
 }

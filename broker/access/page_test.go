@@ -11,10 +11,11 @@ import (
 // The map "either" lists the requests for which any one of several permissions is enough. Its
 // values are the text that docs/permissions.md shows for them.
 var either = map[string]string{
-	"create_topic":  "CREATE CLUSTER, or CREATE TOPIC",
-	"metadata":      "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
-	"init_producer": "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
-	"authorize":     "the operation that it names, if any",
+	"create_topic":    "CREATE CLUSTER, or CREATE TOPIC",
+	"metadata":        "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
+	"init_producer":   "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
+	"restore_records": "a super user",
+	"authorize":       "the operation that it names, if any",
 }
 
 // The page docs/permissions.md lists the required permissions of every client request.

@@ -59,6 +59,18 @@ func (c *Client) ImportAccess(ctx context.Context, users []*api.UserInfo, acls [
 	return nil
 }
 
+// ImportOffsets commits offsets for a group without members. Unlike ResetOffsets, it creates the group if
+// there is none.
+func (c *Client) ImportOffsets(ctx context.Context, group string, offsets []*api.GroupOffset) error {
+	_, err := c.do(ctx, request{
+		op: fmt.Sprintf("commit offsets of group %q", group),
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.CommitOffsets(&api.CommitOffsetsRequest{Group: group, Offsets: offsets}, timeout, done)
+		},
+	})
+	return err
+}
+
 // RestoreRecords begins to append records at given offsets, as `reprise restore` does. It needs a super
 // user. Several ranges of a partition may be under way at a time. q must not change afterwards.
 func (c *Client) RestoreRecords(ctx context.Context, q *api.RestoreRecordsRequest) (wait func() (*api.RestoreRecordsResponse, error)) {

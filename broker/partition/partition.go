@@ -135,7 +135,7 @@ type State struct {
 	ledger   Ledger
 	fences   fences
 	cleaning cleaning
-	restored restored
+	restored origin
 }
 
 // New returns the state of an empty partition at the given cluster level. Its segments roll at

@@ -31,8 +31,8 @@ type Range struct {
 	Batches []byte
 }
 
-// restored says that the offsets below end are from one source. It is zero if nothing was restored.
-type restored struct {
+// origin says that the offsets below end are from one source. It is zero if nothing was restored.
+type origin struct {
 	source uint64
 	end    api.Offset
 }
@@ -149,7 +149,7 @@ func (s *State) appendRange(r *Range, all batch.Info, out *Outcome) {
 		count /= segment.LeapOffsets
 	}
 	out.Base, out.Count = r.From, int32(count)
-	s.end, s.restored = r.To, restored{r.Source, r.To}
+	s.end, s.restored = r.To, origin{r.Source, r.To}
 	s.extend(all)
 	deleted := min(r.LogStart, r.To)
 	s.start = max(s.start, deleted)
@@ -168,12 +168,12 @@ func readRange(r *codec.Reader) Range {
 	}
 }
 
-func (r restored) append(b []byte) []byte {
+func (r origin) append(b []byte) []byte {
 	return appendOffsets(codec.AppendUvarint(b, r.source), r.end)
 }
 
 func (s *State) readRestored(from *codec.Reader) bool {
 	r := rangeReader{Reader: from}
-	s.restored = restored{r.Uvarint(), r.offset(1, s.end)}
+	s.restored = origin{r.Uvarint(), r.offset(1, s.end)}
 	return r.ok()
 }

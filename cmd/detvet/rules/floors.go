@@ -153,6 +153,7 @@ var plan = map[string]int{
 
 	"cmd/internal/backupdir": 8,
 	"cmd/internal/backup":    9,
+	"cmd/internal/restore":   9,
 
 	"cmd": 16,
 }

@@ -1,0 +1,75 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+// offsetsPerRequest keeps a request at about 1 MiB, even with the longest metadata.
+const offsetsPerRequest = 256
+
+// commitOffsets restores the offsets of all groups. A group with members does not hold up the others.
+func (r *run) commitOffsets(ctx context.Context) error {
+	var busy []error
+	for _, g := range r.backup.Groups {
+		switch err := r.restoreGroup(ctx, g); {
+		case errors.Is(err, client.ErrGroupNotEmpty):
+			busy = append(busy, fmt.Errorf("group %q has members, so its offsets cannot be restored; stop them", g.Name))
+		case err != nil:
+			return err
+		}
+	}
+	return joinFirst(busy)
+}
+
+// restoreGroup commits the offsets that a group has not reached. It commits no leader epochs, because
+// those of the old cluster mean nothing here.
+func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
+	var due []*api.GroupOffset
+	ahead := 0
+	for wanted := range slices.Chunk(r.offsetsOf(g), offsetsPerRequest) {
+		var partitions []*api.GroupPartition
+		for _, o := range wanted {
+			partitions = append(partitions, o.Partition)
+		}
+		committed, err := r.client.FetchOffsets(ctx, g.Name, partitions...)
+		if err != nil {
+			return err
+		}
+		for i, o := range wanted {
+			switch have := committed[i]; {
+			case have.Offset > o.Offset:
+				ahead++
+			case have.Offset < o.Offset:
+				due = append(due, o)
+			}
+		}
+	}
+	if ahead > 0 {
+		r.notef("group %q is ahead of the backup in %d of its partitions, and keeps those offsets", g.Name, ahead)
+	}
+	for some := range slices.Chunk(due, offsetsPerRequest) {
+		if err := r.client.ImportOffsets(ctx, g.Name, some); err != nil {
+			return err
+		}
+	}
+	r.sum.Groups += min(len(due), 1)
+	return nil
+}
+
+// offsetsOf returns a group's offsets in the selected topics, with this cluster's topic ids.
+func (r *run) offsetsOf(g backupdir.Group) (offsets []*api.GroupOffset) {
+	for _, o := range g.Offsets {
+		if t := r.find(o.Topic); t != nil {
+			at := &api.GroupPartition{Topic: t.Name, TopicId: t.existing.Id, Partition: o.Partition}
+			offsets = append(offsets, &api.GroupOffset{Partition: at, Offset: int64(o.Offset), Metadata: o.Metadata})
+		}
+	}
+	return offsets
+}

@@ -1,0 +1,116 @@
+// Package restore fills a cluster from a backup. It keeps no state: each partition knows which copy of a
+// topic it was restored from, and how far. So any run continues an interrupted one.
+//
+// It never deletes a topic, lowers a committed offset, or changes a password.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+// Options say what to restore. Both functions must be set.
+type Options struct {
+	// Topics limits the restore to some topics and their group offsets. Users and ACLs are left out then.
+	Topics []string
+	// Replicas is the replication factor. 0 means the backup's, as far as the cluster has nodes.
+	Replicas int32
+	// Note gets remarks for the operator, such as where the cluster differs from the backup.
+	Note func(text string)
+	// Progress is called after each step that writes records.
+	Progress func(Summary)
+}
+
+// Summary says what a run has done. Scripts rely on its JSON form.
+type Summary struct {
+	// Topics and Partitions count all that are selected. Finished counts the complete partitions.
+	Topics     int `json:"topics"`
+	Partitions int `json:"partitions"`
+	Finished   int `json:"-"`
+	// The other fields count only what this run has written.
+	Records int64 `json:"written_records"`
+	Bytes   int64 `json:"written_bytes"`
+	Groups  int   `json:"set_groups"`
+	Users   int   `json:"added_users"`
+	ACLs    int   `json:"added_acls"`
+}
+
+// run is one attempt to restore a backup.
+type run struct {
+	Options
+	client *client.Client
+	backup *backupdir.Backup
+	// topics are the selected ones, sorted by name.
+	topics []*topic
+	sum    Summary
+}
+
+// Run restores a backup. It changes nothing unless the backup is intact, and the cluster can take it.
+func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options) (Summary, error) {
+	r := &run{Options: o, client: cl, backup: b}
+	if err := r.check(ctx); err != nil {
+		return r.sum, fmt.Errorf("%w\nnothing was changed", err)
+	}
+	// Users come last, so that applications cannot log in before their records and offsets are there.
+	for _, step := range []func(context.Context) error{r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addAccess} {
+		if err := step(ctx); err != nil {
+			return r.sum, fmt.Errorf("%w\nthe restore is incomplete; the same command continues it", err)
+		}
+	}
+	return r.sum, nil
+}
+
+// check finds the reasons not to begin. Reading the backup comes last, because it takes longest.
+func (r *run) check(ctx context.Context) error {
+	selected, err := r.selectTopics()
+	if err != nil {
+		return err
+	}
+	cluster, err := r.client.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	if api.Level(cluster.Level) < api.OperationsLevel {
+		return fmt.Errorf("a restore needs cluster level %d, and the cluster has %d; upgrade all nodes (see 'reprise cluster status')", api.OperationsLevel, cluster.Level)
+	}
+	if _, err := r.client.ExportUsers(ctx); err != nil { // only a super user gets past this
+		return err
+	}
+	if err := r.planTopics(ctx, selected, cluster); err != nil {
+		return err
+	}
+	r.notef("verifying the backup")
+	return r.backup.Verify(ctx, selected)
+}
+
+func (r *run) selectTopics() (selected []backupdir.Topic, err error) {
+	if len(r.Topics) == 0 {
+		return r.backup.Topics, nil
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(r.Topics))) {
+		t := r.backup.Topic(name)
+		if t == nil {
+			return nil, fmt.Errorf("the backup has no topic %q", name)
+		}
+		selected = append(selected, *t)
+	}
+	return selected, nil
+}
+
+func (r *run) notef(format string, args ...any) { r.Note(fmt.Sprintf(format, args...)) }
+
+// maxFindings bounds the topics or groups that one error names.
+const maxFindings = 10
+
+func joinFirst(found []error) error {
+	if more := len(found) - maxFindings; more > 0 {
+		found = append(found[:maxFindings], fmt.Errorf("and %d more", more))
+	}
+	return errors.Join(found...)
+}

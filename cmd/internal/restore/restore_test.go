@@ -1,0 +1,151 @@
+package restore
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/embed"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/rpc"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+// target is one real node, and a client of its super user.
+type target struct {
+	*client.Client
+	t       *testing.T
+	cluster *embed.Cluster
+}
+
+func newTarget(t *testing.T) target {
+	return target{t: t, cluster: embed.Run(t, embed.Config{Nodes: 1, SuperUser: "admin", Password: "new password"})}.as("admin", "new password")
+}
+
+func (x target) as(user, password string) target {
+	cl, err := client.New(client.Config{Bootstrap: x.cluster.Bootstrap(), User: user, Password: password})
+	check(x.t, err)
+	x.t.Cleanup(func() { _ = cl.Close(x.t.Context()) })
+	x.Client = cl
+	return x
+}
+
+// restores expects a run to succeed, and its notes to have some words.
+func (x target) restores(b *backupdir.Backup, o Options, words ...string) Summary {
+	x.t.Helper()
+	var notes strings.Builder
+	o.Note = func(text string) { notes.WriteString(text + "\n") }
+	sum, err := Run(x.t.Context(), x.Client, b, o)
+	check(x.t, err)
+	for _, w := range words {
+		if !strings.Contains(notes.String(), w) {
+			x.t.Errorf("no note has %q:\n%s", w, &notes)
+		}
+	}
+	return sum
+}
+
+func (x target) refuses(b *backupdir.Backup, o Options, words string) {
+	x.t.Helper()
+	if _, err := Run(x.t.Context(), x.Client, b, o); err == nil || !strings.Contains(err.Error(), words) {
+		x.t.Fatalf("got %v, want an error with %q", err, words)
+	}
+}
+
+func (x target) produce(topic string, number int32) {
+	_, err := x.Produce(x.t.Context(), topic, number, client.Record{})
+	check(x.t, err)
+}
+
+func twoTopics() backupdir.Manifest {
+	return backupdir.Manifest{Topics: []backupdir.Topic{
+		{Name: "a", Copy: "1", Replicas: 3, Configs: map[string]string{inSyncConfig: "2", factorConfig: "3"}},
+		{Name: "b", Copy: "2", Replicas: 1, Configs: map[string]string{"retention.ms": "86400000"}},
+	}}
+}
+
+func TestRefusalsChangeNothing(t *testing.T) {
+	x, folder, l := newTarget(t), t.TempDir(), drawLog(t, prng.New(1), 5)
+	b := save(t, folder, twoTopics(), l, sourceLog{})
+	x.refuses(b, Options{Topics: []string{"a", "c"}}, `no topic "c"`)
+	x.refuses(b, Options{Replicas: 2}, "the cluster has 1")
+	for i, words := range []string{"partition 1 has had records", "3 partitions instead of 2"} {
+		check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: int32(2 + i)}))
+		x.produce("b", 1)
+		x.refuses(b, quiet(), words)
+		check(t, x.DeleteTopic(t.Context(), "b"))
+	}
+	files, _ := filepath.Glob(filepath.Join(folder, "*", "*"))
+	check(t, os.Truncate(files[1], 10))
+	x.refuses(b, quiet(), filepath.Base(files[1]))
+	if _, err := x.Metadata(t.Context(), "a"); !errors.Is(err, client.ErrUnknownTopic) {
+		t.Fatalf("topic a after the refusals: %v", err)
+	}
+	o := quiet()
+	o.Topics = []string{"a", "a"}
+	x.restores(b, o, "replication factor 1", "min.insync.replicas=1")
+	check(t, l.compare(t.Context(), x.Client, "a", 0))
+}
+
+func TestProducerDuringTheRestore(t *testing.T) {
+	x, o := newTarget(t), quiet()
+	b := save(t, t.TempDir(), twoTopics(), drawLog(t, prng.New(2), 1000))
+	o.Progress = func(Summary) { x.produce("a", 0) }
+	x.refuses(b, o, "is not from this backup")
+	x.refuses(b, quiet(), "nothing was changed")
+}
+
+// Later runs of a backup are restored on top of earlier ones, unless the topic was copied anew.
+func TestLaterRuns(t *testing.T) {
+	x, m, l := newTarget(t), twoTopics(), drawLog(t, prng.New(3), 9)
+	check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: 1}))
+	x.restores(save(t, t.TempDir(), m, sourceLog{start: l.start, end: batch.End(l.batches[3]), batches: l.batches[:4]}), quiet(), "gets the backup's configs")
+	m.Groups = []backupdir.Group{{Name: "g", Offsets: []backupdir.Offset{{Topic: "b", Offset: l.end}}}}
+	x.restores(save(t, t.TempDir(), m, l, l), quiet())
+	deleted := sourceLog{start: l.end, end: l.end}
+	m.Groups[0].Offsets[0].Offset--
+	x.produce("a", 0)
+	if sum := x.restores(save(t, t.TempDir(), m, l, deleted), quiet(), `group "g" is ahead`); sum != (Summary{Topics: 2, Partitions: 4, Finished: 4}) {
+		t.Errorf("a run with nothing new has done %+v", sum)
+	}
+	check(t, l.compare(t.Context(), x.Client, "b", 0))
+	check(t, deleted.compare(t.Context(), x.Client, "b", 1))
+	m.Topics[1].Copy = "3"
+	x.refuses(save(t, t.TempDir(), m, l, l), quiet(), `topic "b" exists`)
+}
+
+func TestUsersAndACLs(t *testing.T) {
+	x := newTarget(t)
+	old, err := rpc.NewUser("any", "old password")
+	check(t, err)
+	acl := func(r api.Acl_Resource, name string, o api.Acl_Operation) *api.Acl {
+		return &api.Acl{Principal: "User:both", Resource: r, Name: name, Pattern: api.Acl_LITERAL, Operation: o, Permission: api.Acl_ALLOW}
+	}
+	b := save(t, t.TempDir(), backupdir.Manifest{
+		Users: []backupdir.User{
+			{Name: "admin", SHA256: old.Credential}, {Name: "both", SHA256: old.Credential, SHA512: old.CredentialSha512},
+			{Name: "only256", SHA256: old.Credential}, {Name: "only512", SHA512: old.CredentialSha512},
+		},
+		ACLs: []*api.Acl{acl(api.Acl_CLUSTER, "cluster", api.Acl_ALTER), acl(api.Acl_GROUP, "ineffective", api.Acl_WRITE)},
+	})
+	for _, want := range []Summary{{Users: 3, ACLs: 2}, {}} {
+		if sum := x.restores(b, quiet(), `user "admin" exists`); sum != want {
+			t.Errorf("got %+v, want %+v", sum, want)
+		}
+	}
+	users, err := x.ExportUsers(t.Context())
+	check(t, err)
+	for i, u := range b.Users[1:] {
+		if got := users[i+1]; !proto.Equal(got.Credential, u.SHA256) || !proto.Equal(got.CredentialSha512, u.SHA512) {
+			t.Errorf("%s has other credentials", u.Name)
+		}
+	}
+	x.as("both", "old password").refuses(b, quiet(), "User:both is not a super user")
+}

@@ -1,0 +1,195 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+// Configs that depend on the number of replicas.
+const (
+	factorConfig = "replication.factor"
+	inSyncConfig = "min.insync.replicas"
+)
+
+// topic is a topic of the backup, and what the cluster has of it.
+type topic struct {
+	backupdir.Topic
+	// replicas is the replication factor for this cluster.
+	replicas int32
+	// existing is nil until the cluster has a topic of this name.
+	existing *api.TopicInfo
+	// logs has the latest answer of each partition, or nil.
+	logs []*api.RestoreRecordsResponse
+}
+
+// request returns a request for a partition, with an empty range.
+func (t *topic) request(number int) *api.RestoreRecordsRequest {
+	source := fnv.New64a()
+	source.Write([]byte(t.Copy))
+	return &api.RestoreRecordsRequest{
+		Topic: &api.TopicRef{Name: t.Name, Id: t.existing.GetId()}, Partition: int32(number),
+		Source: source.Sum64(), LogStart: int64(t.Partitions[number].Start),
+	}
+}
+
+// planTopics sets r.topics, and returns an error if one of them cannot be restored.
+func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluster *api.MetadataResponse) error {
+	nodes := int32(len(slices.DeleteFunc(cluster.Nodes, (*api.NodeInfo).GetRemoving)))
+	if r.Replicas > nodes {
+		return fmt.Errorf("%d replicas need as many nodes, and the cluster has %d", r.Replicas, nodes)
+	}
+	for _, t := range selected {
+		r.topics = append(r.topics, &topic{
+			Topic: t, replicas: cmp.Or(r.Replicas, min(t.Replicas, nodes)), logs: make([]*api.RestoreRecordsResponse, len(t.Partitions)),
+		})
+		r.sum.Topics++
+		r.sum.Partitions += len(t.Partitions)
+	}
+	for _, info := range cluster.Topics {
+		if t := r.find(info.Name); t != nil {
+			t.existing = info
+		}
+	}
+	var conflicts []error
+	for _, t := range r.topics {
+		if err := r.askLogs(ctx, t); err != nil {
+			return err
+		}
+		if what := t.conflict(); what != "" {
+			conflicts = append(conflicts, fmt.Errorf("topic %q exists, and %s; delete it first, or choose other topics with --topic", t.Name, what))
+		}
+	}
+	return joinFirst(conflicts)
+}
+
+// find returns the selected topic of a name, or nil.
+func (r *run) find(name string) *topic {
+	i, ok := slices.BinarySearchFunc(r.topics, name, func(t *topic, name string) int { return cmp.Compare(t.Name, name) })
+	if !ok {
+		return nil
+	}
+	return r.topics[i]
+}
+
+// askLogs finds out how far the existing partitions of a topic are restored.
+func (r *run) askLogs(ctx context.Context, t *topic) (err error) {
+	count := min(len(t.logs), len(t.existing.GetPartitions()))
+	var asked []answer
+	for number := range count {
+		for len(asked) < min(count, number+maxRequests) {
+			asked = append(asked, r.client.RestoreRecords(ctx, t.request(len(asked))))
+		}
+		if t.logs[number], err = asked[number](); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// conflict says why the existing topic cannot take the backup, or returns "". Records that were produced
+// after a complete restore are no conflict, because nothing is left to write.
+func (t *topic) conflict() (what string) {
+	if have := len(t.existing.GetPartitions()); have > len(t.Partitions) {
+		return fmt.Sprintf("has %d partitions instead of %d", have, len(t.Partitions))
+	}
+	complete := true
+	for number, log := range t.logs {
+		end := int64(t.Partitions[number].End)
+		complete = complete && log != nil && log.RestoredEnd == end
+		if what == "" && log.GetLogEnd() > min(log.GetRestoredEnd(), end) {
+			what = fmt.Sprintf("partition %d has had records that are not from this backup", number)
+		}
+	}
+	if complete {
+		return ""
+	}
+	return what
+}
+
+// prepareTopics gives the cluster all topics and partitions.
+func (r *run) prepareTopics(ctx context.Context) error {
+	for _, t := range r.topics {
+		prepare := r.adopt
+		if t.existing == nil {
+			prepare = r.create
+		}
+		if err := prepare(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) create(ctx context.Context, t *topic) error {
+	options := client.TopicOptions{Partitions: int32(len(t.Partitions)), Replicas: t.replicas, Configs: r.fitConfigs(t)}
+	if err := r.client.CreateTopic(ctx, t.Name, options); err != nil {
+		return err
+	}
+	created, err := r.client.Metadata(ctx, t.Name)
+	if err == nil {
+		t.existing = created.Topics[0]
+	}
+	return err
+}
+
+// adopt completes an existing topic. A client may have created it with default configs, by asking for
+// it, or an earlier run of the backup may have had fewer partitions.
+func (r *run) adopt(ctx context.Context, t *topic) error {
+	t.replicas = int32(len(slices.DeleteFunc(t.existing.Partitions[0].Replicas, (*api.ReplicaInfo).GetRemoving)))
+	if r.Replicas != 0 && r.Replicas != t.replicas {
+		r.notef("topic %q exists, so --replicas does not apply; 'reprise topic config' changes its %s", t.Name, factorConfig)
+	}
+	if err := r.alignConfigs(ctx, t); err != nil || len(t.existing.Partitions) == len(t.Partitions) {
+		return err
+	}
+	return r.client.AddPartitions(ctx, t.Name, int32(len(t.Partitions)))
+}
+
+// alignConfigs gives an existing topic the backup's configs if it is empty. A topic with records keeps
+// its own, because a shorter retention would delete them.
+func (r *run) alignConfigs(ctx context.Context, t *topic) error {
+	differing := r.fitConfigs(t)
+	for _, c := range t.existing.Configs {
+		if value, ok := differing[c.Name]; ok && value == c.Value {
+			delete(differing, c.Name)
+		} else if !ok && !c.IsDefault {
+			r.notef("topic %q keeps its %s, which the backup does not set", t.Name, c.Name)
+		}
+	}
+	names := slices.Sorted(maps.Keys(differing))
+	switch {
+	case len(names) == 0:
+		return nil
+	case slices.ContainsFunc(t.logs, func(log *api.RestoreRecordsResponse) bool { return log.GetLogEnd() > 0 }):
+		r.notef("topic %q keeps its configs %q, which differ from the backup's", t.Name, names)
+		return nil
+	}
+	r.notef("topic %q exists and is empty; it gets the backup's configs %q", t.Name, names)
+	return r.client.AlterTopic(ctx, t.Name, client.TopicChange{Set: differing})
+}
+
+// fitConfigs returns the backup's configs for the topic's replicas in this cluster.
+func (r *run) fitConfigs(t *topic) map[string]string {
+	if t.replicas != t.Replicas && t.replicas != r.Replicas {
+		r.notef("topic %q has replication factor %d in this cluster, and %d in the backup", t.Name, t.replicas, t.Replicas)
+	}
+	configs := maps.Clone(t.Configs)
+	if configs[factorConfig] != "" {
+		configs[factorConfig] = fmt.Sprint(t.replicas)
+	}
+	majority := int(t.replicas)/2 + 1
+	if least, _ := strconv.Atoi(configs[inSyncConfig]); least > majority {
+		r.notef("topic %q has %s=%d in this cluster, and %d in the backup", t.Name, inSyncConfig, majority, least)
+		configs[inSyncConfig] = fmt.Sprint(majority)
+	}
+	return configs
+}

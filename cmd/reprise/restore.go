@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+	"github.com/reprise-mq/reprise/cmd/internal/restore"
+)
+
+type restoreFlags struct {
+	connection
+	options restore.Options
+	asJSON  bool
+}
+
+// restoreProgressEvery is the time between two lines of progress.
+const restoreProgressEvery = 5 * time.Second
+
+func newRestore() *cobra.Command {
+	var f restoreFlags
+	cmd := &cobra.Command{
+		Use: "restore FOLDER", Short: "Fill a cluster from a backup",
+		Long: `Fill a cluster of any size from a backup: topics, records at their offsets,
+group offsets, users and ACLs. It needs a super user.
+
+Nothing is changed if the backup is damaged, or if one of its topics holds other
+records in the cluster. Existing users keep their passwords. If a restore is
+interrupted, the same command continues it. Start applications afterwards.`,
+		Example: `  reprise restore /srv/backups/prod
+  reprise restore /srv/backups/prod --topic orders --replicas 1`,
+		Args: cli.Arguments(1, 1, "the folder of the backup"),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+	}
+	f.register(cmd)
+	registerJSON(cmd, &f.asJSON)
+	cmd.Flags().StringSliceVar(&f.options.Topics, "topic", nil, "only these topics, and no users or ACLs")
+	cmd.Flags().Int32Var(&f.options.Replicas, "replicas", 0, "replicas of each partition (0: as in the backup, if there are enough nodes)")
+	return cmd
+}
+
+func (f *restoreFlags) run(cmd *cobra.Command, argument string) error {
+	folder, err := cli.Path(argument)
+	switch {
+	case err != nil:
+		return cli.Usagef("%v", err)
+	case folder == "":
+		return cli.Usagef("the name of the folder is empty")
+	case f.options.Replicas < 0 || f.options.Replicas > meta.MaxReplicas:
+		return cli.Usagef("--replicas %d: a partition has 1 to %d", f.options.Replicas, meta.MaxReplicas)
+	}
+	b, err := backupdir.Open(folder)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	ctx, messages := cmd.Context(), cmd.ErrOrStderr()
+	f.options.Note = func(text string) { fmt.Fprintln(messages, text) }
+	f.options.Progress = restoreProgress(messages)
+	if b.Unfinished {
+		f.options.Note("a later run of the backup did not finish; this is the last complete one")
+	}
+	paceCollector(ctx, backupSpareBytes)
+	return f.withClient(ctx, batch.None, func(cl *client.Client) error {
+		sum, err := restore.Run(ctx, cl, b, f.options)
+		if err != nil && ctx.Err() != nil {
+			return errors.New("the restore was interrupted; run the same command again to continue")
+		} else if err != nil {
+			return err
+		}
+		return show(cmd.OutOrStdout(), f.asJSON, sum, func(out io.Writer) error {
+			fmt.Fprintf(out, "wrote %d records (%d bytes); the backup of %s is restored\n", sum.Records, sum.Bytes, b.Time.Format(time.RFC3339))
+			table := newTable(out, "TOPICS", "PARTITIONS", "GROUPS SET", "USERS ADDED", "ACLS ADDED")
+			fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%d\n", sum.Topics, sum.Partitions, sum.Groups, sum.Users, sum.ACLs)
+			return table.Flush()
+		})
+	})
+}
+
+func restoreProgress(out io.Writer) func(restore.Summary) {
+	last := time.Now()
+	return func(sum restore.Summary) {
+		if time.Since(last) >= restoreProgressEvery {
+			last = time.Now()
+			fmt.Fprintf(out, "wrote %d records (%d bytes); %d of %d partitions are complete\n", sum.Records, sum.Bytes, sum.Finished, sum.Partitions)
+		}
+	}
+}
