@@ -13,6 +13,7 @@ import (
 const warnings = `
 Warnings:
 - Whatever only the lost nodes had is lost, even if it was acknowledged. New records reuse those offsets.
+- If the data folder of a lost node still exists, include it now. It cannot be added later.
 - Topics, users and ACLs are as node %d last knew them. A deleted user or an old password may be back.
 - Each partition keeps one replica, and gets the others back when there are nodes for them.
 - The new cluster refuses the lost nodes. But if a majority of them returns, the old cluster works

@@ -118,6 +118,9 @@ func (p *planner) chooseMetadata() error {
 	}
 	p.source = logs.best(nil)
 	p.Needless = logs.hasMajority(p.source.Log)
+	if p.Needless {
+		p.note("The survivors are a majority of the metadata's voters. Without a recovery they serve each partition whose majority survives.")
+	}
 	if p.source.LostTail {
 		p.note("The metadata of node %d is DAMAGED after entry %d. Later changes of topics, users and ACLs are lost.", p.source.node, p.source.Last)
 	}

@@ -1,0 +1,185 @@
+package recovery
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/replica"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// The raft groups of the cluster that newSurvey describes.
+const t0, t1, shard api.GroupID = 1, 2, 3
+
+// newSurvey describes one of five nodes. Its logs get five voters unless they have a configuration.
+func newSurvey(node api.NodeID, logs ...Log) *Survey {
+	state, _ := meta.Found(api.HighestLevel, "old", "n1:1", []byte{1}, 0)
+	apply := func(body api.RequestBody) {
+		data, _ := meta.Encode(state.Level(), command.Tag{}, 0, api.NewRequest(body))
+		state.Apply(data)
+	}
+	for id := byte(2); id <= 5; id++ {
+		apply(&api.JoinRequest{Token: []byte{id}, Address: fmt.Sprintf("n%d:1", id), Level: uint64(api.HighestLevel)})
+	}
+	apply(&api.CreateTopicRequest{Name: "t", Partitions: 2})
+	apply(&api.CreateTopicRequest{Name: api.GroupsTopic, Partitions: 1})
+	s := &Survey{Cluster: "old", Node: meta.Survivor{ID: node, Token: []byte{byte(node)}}}
+	for _, log := range append([]Log{{State: state.Save()}}, logs...) {
+		if log.Replica = api.ReplicaID(node); log.Conf == nil {
+			log.Conf = &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4, 5}}
+		}
+		s.Logs = append(s.Logs, log)
+	}
+	return s
+}
+
+func mustPlan(t *testing.T, surveys ...*Survey) (*Plan, string) {
+	t.Helper()
+	plan, err := NewPlan([]*Folder{{Survey: surveys[0]}}, surveys)
+	var text strings.Builder
+	if err != nil || plan.Describe(&text) != nil {
+		t.Fatal(err)
+	}
+	return plan, strings.Join(strings.Fields(text.String()), " ")
+}
+
+func TestBestLogWins(t *testing.T) {
+	for _, c := range []struct{ loser, winner Log }{
+		{Log{LastTerm: 2, Last: 9}, Log{LastTerm: 3, Last: 5}},
+		{Log{Last: 4}, Log{Last: 5}},
+		{Log{Last: 5, DamagedBelow: 1}, Log{Last: 5}},
+		{Log{Last: 9, Start: 7, End: 9, LostHead: true}, Log{Last: 8, End: 8}},
+		{Log{Last: 2, End: 1}, Log{Last: 9, Start: 7, End: 9, LostHead: true}},
+	} {
+		c.loser.Group, c.winner.Group = t0, t0
+		a, b := newSurvey(1, c.loser), newSurvey(2, c.winner)
+		plan, _ := mustPlan(t, a, b)
+		if other, _ := mustPlan(t, b, a); plan.Partitions[0].Node != 2 || !reflect.DeepEqual(plan, other) {
+			t.Errorf("%+v: node %d wins, and in the other order node %d", c, plan.Partitions[0].Node, other.Partitions[0].Node)
+		}
+	}
+}
+
+func TestSurvivorBecomesTheOnlyMember(t *testing.T) {
+	for _, conf := range []*raftpb.ConfState{
+		{Voters: []uint64{1}},
+		{Voters: []uint64{2, 9}},
+		{Voters: []uint64{2}, Learners: []uint64{1, 3}},
+		{Voters: []uint64{2, 4}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}},
+	} {
+		plan, _ := mustPlan(t, newSurvey(1, Log{Group: t0, Conf: conf}))
+		for _, e := range plan.Partitions[0].entries {
+			var err error
+			if conf, err = replica.ConfAfter(conf, segment.Frame{Type: e.GetType(), Data: e.GetData()}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := fmt.Sprint(conf.Voters, conf.VotersOutgoing, conf.Learners); got != "[1] [] []" {
+			t.Errorf("the members are %s", got)
+		}
+	}
+}
+
+func TestOutcomeOfAnOpenTransaction(t *testing.T) {
+	commit, abort, other := outcomes{7: {{3, true}}}, outcomes{7: {{3, false}}}, outcomes{7: {{2, true}, {4, true}}, 8: {{3, true}}}
+	for _, c := range []struct {
+		markers, decisions outcomes
+		want               bool
+	}{{nil, nil, false}, {commit, nil, true}, {nil, commit, true}, {abort, commit, false}, {commit, abort, true}, {other, other, false}} {
+		open := []openTransaction{{Producer: 7, Number: 3}}
+		a := newSurvey(1, Log{Group: t0, Open: open}, Log{Group: t1, Open: open})
+		b := newSurvey(2, Log{Group: shard, State: consumergroup.New(api.HighestLevel, 1<<20).Save(), Decisions: c.decisions})
+		b.Markers = c.markers
+		want := []Transaction{{Producer: 7, Number: 3, Commit: c.want, OpenIn: []string{"t/0", "t/1"}}}
+		if plan, _ := mustPlan(t, a, b); !reflect.DeepEqual(plan.Transactions, want) {
+			t.Errorf("%+v: %+v", c, plan.Transactions)
+		}
+	}
+}
+
+func TestPreview(t *testing.T) {
+	groups := consumergroup.New(api.HighestLevel, 1<<20)
+	groups.Apply(consumergroup.EncodeCommit(command.Tag{}, 0, "g\x1b", consumergroup.Commit{Offsets: []consumergroup.Offset{
+		{Partition: consumergroup.Partition{Topic: 1}, Offset: 9},
+		{Partition: consumergroup.Partition{Topic: 1, Number: 1}, Offset: 4},
+		{Partition: consumergroup.Partition{Topic: 8}, Offset: 4},
+	}}))
+	_, text := mustPlan(t, newSurvey(2,
+		Log{Group: t0, Start: 3, Committed: 8, End: 10, ConfigVersion: 5}, Log{Group: shard, State: groups.Save()}, Log{Group: 9, Committed: 1, End: 1}))
+	for _, want := range []string{
+		"t/0 2 offsets 3-9 2 offsets from 10", "t/1 - nothing - EVERYTHING", "recovered-9/0 2 offsets 0-0", `"g\x1b" t/1 4 0`,
+		"clamped: 1.", "Topic t loses the latest change", "can still serve old clients",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in: %s", want, text)
+		}
+	}
+}
+
+func TestRefusedSurveys(t *testing.T) {
+	a, b, stale, foreign, empty := newSurvey(1), newSurvey(2), newSurvey(1), newSurvey(2), newSurvey(1)
+	stale.Journal, foreign.Cluster, empty.Logs = "earlier", "other", nil
+	begun := &Folder{Survey: a, Stage: Interrupted, agreed: []*Survey{a}}
+	for _, c := range []struct {
+		folders   []*Folder
+		exchanged []*Survey
+		want      string
+	}{
+		{[]*Folder{{Survey: a}, {Survey: a}}, nil, "twice"},
+		{[]*Folder{{Survey: a}}, []*Survey{a, b, b}, "twice"},
+		{[]*Folder{{Survey: a}, {Survey: foreign}}, nil, "one cluster"},
+		{[]*Folder{{Survey: foreign}}, []*Survey{a, b}, "is of cluster"},
+		{[]*Folder{{Survey: a}}, []*Survey{b}, "its own survey"},
+		{[]*Folder{{Survey: a}}, []*Survey{stale, b}, "has changed"},
+		{[]*Folder{begun}, []*Survey{a, b}, "another recovery"},
+		{[]*Folder{begun, {Survey: b}}, nil, "none can be added"},
+		{[]*Folder{{Survey: empty}}, nil, "metadata"},
+	} {
+		if _, err := NewPlan(c.folders, c.exchanged); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%v, want %q", err, c.want)
+		}
+	}
+}
+
+func TestSurveyFileIsChecked(t *testing.T) {
+	data := newSurvey(1, Log{Group: t0, End: 1234}).Encode()
+	if s, err := DecodeSurvey(bytes.ReplaceAll(data, []byte(","), []byte(",\r\n "))); err != nil || !bytes.Equal(s.Encode(), data) {
+		t.Errorf("with other white space: %v", err)
+	}
+	for _, bad := range [][]byte{nil, data[:len(data)/2], bytes.Replace(data, []byte(":1234"), []byte(":1235"), 1), []byte(`{"Surveys":[null]}`)} {
+		if _, err := DecodeSurvey(bad); !errors.Is(err, ErrSurvey) {
+			t.Errorf("%q: %v", bad, err)
+		}
+	}
+}
+
+// No survey makes the planner panic, even with a valid checksum.
+func FuzzSurvey(f *testing.F) {
+	seed, _ := json.Marshal(newSurvey(1, Log{Group: t0, Open: []openTransaction{{7, 0, 3}}}, Log{Group: 9}))
+	f.Add(seed)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var s Survey
+		if _, err := DecodeSurvey(data); err == nil || json.Unmarshal(data, &s) != nil {
+			return
+		}
+		read, err := DecodeSurvey(s.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan, err := NewPlan([]*Folder{{Survey: read}}, nil); err == nil && plan.Describe(io.Discard) != nil {
+			t.Fatal("the plan cannot be described")
+		}
+	})
+}

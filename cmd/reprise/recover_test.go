@@ -1,0 +1,46 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/embed"
+)
+
+func TestRecoverWithSurveys(t *testing.T) {
+	cluster := embed.Run(t, embed.Config{Nodes: 2, Topics: map[string]int32{"orders": 1}})
+	folders, _ := filepath.Glob(filepath.Join(cluster.Data(), "*"))
+	a, b := "--data="+folders[0], "--data="+folders[1]
+	t.Chdir(t.TempDir())
+	want := func(code int, text string, args ...string) string {
+		t.Helper()
+		got := call(t.Context(), strings.NewReader("yes\n"), append([]string{"recover"}, args...)...)
+		if got.code != code || !strings.Contains(got.stdout+got.says, text) {
+			t.Fatalf("recover %q: %+v, want %d and %q", args, got, code, text)
+		}
+		return got.stdout
+	}
+	want(1, "stop its node", a, "--yes")
+	for _, n := range cluster.Nodes() {
+		n.Kill()
+	}
+	want(2, "needs --data")
+	want(2, "one folder", a, b, "--write-survey=a")
+	want(1, "not the data folder", "--data=missing")
+	if _, err := os.Stat("missing"); err == nil {
+		t.Error("the missing folder was created")
+	}
+	want(1, "not a survey", a, "--surveys="+filepath.Join(folders[0], identityFile))
+	want(0, "No recovery is needed", a, b, "--yes")
+	want(1, "--yes", a)
+	want(0, "Dry run", a, "--dry-run", "--yes", "--verify")
+	want(0, "Wrote", a, "--write-survey=a")
+	want(1, "exists", b, "--write-survey=a")
+	want(0, "Wrote", b, "--write-survey=b")
+	want(1, "its own survey", a, "--surveys=b", "--yes")
+	first := want(0, "Recovered as", a, "--surveys=a,b", "--force", "--yes")
+	want(0, first, b, "--surveys=b,a", "--force", "--yes")
+	want(0, "Already recovered", a, b)
+}
