@@ -37,6 +37,7 @@ func (h *handlers) restoreRecords(c caller, q *api.RestoreRecordsRequest) {
 		case r.From == r.To && len(r.Batches) == 0:
 			partitionLog{g}.Confirm(done)
 		default:
+			h.traffic.add(q.GetTopic(), len(r.Batches), 0)
 			h.proposeRange(g, r, done)
 		}
 	})

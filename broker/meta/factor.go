@@ -32,8 +32,8 @@ func (s *State) factorOf(t *Topic) int {
 	return factor
 }
 
-// ExpectedReplicas returns how many replicas the partition should have: those assigned to it, or its
-// topic's replication.factor if that is set and higher. Those that a recovery has removed count, too.
+// ExpectedReplicas returns how many replicas the partition should have: those assigned to it, or more
+// if its topic's replication.factor is set higher, or was higher before a recovery.
 func (p *Partition) ExpectedReplicas() int {
 	if k := &p.Topic.configs; k.set[ReplicationFactor] {
 		return max(len(p.wanted()), int(k.values[ReplicationFactor]))

@@ -86,7 +86,8 @@ groups:
           summary: Cluster {{ $labels.cluster_id }} has {{ $value }} under-replicated partitions.
           description: >-
             Another failure may stop them. `reprise cluster status` shows the replicas that are missing or
-            behind. If there are none, set the topic's replication.factor again.
+            behind. After a recovery, add nodes. If a partition was given too few replicas, set its topic's
+            replication.factor again.
 
       - alert: RepriseFollowerBehind
         expr: max without (topic, partition) (reprise_partition_follower_lag_entries) > 100000
@@ -107,7 +108,8 @@ groups:
           description: >-
             The node repairs the log from other replicas, if there are any. Check the disk, and replace it.
 
-      # The forecast counts only once half of the space is used, because a new node fills quickly at first.
+      # The forecast counts only once the node uses more space than is left, because a new node fills quickly
+      # at first.
       - alert: RepriseDiskFillingUp
         expr: |
           reprise_disk_free_bytes < 2 * reprise_disk_reserve_bytes

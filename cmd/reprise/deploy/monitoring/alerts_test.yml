@@ -180,7 +180,8 @@ tests:
               summary: Cluster a has 7 under-replicated partitions.
               description: >-
                 Another failure may stop them. `reprise cluster status` shows the replicas that are missing or
-                behind. If there are none, set the topic's replication.factor again.
+                behind. After a recovery, add nodes. If a partition was given too few replicas, set its
+                topic's replication.factor again.
       - {alertname: ReprisePartitionsUnderReplicated, eval_time: 15m, exp_alerts: []}
 
   - name: one follower stays behind, and another catches up
