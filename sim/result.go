@@ -174,10 +174,10 @@ func (r *run) countAdminOperations() {
 
 // options returns the checker's options. To pass, a run normally needs a minimum number of
 // operations, faults and leader changes. Plans marked Small are exempt, and so are Unrestricted
-// ones, whose faults may damage a majority of the nodes.
+// ones, whose faults may damage a majority of the nodes, and those that have lost their majority.
 func (r *run) options() checker.Options {
 	var o checker.Options
-	if r.Plan.Small || r.Plan.Unrestricted {
+	if r.Plan.Small || r.Plan.Unrestricted || r.Former != nil {
 		return o
 	}
 	o.Thresholds = checker.Standard()
@@ -213,8 +213,8 @@ func (r *run) logs() *checker.Facts {
 	if r.Violation() != nil || r.BlackBox || r.Plan.Unrestricted {
 		return nil
 	}
-	f := &checker.Facts{}
-	for _, t := range r.Oracle.Topics() {
+	f := &checker.Facts{Logs: r.former.logs}
+	for _, t := range r.Oracle.Topics()[r.former.topics:] {
 		var logs [][]histories.Record
 		for _, group := range t.Groups {
 			var records []histories.Record

@@ -23,6 +23,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/convergence"
 	"github.com/reprise-mq/reprise/sim/internal/availability"
+	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/nemesis"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -70,6 +71,9 @@ type run struct {
 	elected env.Endpoint
 	// program is nil unless a user's program takes the place of the workload.
 	program program.Program
+	// producers and former matter only after a plan.LostMajority.
+	producers disaster.Producers
+	former    former
 }
 
 // Run runs a plan to its end or to the first failure. An invalid plan fails at once, as InvalidPlan.
@@ -86,7 +90,8 @@ func Run(p *plan.Plan, o Options) *Result {
 		r.stopAt(o.Until)
 	}
 	for _, phase := range []func(){
-		r.foundCluster, r.injectFaults, r.heal, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention, r.blackout, r.readAll, r.lastRestart,
+		r.foundCluster, r.injectFaults, r.recoverCluster, r.heal, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention,
+		r.blackout, r.readAll, r.readInherited, r.lastRestart,
 	} {
 		if phase(); r.Over() {
 			break
@@ -121,10 +126,15 @@ func (r *run) setUp(p *plan.Plan, w *world.World, o Options) {
 	}
 	admin := clients.NewAdmin(r.Run)
 	r.cluster = cluster.New(r.Run, admin, r.traced)
+	r.convergence = convergence.New(r.Run, r.cluster)
+	r.setUpClients(admin)
+}
+
+// setUpClients makes the clients, and the parts of the run that know them.
+func (r *run) setUpClients(admin *clients.Admin) {
 	r.clients = clients.New(r.Run, r.cluster, admin)
 	r.adversary = adversary.New(r.Run, r.clients.Group)
 	r.nemesis = nemesis.New(r.Run, r.cluster, r.clients, r.adversary)
-	r.convergence = convergence.New(r.Run, r.cluster)
 	r.availability = availability.New(r.Run, r.cluster, r.clients)
 	r.clients.Assigned = r.nemesis.Assigned
 	if r.clients.Group != nil {
@@ -196,14 +206,18 @@ func nodeCount(n int) string {
 
 // injectFaults runs the phase in which clients work and faults happen.
 func (r *run) injectFaults() {
-	for _, topic := range r.Plan.RetainingTopics() {
-		r.Recorder.Note(r.Now(), histories.Note{Op: histories.Retention, Topic: topic})
-	}
+	r.noteRetention()
 	r.nemesis.Schedule()
 	r.clients.Start()
 	r.inspectRegularly()
 	r.availability.Watch()
-	r.Until(env.Time(r.Plan.Safety)*env.Millisecond, func() bool { return false })
+	r.Until(env.Time(r.Plan.Safety)*env.Millisecond, func() bool { return r.nemesis.Disaster != nil })
+}
+
+func (r *run) noteRetention() {
+	for _, topic := range r.Plan.RetainingTopics() {
+		r.Recorder.Note(r.Now(), histories.Note{Op: histories.Retention, Topic: topic})
+	}
 }
 
 // inspectRegularly compares every node's state in memory with the oracle's logs, once per second of

@@ -31,15 +31,22 @@ type watcher struct{ *run }
 // Called implements world.Watcher.
 func (w watcher) Called(host env.Endpoint, op disk.Operation) {
 	w.Recording.Called(host, op)
-	w.Oracle.Called(host, op)
-	w.nemesis.Called(host, op)
+	if d := w.nemesis.Disaster; d.Recovering() {
+		d.Called(host, op)
+		w.nemesis.Recovering(host)
+	} else {
+		w.Oracle.Called(host, op)
+		w.nemesis.Called(host, op)
+	}
 	w.noteFailure()
 }
 
 // Durable implements world.Watcher.
 func (w watcher) Durable(host env.Endpoint, op disk.Operation) {
 	w.Recording.Durable(host, op)
-	w.Oracle.Durable(host, op)
+	if !w.nemesis.Disaster.Recovering() {
+		w.Oracle.Durable(host, op)
+	}
 	w.noteFailure()
 }
 
@@ -54,6 +61,12 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 		w.program.Sent(from, to, m) // first, because it numbers the records that the recording names
 	}
 	w.Recording.Sent(from, to, m, number)
+	if d := w.nemesis.Disaster; d == nil {
+		w.producers.Sent(m)
+	} else if d.Sent(from, to, m) {
+		w.noteFailure()
+		return
+	}
 	w.Oracle.Sent(from, to, m)
 	w.cluster.Sent(from, m)
 	w.clients.Sent(from, to, m)

@@ -222,13 +222,17 @@ func (c *Cluster) Heal() {
 		if n.stopping || n.Expelled() && c.canChangeAddresses() {
 			n.Kill()
 		}
-		n.Host.Slow(0)
-		n.Host.SetClockRight()
-		n.Host.Disk.Slow(1)
-		n.Host.Disk.LimitFree(Unlimited)
-		n.Host.Disk.CancelFaults()
+		n.endFaults()
 		n.Boot()
 	}
+}
+
+func (n *Node) endFaults() {
+	n.Host.Slow(0)
+	n.Host.SetClockRight()
+	n.Host.Disk.Slow(1)
+	n.Host.Disk.LimitFree(Unlimited)
+	n.Host.Disk.CancelFaults()
 }
 
 // Blackout cuts the power of all nodes at the same time, and starts them again. All unsynced writes

@@ -60,6 +60,8 @@ type Node struct {
 	// removed: the cluster has removed the node while its process still runs. The process is
 	// expected to notice that and exit.
 	removed bool
+	// survived: the node has outlived a majority. closed: it must not start, because it is being recovered.
+	survived, closed bool
 	// served: the running process has begun to serve.
 	served  bool
 	reports *reports
@@ -68,7 +70,7 @@ type Node struct {
 // Boot starts a broker on the node, unless one is running or the node is permanently out of
 // service.
 func (n *Node) Boot() {
-	if n.Host.Up() || n.retired {
+	if n.Host.Up() || n.retired || n.closed {
 		return
 	}
 	n.stopping, n.served = false, false
@@ -149,8 +151,12 @@ func (n *Node) vary(c *broker.Config) {
 }
 
 // joinAddresses returns the addresses for broker.Config.Join: those of all other nodes, or just the
-// first of them if this node's own address has ever changed.
+// first of them if this node's own address has ever changed. A survivor of a lost majority keeps the
+// addresses of the destroyed nodes, as in a settings file that nobody has edited.
 func (n *Node) joinAddresses() (addresses []env.Endpoint) {
+	if n.survived && !n.cluster.canChangeAddresses() {
+		return n.joinAt
+	}
 	for _, other := range n.cluster.presentNodes() {
 		if other != n && (n.moves == 0 || len(addresses) == 0) {
 			addresses = append(addresses, other.Host.Address)

@@ -43,6 +43,9 @@ func (a *Agenda) At(t env.Time, do func()) {
 // After schedules a call of a function after a pause.
 func (a *Agenda) After(d env.Time, do func()) { a.At(a.now+d, do) }
 
+// Clear drops all events.
+func (a *Agenda) Clear() { a.events = nil }
+
 // Due returns the time to which Next would move with the same limit.
 func (a *Agenda) Due(limit env.Time) env.Time {
 	if len(a.events) == 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/internal/operator"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -23,6 +24,9 @@ import (
 
 // Nemesis injects the faults of one run.
 type Nemesis struct {
+	// Disaster is nil until a plan.LostMajority has struck.
+	Disaster *disaster.Disaster
+
 	run       *testbed.Run
 	cluster   *cluster.Cluster
 	clients   *clients.Clients
@@ -40,11 +44,13 @@ type Nemesis struct {
 	unplanned int
 	// latest has the latest attempt at each fault, by its index in the plan.
 	latest map[int]*injection
+	// begun has the indexes of the faults whose time has come.
+	begun map[int]bool
 }
 
 // New makes a nemesis that has not injected anything yet.
 func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversary.Adversary) *Nemesis {
-	n := &Nemesis{run: run, cluster: c, clients: all, adversary: a, latest: make(map[int]*injection)}
+	n := &Nemesis{run: run, cluster: c, clients: all, adversary: a, latest: make(map[int]*injection), begun: make(map[int]bool)}
 	n.targets = targets{run: run, cluster: c}
 	n.moments = moments{run: run, cluster: c, inject: n.inject}
 	n.aims = aims{run: run, cluster: c, clients: all, inject: n.inject, waiting: make(map[event][]*injection)}
@@ -59,8 +65,9 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 // Schedule injects every fault of the plan at its time.
 func (n *Nemesis) Schedule() {
 	for i := range n.run.Plan.Faults {
-		f := &n.run.Plan.Faults[i]
-		n.run.World.Agenda.At(n.run.At(f.At), func() { n.begin(&injection{run: n.run, index: i, fault: f}) })
+		if f := &n.run.Plan.Faults[i]; !n.begun[i] && f.Moment != plan.Recovering {
+			n.run.World.Agenda.At(n.run.At(f.At), func() { n.begin(&injection{run: n.run, index: i, fault: f}) })
+		}
 	}
 }
 
@@ -81,6 +88,7 @@ func (n *Nemesis) Heal() {
 
 // begin is called at the planned time of a fault.
 func (n *Nemesis) begin(i *injection) {
+	n.begun[i.index] = true
 	switch {
 	case n.run.Healed():
 	case i.fault.Moment == plan.AtOnce:
@@ -151,7 +159,9 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	case plan.Readdress:
 		return n.readdress(i)
 	case plan.OldImage:
-		return n.reviveNode(f)
+		return n.Disaster.Revive(f) || n.reviveNode(f)
+	case plan.LostMajority:
+		return n.loseMajority(i)
 	case plan.Weather, plan.Isolate, plan.CutOff, plan.OneWay, plan.CutPair, plan.Flap, plan.CutClients, plan.CutClient,
 		plan.Bridge, plan.Ring:
 		return n.network.disturb(i)

@@ -158,7 +158,7 @@ func (t *ackTracker) checkAck(a *ack) {
 		return
 	}
 	var tried *raftpb.ConfState
-	for i := g.last(); i >= firstIndex; i-- {
+	for i := g.last(); i >= g.first.Index; i-- {
 		c := g.conf(i)
 		if c == tried {
 			continue

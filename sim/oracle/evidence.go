@@ -49,7 +49,7 @@ func (g *group) clockReadings() string {
 	}
 	now, _ := wall(g.last()) // only a command changes the age
 	text := fmt.Sprintf("The leader put this age into the entry when its wall clock read %dms. Before, the age was %d ms", now, g.kept.age)
-	for i := g.last() - 1; i > firstIndex; i-- {
+	for i := g.last() - 1; i > g.first.Index; i-- {
 		if before, ok := wall(i); ok {
 			return fmt.Sprintf("%s, and the wall clock in the previous command read %dms", text, before)
 		}

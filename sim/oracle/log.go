@@ -32,6 +32,8 @@ type logs struct {
 	produced map[uint32]env.Time
 	// disturbed is the last time at which a node's clock or progress may have been held up.
 	disturbed env.Time
+	// recoveredIn is the term of the entries that a recovery has written, 0 without one.
+	recoveredIn api.Term
 	// ShardCommands is the limit of that name that the nodes have.
 	ShardCommands int
 	// Codecs decode the batches of compacted partitions.
@@ -43,8 +45,11 @@ type group struct {
 	id          api.GroupID
 	leaderships []leadership // by term
 	ballots     map[ballot]api.ReplicaID
-	// entries are the entries that some replica has applied. They begin at index 2, because index 1
-	// holds the group's initial state.
+	// first is the state frame with which the log begins. Its index and term are 1, unless a recovery
+	// has refounded the group.
+	first     segment.Frame
+	refounded bool
+	// entries are the entries that some replica has applied. They begin after first.
 	entries []entry
 	machine machine
 	// stateFrames holds the state machine snapshots seen at the starts of segments, by log index.
@@ -97,11 +102,17 @@ const firstIndex api.Index = 1
 func (l *logs) group(id api.GroupID) *group {
 	g := l.groups[id]
 	if g == nil {
-		g = &group{id: id, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame)}
-		g.homes, g.commits = make(map[api.ReplicaID]env.Endpoint), make(map[transactionID]bool)
+		g = newGroup(id)
 		l.groups[id] = g
 	}
 	return g
+}
+
+func newGroup(id api.GroupID) *group {
+	return &group{
+		id: id, first: segment.Frame{Index: firstIndex, Term: 1}, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame),
+		homes: make(map[api.ReplicaID]env.Endpoint), commits: make(map[transactionID]bool),
+	}
 }
 
 // last is the index of the last committed entry, 0 if there is none.
@@ -109,22 +120,22 @@ func (g *group) last() api.Index {
 	if g.machine.isNew() {
 		return 0
 	}
-	return firstIndex + api.Index(len(g.entries))
+	return g.first.Index + api.Index(len(g.entries))
 }
 
-func (g *group) at(index api.Index) *entry { return &g.entries[index-firstIndex-1] }
+func (g *group) at(index api.Index) *entry { return &g.entries[index-g.first.Index-1] }
 
 // term is the term of a committed entry; index is from 1 to last.
 func (g *group) term(index api.Index) api.Term {
-	if index == firstIndex {
-		return 1
+	if index <= g.first.Index {
+		return g.first.Term
 	}
 	return g.at(index).frame.Term
 }
 
 // conf is the configuration after an entry, or the latest one if the oracle has not seen that entry yet.
 func (g *group) conf(index api.Index) *raftpb.ConfState {
-	if index = min(index, g.last()); index <= firstIndex {
+	if index = min(index, g.last()); index <= g.first.Index {
 		return g.machine.firstConf
 	}
 	return g.at(index).conf
@@ -132,7 +143,7 @@ func (g *group) conf(index api.Index) *raftpb.ConfState {
 
 // state returns the hash of the group's state machine after the entry at index was applied.
 func (g *group) state(index api.Index) string {
-	if index <= firstIndex {
+	if index <= g.first.Index {
 		return g.machine.firstState
 	}
 	return g.at(index).state
@@ -142,10 +153,10 @@ func (g *group) state(index api.Index) string {
 // needed because the oracle keeps only hashes of earlier states.
 func (g *group) stateAfter(index api.Index) []byte {
 	var m machine
-	if err := m.begin(g.id, &segment.Frame{Data: g.stateFrames[firstIndex].data}); err != nil {
+	if err := m.begin(g.id, &g.first); err != nil {
 		return nil
 	}
-	for i := firstIndex + 1; i <= index; i++ {
+	for i := g.first.Index + 1; i <= index; i++ {
 		if f := &g.at(i).frame; f.Type == raftpb.EntryNormal {
 			m.apply(i, f.Data)
 		}
@@ -257,9 +268,9 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 
 // compareEntry compares a frame with the entry that the reference log has at the same index.
 func (l *logs) compareEntry(h *host, g *group, f *segment.Frame) {
-	if f.Index <= firstIndex {
+	if f.Index <= g.first.Index {
 		l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
-			"%s has an entry of group %d at index %d, but entries begin at index 2", h.name, g.id, f.Index)
+			"%s has an entry of group %d at index %d, but entries begin at index %d", h.name, g.id, f.Index, g.first.Index+1)
 		return
 	}
 	known := &g.at(f.Index).frame
@@ -301,7 +312,9 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 				"%s: entry %d of group %d changes the configuration in an impossible way: %v", h.name, f.Index, g.id, err)
 			return
 		}
-		l.checkMembers(g, f.Index, conf, next)
+		if f.Term > l.recoveredIn { // a recovery removes voters by force
+			l.checkMembers(g, f.Index, conf, next)
+		}
 		conf = next
 	}
 	count := did.count
@@ -332,10 +345,13 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 // a group sets the reference.
 func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 	if g.machine.isNew() {
-		if f.Index != firstIndex || f.Term != 1 {
+		if !g.refounded && (f.Index != firstIndex || f.Term != 1) {
 			l.fail(LogMismatch, h.about(g.id, Segments).At(f.Index),
 				"%s: group %d begins with a state frame at index %d of term %d, but both must be 1", h.name, g.id, f.Index, f.Term)
 			return
+		}
+		if g.first.Data = bytes.Clone(f.Data); g.refounded {
+			g.first.Index, g.first.Term, g.first.Base = f.Index, f.Term, f.Base
 		}
 		g.kept.began = l.world.Now()
 		if err := g.machine.begin(g.id, f); err != nil {
@@ -392,8 +408,8 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 
 // nextAfter is the offset of the next record after an entry.
 func (g *group) nextAfter(index api.Index) api.Offset {
-	if index <= firstIndex {
-		return 0
+	if index <= g.first.Index {
+		return g.first.Base
 	}
 	return nextOffset(&g.at(index).frame)
 }

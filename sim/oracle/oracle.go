@@ -259,7 +259,7 @@ func (o *Oracle) Restarting(name env.Endpoint) {
 	h.seen = make(map[api.GroupID]replicaState)
 	h.parsed = make(map[string]extent)
 	for _, file := range files {
-		if _, ok := segmentOf(file); ok {
+		if id, ok := segmentOf(file); ok && !o.isDiscarded(h, id, file) {
 			o.readSegment(h, file, false)
 		}
 	}

@@ -45,7 +45,7 @@ func (o *Oracle) Unconfirmed(node env.Endpoint, since env.Time) bool {
 func (l *logs) hadSoleVoter() bool {
 	for _, id := range slices.Sorted(maps.Keys(l.groups)) {
 		g := l.groups[id]
-		for i := firstIndex; id != api.MetaGroup && i <= g.last(); i++ {
+		for i := g.first.Index; id != api.MetaGroup && i <= g.last(); i++ {
 			if len(g.conf(i).GetVoters()) == 1 {
 				return true
 			}

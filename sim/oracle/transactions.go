@@ -62,8 +62,7 @@ func newTransactions() transactions {
 // checkTransactions checks a group's newest entry.
 func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 	if s := e.decided; s != nil {
-		commit := s.Phase == transaction.PrepareCommit || s.Phase == transaction.CompleteCommit
-		l.decisions[transactionID{s.Marker.ID, s.Number}] = decision{s.Name, commit, slices.Clone(s.Participants), g.id, f.Index}
+		l.decisions[transactionID{s.Marker.ID, s.Number}] = decision{s.Name, isCommit(s.Phase), slices.Clone(s.Participants), g.id, f.Index}
 	}
 	p := participation{e.transaction, g.id}
 	switch marker, ended := l.markers[p]; {
@@ -78,6 +77,10 @@ func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 			"entry %d of group %d appends a batch of %v at offset %d, although the marker in entry %d has ended that transaction",
 			f.Index, g.id, e.transaction, f.Base, marker)
 	}
+}
+
+func isCommit(p transaction.Phase) bool {
+	return p == transaction.PrepareCommit || p == transaction.CompleteCommit
 }
 
 // checkMarker holds a marker against the decision in the coordinator's log.

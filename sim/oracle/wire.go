@@ -202,7 +202,7 @@ func (p *promises) checkSnapshot(h *host, g *group, m *raftpb.SnapshotMetadata) 
 	switch {
 	case index > g.last() && h.disk.HadFault():
 		// The disk failed to write the last entries. The node learns of this only at its next sync.
-	case index < firstIndex || index > g.last():
+	case index < g.first.Index || index > g.last():
 		p.fail(LogMismatch, h.about(g.id, Snapshots).At(index),
 			"%s offers a snapshot of group %d up to entry %d of term %d, and the log has %d entries",
 			h.name, g.id, index, term, g.last())
@@ -251,7 +251,7 @@ func (p *promises) checkCompleteness(h *host, g *group, m *raftpb.Message) {
 		return
 	}
 	check := func(index api.Index, term api.Term) {
-		if index >= firstIndex && index <= g.last() && term != g.term(index) {
+		if index >= g.first.Index && index <= g.last() && term != g.term(index) {
 			p.fail(LeaderIncomplete, h.about(g.id, Votes).At(index),
 				"%s leads group %d in term %d with an entry %d of term %d, but the committed entry there is of term %d",
 				h.name, g.id, m.GetTerm(), index, term, g.term(index))

@@ -85,7 +85,7 @@ func (p *Plan) Check() error {
 	case p.Workload.Kind != "" && !slices.Contains(workloads.Kinds, p.Workload.Kind):
 		return fmt.Errorf("there is no workload %q; there are %q and %v", p.Workload.Kind, "", workloads.Kinds)
 	}
-	return errors.Join(p.checkFaults(), p.checkOperations(), p.checkKafka(), p.CheckPipeline(), p.Config.check(), p.Thresholds.check())
+	return errors.Join(p.checkFaults(), p.checkOperations(), p.checkKafka(), p.checkDisaster(), p.CheckPipeline(), p.Config.check(), p.Thresholds.check())
 }
 
 func (p *Plan) checkFaults() error {
@@ -117,6 +117,8 @@ func (f *Fault) Check() error {
 		return errors.New("name the node with the damaged disk by its number, target.node, from 1")
 	case (f.Kind == Drift || f.Kind == ClientClock) && (f.Strength < minRate || f.Strength > maxRate):
 		return fmt.Errorf("strength %d; a clock runs at %d to %d thousandths of the true rate", f.Strength, minRate, maxRate)
+	case f.Kind == LostMajority && (f.Strength < 1 || f.Strength > maxNodes/2):
+		return fmt.Errorf("strength %d; from 1 to %d survivors are possible", f.Strength, maxNodes/2)
 	case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
 		return fmt.Errorf("strength %d; from 1 to %d replicas are possible", f.Strength, maxReplicas)
 	case (f.Kind == Permit || f.Kind == SetOffsets || f.Kind == CrashLoop) && f.Strength > maxLoop:

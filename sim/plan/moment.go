@@ -56,10 +56,15 @@ const (
 	// Sending: a node sends a raft message of a type, such as MsgSnap, or is sent a request of a kind,
 	// such as commit_offsets. A fault for clients waits for a client's request, and hits that client.
 	Sending Moment = "sending"
+	// Recovering: the recovery after a LostMajority makes its Nth call to a disk, counted over all its
+	// attempts. There is no Event, and the fault's time does not matter.
+	Recovering Moment = "recovering"
 )
 
 // Aimed reports whether a fault never strikes without the moment's event.
-func (m Moment) Aimed() bool { return m == Tracing || m == Calling || m == Starting || m == Sending }
+func (m Moment) Aimed() bool { return slices.Contains(aimed, m) }
+
+var aimed = []Moment{Tracing, Calling, Starting, Sending, Recovering}
 
 // Events lists the values of Fault.Event for the moment. It is nil if the moment takes none.
 func (m Moment) Events() []string {
@@ -84,7 +89,7 @@ var peerMessages = []raftpb.MessageType{
 	raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp,
 }
 
-var moments = []Moment{Syncing, Proposing, Asking, Voting, Elected, Copying, Mending, Beginning, Tracing, Calling, Starting, Sending}
+var moments = append([]Moment{Syncing, Proposing, Asking, Voting, Elected, Copying, Mending, Beginning}, aimed...)
 
 // checkMoment returns an error for a fault that waits for something that cannot happen.
 func (f *Fault) checkMoment() error {
@@ -96,7 +101,9 @@ func (f *Fault) checkMoment() error {
 	case events != nil && !slices.Contains(events, f.Event):
 		return fmt.Errorf("the moment %s has no event %q; its events are %q", f.Moment, f.Event, events)
 	case f.Nth < 0 || f.Nth > maxCount || f.Nth > 0 && !f.Moment.Aimed():
-		return fmt.Errorf("nth %d; from 0 to %d is possible, with the moments %s, %s, %s and %s", f.Nth, maxCount, Tracing, Calling, Starting, Sending)
+		return fmt.Errorf("nth %d; from 0 to %d is possible, with the moments %v", f.Nth, maxCount, aimed)
+	case f.Moment == Recovering && !slices.Contains(interruptions, f.Kind):
+		return fmt.Errorf("the moment %s is only for the kinds %v", Recovering, interruptions)
 	case f.Delay > int64(maxTime)*1000:
 		return fmt.Errorf("delay_us %d is more than a day", f.Delay)
 	}
@@ -113,6 +120,8 @@ func (f *Fault) Trigger() string {
 		return "its start"
 	case f.Moment == Starting:
 		return fmt.Sprintf("disk call %d of a start", f.Nth)
+	case f.Moment == Recovering:
+		return fmt.Sprintf("disk call %d of the recovery", max(f.Nth, 1))
 	case f.Moment.Aimed():
 		return fmt.Sprintf("%s %q, occurrence %d", f.Moment, f.Event, max(f.Nth, 1))
 	}

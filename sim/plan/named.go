@@ -20,6 +20,8 @@ type Scenario struct {
 
 	families Families
 	play     func(script, *prng.Stream, Milliseconds)
+	// draw, if set, makes the whole plan, which has random faults besides those of the scenario.
+	draw func(*generator)
 }
 
 // Staged names the scenario of a plan, and lists the kinds of faults in it. A run tests the
@@ -86,6 +88,8 @@ var scenarios = []Scenario{
 		Says: "A node is lost with all that it has, and a new one takes its place."},
 	{Name: "lost-journal-file", families: Families{Process: true, Disk: true, Membership: true}, play: script.losesJournalFile,
 		Says: "A node starts again and begins a new file of its journal. Soon after that, only this file is lost."},
+	{Name: "lost-majority", draw: (*generator).lostMajority,
+		Says: "Most nodes are destroyed, amid other faults. The survivors are recovered, new nodes join, and old ones return."},
 	{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 		Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 	{Name: "minority-behind", families: both, play: script.minorityBehind,
@@ -134,6 +138,10 @@ func GenerateScenario(name string, seed uint64) (*Plan, error) {
 		return nil, fmt.Errorf("%w: %q; there are %s", ErrScenario, name, strings.Join(names, ", "))
 	}
 	g := newGenerator(seed)
+	if all[at].draw != nil {
+		all[at].draw(g)
+		return g.plan, nil
+	}
 	g.plan.Families = all[at].families
 	g.drawConfig()
 	s := g.seed.Split("scenario " + name)

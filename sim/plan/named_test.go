@@ -9,7 +9,7 @@ import (
 )
 
 // Every scenario makes valid plans that survive encoding and decoding. Each fault ends within the
-// fault phase, and its kind is listed in Scenario.Kinds.
+// fault phase, and its kind is listed in Scenario.Kinds, unless the scenario comes amid random faults.
 func TestScenarios(t *testing.T) {
 	names := make([]string, 0, len(Scenarios()))
 	for _, s := range Scenarios() {
@@ -26,7 +26,7 @@ func TestScenarios(t *testing.T) {
 				t.Errorf("%s, seed %d: %d faults of kinds %v, %d operations", s.Name, seed, len(p.Faults), p.Scenario.Kinds, len(p.Operations))
 			}
 			for i, f := range p.Faults {
-				if f.Number != i || f.At+f.Length > p.Safety || !slices.Contains(p.Scenario.Kinds, f.Kind) {
+				if f.Number != i || f.At+f.Length > p.Safety || s.draw == nil && !slices.Contains(p.Scenario.Kinds, f.Kind) {
 					t.Errorf("%s, seed %d: fault %d is %+v", s.Name, seed, i, f)
 				}
 			}

@@ -185,7 +185,8 @@ const (
 	// Strength 2 only the newest file is gone. The node must not start again, and a new one
 	// replaces it, as for LostDisk.
 	LostJournal Kind = "lost-journal"
-	// OldImage: a node that was lost and removed from the cluster starts on its old disk.
+	// OldImage: a node that was lost and removed from the cluster starts on its old disk. After a
+	// LostMajority, it is one of the destroyed nodes.
 	OldImage Kind = "old-image"
 	// FailWrite: a write to a node's disk fails. Sooner or later this ends the node, which restarts
 	// after a pause.
@@ -282,7 +283,7 @@ var Kinds = []Kind{
 	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
 	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
-	AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio,
+	AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio, LostMajority,
 }
 
 // Family returns the family of faults that a kind belongs to.
@@ -291,7 +292,7 @@ func (k Kind) Family() string {
 	case Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, PauseClient, CrashLoop, RollingRestart, Upgrade, Readdress:
 		return "process"
 	case SlowDisk, StallDisk, FullDisk, BitFlip, BadSector, Misdirect, StaleRead, LostSegment,
-		LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite, FailSync:
+		LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite, FailSync, LostMajority:
 		return "disk"
 	case Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Bridge, Ring:
 		return "network"

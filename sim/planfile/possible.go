@@ -66,7 +66,9 @@ func (f planned) after(kinds ...plan.Kind) (n int) {
 }
 
 // nodes is the highest number that a node may have when the fault fires.
-func (f planned) nodes() int { return f.in.Nodes + f.after(plan.Join) + f.after(losses...) }
+func (f planned) nodes() int {
+	return f.in.Nodes + f.after(plan.Join) + f.after(losses...) + f.after(plan.LostMajority)*(f.in.Nodes-1)
+}
 
 // lacks says what the plan would need for the fault to fire, or "".
 func (f planned) lacks() string {
@@ -88,8 +90,12 @@ func (f planned) lacks() string {
 		return "an earlier join, because the cluster keeps its size"
 	case f.Kind == plan.CancelMove && f.after(moves...) == 0:
 		return "an earlier move"
-	case f.Kind == plan.OldImage && f.after(losses...)+f.after(plan.Leave) == 0:
+	case f.Kind == plan.OldImage && f.after(losses...)+f.after(plan.Leave, plan.LostMajority) == 0:
 		return "an earlier loss of a node, such as lost-disk"
+	case f.Kind == plan.LostMajority && f.nodes() < 2*int(f.Strength):
+		return fmt.Sprintf("at least %d nodes, because at most half survive", 2*f.Strength)
+	case f.Moment == plan.Recovering && f.after(plan.LostMajority) == 0:
+		return "a lost-majority"
 	case f.Kind == plan.Upgrade && !p.Config.Older:
 		return `"config: {older: true}"`
 	case f.Moment == plan.Starting && len(p.Faults) == 1:

@@ -67,6 +67,7 @@ var usages = map[plan.Kind]usage{
 	plan.SecondCluster: {aNode, "for inward", span{}},
 	plan.JournalRot:    {aNode, "", span{}},
 	plan.LostJournal:   {aNode, "", number(1, 1, plan.NewestFileOnly)},
+	plan.LostMajority:  {aNode, powerLoss + " inward", number(1, 1, 4)},
 	plan.OldImage:      {nothing, "", span{}},
 	plan.FailWrite:     {aNode, "", span{}},
 	plan.FailSync:      {aNode, "", span{}},

@@ -15,8 +15,12 @@ type RequestKey struct {
 	ID     uint64
 }
 
-// ClientHost makes a client's machine without a process.
+// ClientHost makes a client's machine without a process. The clients of a recovered cluster get the
+// machines of the former ones.
 func (r *Run) ClientHost(name string) *world.Host {
+	if h := r.World.Named(env.Endpoint(name)); h != nil && r.Former != nil {
+		return h
+	}
 	return r.World.Host(env.Endpoint(name), world.Config{
 		Client: true, Disk: disk.Normal,
 		LateIn: r.Plan.Config.LateIn, LateMax: env.Time(r.Plan.Config.LateMicros) * env.Microsecond,

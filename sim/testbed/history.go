@@ -3,7 +3,9 @@ package testbed
 import (
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -38,6 +40,17 @@ func newHistory(w *world.World) *History {
 
 // Pending is the number of operations under way.
 func (h *History) Pending() int { return h.pending }
+
+// AbandonOperations ends all operations that are under way, with an unknown outcome.
+func (r *Run) AbandonOperations() {
+	later := make(map[histories.Process]bool)
+	for _, e := range slices.Backward(r.Recorded.Events) {
+		if e.Kind == histories.Invoke && !later[e.Process] {
+			r.Recorder.Info(r.Now(), e.Process, api.Code_DISCONNECTED)
+		}
+		later[e.Process] = true
+	}
+}
 
 // DigestReceived begins a digest of what nodes and clients receive.
 func (h *History) DigestReceived() { h.received = tracehash.New(nil) }

@@ -28,6 +28,8 @@ type Run struct {
 	Plan   *plan.Plan
 	World  *world.World
 	Oracle *oracle.Oracle
+	// Former is nil until the run goes on after a plan.LostMajority. Plan is then its sequel.
+	Former *plan.Plan
 	// BlackBox: the verdict depends only on the clients' history.
 	BlackBox bool
 	// StopAt is the virtual time at which the run ends early, 0 if it does not.

@@ -76,10 +76,14 @@ func (r *Run) SharedTopic() api.TopicID {
 // shared topic and those of a pipeline are never recreated, so they keep their plain names.
 func (r *Run) RecordedTopic(name string, nth int) string {
 	switch {
-	case name == r.Plan.Workload.Topic, slices.Contains(r.Plan.Pipeline.Topics(), name), r.Program != nil && nth == 1:
+	case isPermanent(r.Plan, name), r.Former != nil && isPermanent(r.Former, name), r.Program != nil && nth == 1:
 		return name
 	case r.Program != nil:
 		return fmt.Sprintf("%s.(%d)", name, nth) // a program may have a topic such as orders.2
 	}
 	return fmt.Sprintf("%s.%d", name, nth)
+}
+
+func isPermanent(p *plan.Plan, topic string) bool {
+	return topic == p.Workload.Topic || slices.Contains(p.Pipeline.Topics(), topic)
 }

@@ -9,7 +9,9 @@ package world
 
 import (
 	"fmt"
+	"maps"
 	"runtime/debug" //detvet:allow world the stack of a panic is told to people and is no part of the trace
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -59,6 +61,19 @@ func (w *World) Run(t env.Time, stop func() bool) {
 		}
 	}
 }
+
+// Halt kills all processes, sets their clocks right, and drops all scheduled events.
+func (w *World) Halt() {
+	for _, name := range slices.Sorted(maps.Keys(w.hosts)) {
+		w.hosts[name].Kill()
+		w.hosts[name].SetClockRight()
+	}
+	w.Agenda.Clear()
+	w.network.flap = 0
+}
+
+// Named returns the machine with a name, or nil.
+func (w *World) Named(name env.Endpoint) *Host { return w.hosts[name] }
 
 // Host makes a machine without a process. Its address is its name.
 func (w *World) Host(name env.Endpoint, c Config) *Host {

@@ -118,6 +118,7 @@ var plan = map[string]int{
 	"sim/clients":           11,
 	"sim/internal/program":  11,
 	"sim/convergence":       11,
+	"sim/internal/disaster": 11,
 	"sim/internal/operator": 11,
 
 	"sim/nemesis":               12,

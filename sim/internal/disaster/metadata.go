@@ -1,0 +1,62 @@
+package disaster
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/plan"
+)
+
+// checkMetadata compares the first state of the new meta group with the survivors' best.
+func (d *Disaster) checkMetadata() {
+	was, now := d.remains.Meta, d.run.Oracle.Meta()
+	switch {
+	case now == nil:
+		d.fail(NotRecovered, api.MetaGroup, "after the recovery and a power failure, no survivor has a log of the meta group")
+		return
+	case now.Cluster() == was.Cluster():
+		d.fail(NotFenced, api.MetaGroup, "the recovered cluster has the former one's id, %s", now.Cluster())
+	case now.Cluster() != d.preview.Cluster:
+		d.fail(FalsePreview, api.MetaGroup, "the recovered cluster has the id %s, but the preview said %s", now.Cluster(), d.preview.Cluster)
+	case !reflect.DeepEqual(was.Access(), now.Access()):
+		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other users or ACLs than the survivors had")
+	}
+	for _, t := range was.Topics() {
+		if before, after := describeTopic(was, t.ID), describeTopic(now, t.ID); before != after {
+			d.fail(NotRecovered, api.MetaGroup, "the survivors had %s, but the recovered cluster has %s", before, after)
+		}
+	}
+}
+
+// describeTopic lists what a recovery must not change of a topic.
+func describeTopic(m *meta.State, id api.TopicID) string {
+	t := m.TopicByID(id)
+	if t == nil {
+		return "no such topic"
+	}
+	text := fmt.Sprintf("topic %s with %d partitions", t.Name, len(t.Partitions))
+	for _, c := range m.Configs(t) {
+		if c.GetName() != "replication.factor" {
+			text += fmt.Sprintf(", %s=%s", c.GetName(), c.GetValue())
+		}
+	}
+	return text
+}
+
+// checkReplicas checks that the inherited partitions have got their replicas back, unless an operator
+// may have asked for fewer.
+func (d *Disaster) checkReplicas() {
+	lowers := []plan.Kind{plan.DropReplica, plan.SetReplicas, plan.Reassign, plan.CancelMove}
+	if slices.ContainsFunc(d.run.Plan.Faults, func(f plan.Fault) bool { return slices.Contains(lowers, f.Kind) }) {
+		return
+	}
+	for _, p := range d.partitions() {
+		want := min(len(p.Wanted()), d.run.Plan.ReplicationFactor())
+		if conf, _, _ := d.run.Oracle.Conf(p.Group); len(conf.GetVoters()) < want {
+			d.fail(NotRecovered, p.Group, "%s had %d replicas before the disaster, and has only %d although new nodes have joined", p, len(p.Wanted()), len(conf.GetVoters()))
+		}
+	}
+}

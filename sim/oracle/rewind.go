@@ -1,0 +1,91 @@
+package oracle
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// Rewind makes the oracle follow a cluster that was recovered from some remains, before it starts. The
+// recovery has written its entries in the given term.
+//
+// A partition's log goes back to the last committed entry that has survived. The logs of the meta
+// group, of shards and of lost partitions begin anew, with the state that is on the disks.
+func (o *Oracle) Rewind(r *Remains, term api.Term) {
+	o.recoveredIn, o.markers = term, make(map[participation]api.Index)
+	groups := map[api.GroupID]*group{api.MetaGroup: refounded(api.MetaGroup)}
+	for _, t := range r.Meta.Topics() {
+		for _, id := range groupsOf(t) {
+			groups[id] = refounded(id)
+			if log := r.Logs[id]; log != nil && log.Partition != nil {
+				groups[id] = o.rewound(o.groups[id], log)
+			}
+		}
+	}
+	o.groups, o.changes, o.renewals = groups, make(map[api.GroupID]change), nil
+	o.due, o.postponed, o.acks.postponed = nil, nil, nil
+	o.orders.forgetAnswers()
+	for _, h := range o.hosts.order {
+		h.lost = nil
+		o.Restarting(h.name)
+		for _, id := range o.Groups() {
+			if im := h.written.image(id); im != nil && im.replica != 0 {
+				groups[id].homes[im.replica] = h.name
+			}
+		}
+	}
+	if o.Meta() != nil {
+		o.noteTopics()
+	}
+}
+
+// Decide notes how a recovery ends a transaction, in its coordinator's place.
+func (o *Oracle) Decide(t Transaction, name string, commit bool) {
+	o.decisions[t] = decision{name: name, commit: commit}
+}
+
+// Cleaned reports whether compaction has removed the record at an offset of a group.
+func (o *Oracle) Cleaned(id api.GroupID, offset api.Offset) bool {
+	records := o.group(id).clean.records
+	return int(offset) < len(records) && records[offset].status == removed
+}
+
+func refounded(id api.GroupID) *group {
+	g := newGroup(id)
+	g.refounded = true
+	return g
+}
+
+// rewound returns a group with the entries that a remnant shares with the committed log.
+func (o *Oracle) rewound(old *group, log *Remnant) *group {
+	// These entries were judged when they were committed. Checks that depend on the time would now be wrong.
+	defer func(before findings) { *o.findings = before }(*o.findings)
+	g, h := newGroup(old.id), o.hosts.byName[log.Host]
+	o.checkStateFrame(h, g, &old.first)
+	for i := range old.entries[:log.shared-old.first.Index] {
+		o.appendEntry(h, g, &old.entries[i].frame)
+	}
+	g.kept.began = old.kept.began
+	return g
+}
+
+// forgetAnswers leaves the outcome of all orders open, because the survivors may lack any of them.
+func (s *orders) forgetAnswers() {
+	s.unsettled = nil
+	for _, name := range slices.Sorted(maps.Keys(s.byTopic)) {
+		for _, o := range s.byTopic[name] {
+			o.acked, o.settled = 0, false
+		}
+	}
+}
+
+// isDiscarded reports whether a recovery may have left a file behind, for the node to remove.
+func (o *Oracle) isDiscarded(h *host, id api.GroupID, file string) bool {
+	if o.recoveredIn == 0 {
+		return false
+	}
+	im := h.written.image(id)
+	return im == nil || o.groups[id] == nil || !strings.HasPrefix(file, folderName(id, im.replica, im.folder))
+}

@@ -1,0 +1,112 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// LostMajority: all nodes but Strength are destroyed, and at least half. The target and the nodes
+// after it survive, but lose power. An operator makes a new cluster of them, as "reprise recover" does.
+// After Length, new nodes join in place of the destroyed ones; with Inward, at their addresses.
+// The run goes on with Plan.Sequel.
+const LostMajority Kind = "lost-majority"
+
+// interruptions are the kinds of faults that may wait for the moment Recovering.
+var interruptions = []Kind{Crash, Kill, FailWrite, FailSync}
+
+// Sequel returns the plan for the rest of a run that has lost its majority at a given time. The
+// remaining operations use new topics, because a history cannot express that the old ones have lost
+// acknowledged records. The pipeline, which depends on its old topics, ends.
+func (p *Plan) Sequel(at histories.Time) *Plan {
+	const suffix = "-new"
+	next := *p
+	next.Replicas, next.Pipeline = p.ReplicationFactor(), Pipeline{}
+	w := &next.Workload
+	w.Topic, w.Reborn, w.Roaming, w.Scanners = w.Topic+suffix, false, false, 0
+	next.Operations = slices.DeleteFunc(slices.Clone(p.Operations), func(o workloads.Op) bool { return o.At <= at })
+	for i := range next.Operations {
+		if o := &next.Operations[i]; o.Topic != "" {
+			o.Topic += suffix
+		}
+	}
+	next.Faults = slices.Clone(p.Faults)
+	for i := range next.Faults {
+		if f := &next.Faults[i]; f.Kind == RogueProducer { // its writes are part of the history
+			f.Target.Topic = w.Topic
+		}
+	}
+	return &next
+}
+
+func (p *Plan) checkDisaster() error {
+	disasters := 0
+	for _, f := range p.Faults {
+		if f.Kind == LostMajority {
+			disasters++
+		}
+	}
+	if disasters > 1 || disasters > 0 && p.Unrestricted {
+		return fmt.Errorf("a plan has at most one %s, and none if it is unrestricted", LostMajority)
+	}
+	return nil
+}
+
+// lostMajority makes a short standard plan, and puts a LostMajority into its middle.
+func (g *generator) lostMajority() {
+	p, s := g.plan, g.seed.Split(string(LostMajority))
+	switch s.Below(5) {
+	case 0, 1:
+		g.transactions()
+	case 2:
+		g.compaction()
+	default:
+		g.setLength(15_000)
+		g.setWorkload([]string{"", workloads.Group, workloads.Group, workloads.Membership, workloads.Mixed}[s.Below(5)])
+		g.standard()
+		g.thinFaults(s)
+	}
+	// A survivor's replica may be the last, so its disk must be whole.
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return slices.Contains(damaging, f.Kind) || f.Kind == FullDisk })
+	if p.Nodes = max(p.Nodes, SturdyVoters); s.Chance(1, 4) {
+		p.Nodes = 5
+	}
+	p.Small, p.Families.Process, p.Families.Network, p.Families.Disk = true, true, true, true
+	script{g}.disaster(s, between(s, 5_000, 10_000))
+	p.Scenario = &Staged{Name: string(LostMajority), Kinds: []Kind{LostMajority}}
+	g.finish(p.Operations)
+}
+
+// disaster destroys a majority. Before that, survivors are cut off or lose power. They fall behind as
+// followers, and as leaders they append entries that the others replace.
+func (g script) disaster(s *prng.Stream, at Milliseconds) {
+	nodes := int64(g.plan.Nodes)
+	first := s.Below(nodes)
+	f := Fault{Kind: LostMajority, At: at, Target: Target{Node: int(first) + 1}, Strength: min(s.Between(1, nodes), nodes/2), Inward: s.Chance(1, 3)}
+	drawCrash(s, &f)
+	f.Length = between(s, 1, 1_500)
+	if s.Chance(1, 2) {
+		f.Moment, f.Delay = Syncing, s.Below(5_000)
+	}
+	g.schedule(f)
+	for i := range f.Strength {
+		if away := between(s, 1, 4_000); s.Chance(2, 3) {
+			kind := []Kind{Isolate, Isolate, Isolate, Kill}[s.Below(4)]
+			g.schedule(Fault{Kind: kind, At: at - away, Length: away + between(s, 0, 2_500), Target: Target{Node: int((first+i)%nodes) + 1}})
+		}
+	}
+	calls := int64(0)
+	for range s.Below(4) {
+		calls += s.Between(1, 80*f.Strength)
+		stop := Fault{Kind: interruptions[s.Below(6)%4], Moment: Recovering, Nth: int(calls), Delay: s.Below(2) * s.Below(2_000)}
+		drawCrash(s, &stop)
+		stop.Length = between(s, 1, 100)
+		g.schedule(stop)
+	}
+	for range s.Between(0, nodes-f.Strength) {
+		g.schedule(Fault{Kind: OldImage, At: at + between(s, 100, 4_000)})
+	}
+}
