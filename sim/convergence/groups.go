@@ -100,6 +100,9 @@ func (c *Check) wrongConf(id api.GroupID, conf *raftpb.ConfState) string {
 	if id != api.MetaGroup && m.PartitionOf(id).Changing() {
 		return "meta has not heard that its replicas have changed"
 	}
+	if id != api.MetaGroup && m.PartitionOf(id).LostReplicas() > 0 && len(voters) < len(m.Nodes()) {
+		return "it has not got the replicas back that a recovery has removed"
+	}
 	return ""
 }
 

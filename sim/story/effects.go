@@ -20,7 +20,7 @@ var effects = map[plan.Kind]string{
 	plan.StaleRead:         "reads of segments miss a write",
 	plan.JournalRot:        "it is killed, and a bit of its journal flips",
 	plan.OldImage:          "a removed node starts on its old disk",
-	plan.LostMajority:      "all but # are destroyed, and an operator recovers the cluster from the rest",
+	plan.LostMajority:      "all but at most # are destroyed, and an operator recovers the cluster from the rest",
 	plan.SecondCluster:     "it loses its disk, and founds another cluster at its old address",
 	plan.RogueProducer:     "the client raw breaks the rules of sequences and epochs",
 	plan.RogueMember:       "the client raw joins the group, and breaks its rules",

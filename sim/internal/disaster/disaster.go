@@ -58,12 +58,12 @@ type Disaster struct {
 }
 
 // stage says what runs on the survivors' machines.
-type stage int
+type stage string
 
 const (
-	serving stage = iota
-	inspecting
-	applying
+	serving    stage = ""
+	inspecting stage = "the preview of the recovery"
+	applying   stage = "the recovery"
 )
 
 // New logs that a fault leaves only some nodes. The caller must stop all nodes, and then call Recover.
@@ -171,6 +171,7 @@ func (d *Disaster) onEach(step func(recovery.Options, broker.World, func(error))
 		var failure error
 		ended, h := false, n.Host
 		n.Kill()
+		d.run.LogEvent(string(h.Name), "runs %s", d.stage)
 		h.Start(func(p world.Place) env.Process {
 			w := broker.World{Clock: p.Clock, Disk: p.Disk, Random: p.Random, Limits: d.run.NodeLimits()}
 			return step(recovery.Options{Node: n.Config(), Verify: d.run.Plan.Seed%2 == 0}, w, func(err error) { ended, failure = true, err })

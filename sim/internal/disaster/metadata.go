@@ -2,7 +2,6 @@ package disaster
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -21,7 +20,7 @@ func (d *Disaster) checkMetadata() {
 		d.fail(NotFenced, api.MetaGroup, "the recovered cluster has the former one's id, %s", now.Cluster())
 	case now.Cluster() != d.preview.Cluster:
 		d.fail(FalsePreview, api.MetaGroup, "the recovered cluster has the id %s, but the preview said %s", now.Cluster(), d.preview.Cluster)
-	case !reflect.DeepEqual(was.Access(), now.Access()):
+	case !slices.Equal(was.Access().Users, now.Access().Users) || !slices.Equal(was.Access().Rules, now.Access().Rules):
 		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other users or ACLs than the survivors had")
 	}
 	for _, t := range was.Topics() {
