@@ -189,7 +189,7 @@ func badChange(draw func(uint64, int64) int64, topic *api.TopicRef, partition in
 		q.Body = &api.Request_ElectLeader{ElectLeader: &api.ElectLeaderRequest{Topic: topic, Partition: partition, Node: absurd}}
 	case "the next epoch of an unknown producer":
 		q.Body = &api.Request_InitProducer{InitProducer: &api.InitProducerRequest{
-			ProducerId: pick[int64](draw, drawValue, 1<<40, -5, math.MaxInt64), Epoch: int32(draw(drawVariant, 3)) - 1,
+			ProducerId: pick[int64](draw, drawValue, int64(unassignedID), -5, math.MaxInt64), Epoch: int32(draw(drawVariant, 3)) - 1,
 		}}
 	default:
 		q.Body = &api.Request_ListOffsets{ListOffsets: &api.ListOffsetsRequest{Topic: topic, Partition: partition, Spec: api.OffsetSpec(7)}}

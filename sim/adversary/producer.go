@@ -36,7 +36,7 @@ type rogueProducer struct {
 }
 
 // unassignedID is the first of the producer ids that the cluster never assigns in a run.
-const unassignedID api.ProducerID = 1 << 40
+const unassignedID api.ProducerID = 3 << 39 // a recovered cluster counts on from 1<<40
 
 // remembered is how many of a producer's latest batches a partition must remember, so that it can
 // answer a duplicate with the original offset, as in Kafka (KIP-98).

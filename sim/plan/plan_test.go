@@ -66,12 +66,10 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // only by scenarios, and only in plans that damage no disk
 		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio:
 			least /= 2 // these need a consumer group or a pipeline
-		case LostMajority:
-			continue // only its scenario draws it
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults
 		}
-		if planned[kind] < least {
+		if planned[kind] < least && kind != LostMajority { // only its scenario draws that
 			t.Errorf("%s is planned in %d of %d seeds", kind, planned[kind], seeds)
 		}
 	}

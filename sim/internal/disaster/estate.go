@@ -61,7 +61,7 @@ func (h *heir) read(e *estate, from api.Offset) {
 			h.fail(NotRecovered, e.Group, "the recovery has left a transaction open in %s: the stable offset is %d, and the log ends at %d", e, stable, end)
 		case !e.extended && end != e.end:
 			h.fail(FalsePreview, e.Group, "%s ends at offset %d after the recovery, but the preview said %d", e, end, e.end)
-		case len(e.records) > 0 && slices.Max(slices.Collect(maps.Keys(e.records))) >= end:
+		case len(e.records) > 0 && slices.Max(slices.Sorted(maps.Keys(e.records))) >= end:
 			h.fail(NotRecovered, e.Group, "%s ends at offset %d, and had records beyond that", e, end)
 		}
 	})
