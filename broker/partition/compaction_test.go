@@ -128,6 +128,27 @@ func TestTombstonesRipenFromTheStamp(t *testing.T) {
 	}
 }
 
+func TestBoundsCoverDroppedTombstones(t *testing.T) {
+	l := newCompactedLog(t, nil)
+	expect := func(want int64) {
+		t.Helper()
+		if live, saved := l.Bounds().Purged, restored(t, l.State).Bounds().Purged; live != want || saved != want {
+			t.Fatalf("purged below %d, and below %d after a restart; want %d", live, saved, want)
+		}
+	}
+	l.add(0, 2)
+	l.clean(0, 0)
+	expect(2) // the older level does not know better
+	l.must(command.EncodeLevel(Tag{}, 0, api.OperationsLevel))
+	l.add(0, 3)
+	l.clean(0, 0)
+	l.must(EncodeStamp(Tag{}, 0, 0, 5))
+	expect(2)
+	l.add(0, 2)
+	l.clean(8000, 5)
+	expect(5)
+}
+
 func TestManyPassesLeaveASmallState(t *testing.T) {
 	l := newCompactedLog(t, nil)
 	for age := api.Milliseconds(10); age < 30_000; age += 10 {

@@ -44,6 +44,9 @@ func addCompletions(cmd *cobra.Command) {
 		return
 	}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	if strings.HasSuffix(cmd.Use, " FOLDER") {
+		cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	}
 	takesName := strings.Contains(cmd.Use, " NAME") || strings.HasSuffix(cmd.Use, " ID")
 	if names := completedArguments[cmd.Parent().Name()]; names != nil && cmd.Name() != "create" && takesName {
 		cmd.ValidArgsFunction = complete(names, 1)

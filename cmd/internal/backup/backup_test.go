@@ -1,0 +1,198 @@
+//go:build unix
+
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/internal/backupdir"
+)
+
+func outage() error { return errors.New("outage") }
+
+func TestRunsCopyOnlyWhatIsNew(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "b=1")
+	f.before[1] = outage
+	f.wantFailure("outage")
+	f.before[1] = func() error { f.produce("c=1"); return nil }
+	first := f.wantRun(1, "t[0,2) 0:a=1 1:b=1")
+	f.must(f.AddPartitions(t.Context(), "t", 2))
+	f.wantRun(1, "t[0,3) 0:a=1 1:b=1 2:c=1 t[0,0)")
+	if last := f.wantRun(0, "t[0,3) 0:a=1 1:b=1 2:c=1 t[0,0)"); last.Topics[0].Copy != first.Topics[0].Copy {
+		t.Error("the copy has a new id")
+	}
+}
+
+func TestSmallFilesAreMerged(t *testing.T) {
+	f, want := newFixture(t), ""
+	for n := range maxSmallFiles + 2 {
+		f.produce("a=1")
+		want += fmt.Sprintf(" %d:a=1", n)
+		f.wantRun(1, fmt.Sprintf("t[0,%d)%s", n+1, want))
+	}
+	if files, _ := os.ReadDir(filepath.Join(f.folder, "records")); len(files) != 2 {
+		t.Errorf("the files are %v", files)
+	}
+}
+
+func TestDeletedRecords(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1 b=1", "c=1")
+	f.must(f.deleteBelow(1))
+	f.wantRun(2, "t[1,3) 1:b=1 2:c=1")
+	f.must(f.deleteBelow(2))
+	f.wantRun(0, "t[2,3) 2:c=1")
+	f.produce("d=1", "e=1", "f=1", "g=1")
+	f.must(f.deleteBelow(4))
+	f.before[5] = func() error { return f.deleteBelow(6) }
+	f.wantRun(2, "t[6,7) 6:g=1")
+	f.wantNote("offsets 3 to 3 were deleted")
+	f.wantNote("offsets 5 to 5 were deleted")
+	f.produce("h=1")
+	f.before[7] = func() error { f.produce("i=1"); return f.deleteBelow(9) }
+	f.wantRun(0, "t[9,9)")
+}
+
+func TestRecreatedAndDeletedTopics(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1")
+	f.wantRun(1, "t[0,1) 0:a=1")
+	f.must(f.recreate())
+	f.produce("a=2", "b=2")
+	f.before[1] = outage
+	f.wantFailure("outage")
+	f.wantHeld("t[0,1) 0:a=1")
+	f.before[1] = func() error { f.must(f.recreate()); f.produce("a=3", "b=3"); return nil }
+	f.wantRun(2, "t[0,2) 0:a=3 1:b=3")
+	f.wantNote("created again")
+	f.produce("c=3")
+	f.before[2] = func() error { return f.DeleteTopic(t.Context(), "t") }
+	f.wantRun(0, "")
+	f.wantNote(`"t" no longer exists`)
+}
+
+func TestSelectionOnlyGrows(t *testing.T) {
+	f := newFixture(t)
+	f.must(f.CreateTopic(t.Context(), "T", client.TopicOptions{Partitions: 1}))
+	f.options.Topics = []string{"typo"}
+	f.wantFailure(`no topic "typo"`)
+	f.options.Topics = []string{"t"}
+	f.wantRun(0, "t[0,0)")
+	f.options.Topics = []string{"T"}
+	f.wantFailure(`has topic "t"`)
+	f.options.Topics = nil
+	f.wantRun(0, "T[0,0) t[0,0)")
+}
+
+func TestCopiedTombstonesMayExpire(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "b=1")
+	f.wantRun(2, "t[0,2) 0:a=1 1:b=1")
+	f.produce("a=2", "a", "c=1")
+	f.must(f.compact("86400000", "1:b=1 3:a 4:c=1"))
+	f.wantRun(2, "t[0,5) 0:a=1 1:b=1 3:a 4:c=1")
+	f.must(f.compact("0", "1:b=1 4:c=1"))
+	f.produce("d=1")
+	f.wantRun(1, "t[0,6) 0:a=1 1:b=1 3:a 4:c=1 5:d=1")
+}
+
+func TestTombstoneExpiresBetweenRuns(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "b=1")
+	first := f.wantRun(2, "t[0,2) 0:a=1 1:b=1")
+	f.produce("a", "c=1")
+	f.must(f.compact("0", "1:b=1 3:c=1"))
+	if second := f.wantRun(2, "t[0,4) 1:b=1 3:c=1"); second.Topics[0].Copy == first.Topics[0].Copy {
+		t.Error("the copy has kept its id")
+	}
+	f.wantNote("copied anew")
+}
+
+func TestTombstoneExpiresDuringARun(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "a", "b=1")
+	f.before[1] = func() error { return f.compact("0", "2:b=1") }
+	f.wantRun(2, "t[0,3) 2:b=1")
+}
+
+func TestKeyIsReplacedBeyondTheCut(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "b=1")
+	f.before[1] = func() error { f.produce("b=2"); return f.compact("0", "0:a=1 2:b=2") }
+	f.wantRun(2, "t[0,3) 0:a=1 2:b=2")
+}
+
+func TestOpenTransaction(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	transactor, err := f.Transactor(ctx, "id")
+	f.must(err)
+	written, abort := make(chan error), make(chan struct{})
+	go func() {
+		written <- transactor.Transact(ctx, func(tx *client.Tx) error {
+			_, err := tx.ProduceTo("t", 0, records("aborted=1")...).Wait(ctx)
+			written <- err
+			<-abort
+			return outage()
+		})
+	}()
+	f.must(<-written)
+	f.produce("a=1")
+	f.wantRun(0, "t[0,0)")
+	f.wantNote("offsets 0 to 1 are left")
+	f.options.TransactionWait, f.afterBounds = time.Minute, sync.OnceFunc(func() { close(abort) })
+	f.wantRun(1, "t[0,3) 1:a=1")
+	<-written
+}
+
+func TestGroupOffsets(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1")
+	id := f.wantRun(1, "t[0,1) 0:a=1").Topics[0].ID
+	commit := func(offset int64) {
+		p := &api.GroupPartition{Topic: "t", TopicId: uint64(id)}
+		f.must(f.ImportOffsets(t.Context(), "g", []*api.GroupOffset{{Partition: p, Offset: offset, Metadata: "m"}}))
+	}
+	commit(0)
+	f.afterBounds = func() { commit(99) }
+	// The first run has read the offset before the end. The second one clamps it.
+	for want := range api.Offset(2) {
+		got := f.wantRun(0, "t[0,1) 0:a=1").Groups
+		if len(got) != 1 || !slices.Equal(got[0].Offsets, []backupdir.Offset{{Topic: "t", Offset: want, Metadata: "m"}}) {
+			t.Errorf("the groups are %v, want offset %d", got, want)
+		}
+	}
+}
+
+func TestDamagedFilesAreCopiedAnew(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1")
+	r := f.wantRun(1, "t[0,1) 0:a=1")
+	f.must(os.WriteFile(filepath.Join(f.folder, "records/00000001.batches"), make([]byte, r.Bytes), 0o600))
+	f.wantRun(1, "t[0,1) 0:a=1")
+	f.wantNote("00000001.batches")
+	f.must(os.Remove(filepath.Join(f.folder, "records/00000002.batches")))
+	f.options.Quick = true
+	f.wantRun(1, "t[0,1) 0:a=1")
+}
+
+func TestBackupThatIsAheadOfItsClusterStays(t *testing.T) {
+	f := newFixture(t)
+	m := f.wantRun(0, "t[0,0)").Manifest
+	m.Topics[0].Partitions[0].End = 5
+	w, err := backupdir.OpenWriter(f.folder, m.Cluster)
+	f.must(err)
+	f.must(w.Commit(m))
+	w.Close()
+	f.wantFailure("keep this backup")
+	f.wantHeld("t[0,5)")
+}
