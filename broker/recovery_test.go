@@ -122,7 +122,9 @@ func newFilledCluster(t *testing.T, records int) *cluster {
 	return c
 }
 
-func TestRecoveryKeepsUncommittedRecords(t *testing.T) {
+// newDesertedLeader returns a cluster whose survivor has four committed records, and two more. The
+// first of those is written directly to the segment.
+func newDesertedLeader(t *testing.T) *cluster {
 	c := newFilledCluster(t, 3)
 	large := records(t, batch.NoProducer, strings.Repeat("x", 200<<10))
 	c.ok(func() *api.Request { return produce("t", 0, large) }, three...) // converts the journal
@@ -133,10 +135,25 @@ func TestRecoveryKeepsUncommittedRecords(t *testing.T) {
 	c.post(survivor, produce("t", 0, large))
 	c.post(survivor, produce("t", 0, records(t, batch.NoProducer, "small")))
 	c.Run(env.Second)
+	c.killThree()
+	return c
+}
+
+func TestRecoveryKeepsUncommittedRecords(t *testing.T) {
+	c := newDesertedLeader(t)
 	if log := c.recoverFrom(survivor).Partitions[0].Log; log.Committed != 4 || log.End != 6 {
 		t.Errorf("the log is %+v", log)
 	}
 	c.expectRegrown(0, 6)
+}
+
+func TestRecoveryStopsAtADamagedExtent(t *testing.T) {
+	c := newDesertedLeader(t)
+	c.Hosts[survivor].Disk.Flip(newest(c.syncedSegments(survivor, "1")), 100<<10, 0)
+	if log := c.recoverFrom(survivor).Partitions[0].Log; !log.LostTail {
+		t.Errorf("the log is %+v", log)
+	}
+	c.expectRegrown(0, 4)
 }
 
 func TestRecoveryTakesTheBestLog(t *testing.T) {
@@ -185,6 +202,12 @@ func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {
 	c.fill(1, three[0])
 	if m := c.metadata(three[0]); m.GetClusterId() != plan.Cluster || len(m.GetNodes()) != 1 || c.partition(three[0]).GetLostReplicas() != 2 {
 		t.Errorf("the metadata is %v", m)
+	}
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.AlterTopicRequest{Topic: topic("t"), Set: []*api.TopicConfig{{Name: "replication.factor", Value: "1"}}})
+	}, three[0])
+	if p := c.partition(three[0]); p.GetLostReplicas() != 0 {
+		t.Errorf("with one replica by choice: %v", p)
 	}
 }
 

@@ -93,7 +93,8 @@ func (x *strangers) askCluster(to env.Endpoint, tries int) {
 //
 // If this node has heard from peers in its own cluster, noteCluster only warns: the listed node may
 // have lost its disk and founded a new cluster. A recovered node only warns, too. Otherwise this node
-// may be the one in the wrong cluster, and may have to refuse all requests or stop with ErrWrongCluster.
+// may be the one in the wrong cluster, and may have to refuse all requests or stop with
+// ErrWrongCluster.
 func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, tries int) bool {
 	if !x.serving || !x.meta.hasState() {
 		return false

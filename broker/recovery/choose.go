@@ -16,20 +16,21 @@ type candidate struct {
 // candidates are all readable logs of a raft group, by node.
 type candidates []candidate
 
-// best returns the most up-to-date log, as an election would. Of equal logs it prefers an intact one,
-// and then that of the node with the least load. A log that has lost its oldest files gives way to
-// one with more offsets.
+// best returns the most up-to-date log, as an election would. Of equal logs it prefers that of the
+// node with the least load. A log with damage in its older segments gives way to one with more intact
+// offsets, because the other logs are dropped.
 func (cs candidates) best(load map[api.NodeID]int) candidate {
 	best := slices.MaxFunc(cs, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last),
-			cmp.Compare(b.DamagedBelow, a.DamagedBelow), cmp.Compare(load[b.node], load[a.node]))
+		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last), cmp.Compare(load[b.node], load[a.node]))
 	})
-	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool { return c.End-c.Start <= best.End-best.Start })
-	if best.LostHead && len(others) > 0 {
+	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool { return c.intactOffsets() <= best.intactOffsets() })
+	if (best.LostHead || best.DamagedBelow > 0) && len(others) > 0 {
 		return others.best(load)
 	}
 	return best
 }
+
+func (l *Log) intactOffsets() api.Offset { return l.End - max(l.Start, l.DamagedBelow) }
 
 // hasMajority reports whether the intact logs are a majority of the voters that a log knows.
 func (cs candidates) hasMajority(of *Log) bool {

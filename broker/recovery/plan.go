@@ -55,8 +55,9 @@ type Partition struct {
 	End api.Offset
 
 	replica api.ReplicaID
+	shard   bool
 	// majority: most voters have survived, so one of them has each acknowledged entry.
-	shard, majority bool
+	majority bool
 	// Either entries are appended to Log, or fresh begins a new log.
 	entries []*raftpb.Entry
 	fresh   *segment.State

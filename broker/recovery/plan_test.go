@@ -59,7 +59,7 @@ func TestBestLogWins(t *testing.T) {
 	for _, c := range []struct{ loser, winner Log }{
 		{Log{LastTerm: 2, Last: 9}, Log{LastTerm: 3, Last: 5}},
 		{Log{Last: 4}, Log{Last: 5}},
-		{Log{Last: 5, DamagedBelow: 1}, Log{Last: 5}},
+		{Log{Last: 6, End: 6, DamagedBelow: 3}, Log{Last: 5, End: 5}},
 		{Log{Last: 9, Start: 7, End: 9, LostHead: true}, Log{Last: 8, End: 8}},
 		{Log{Last: 2, End: 1}, Log{Last: 9, Start: 7, End: 9, LostHead: true}},
 	} {
