@@ -25,6 +25,9 @@ const (
 func (r *run) heal() {
 	r.endFaults()
 	r.awaitRecovery("the heal")
+	if !r.Over() && r.nemesis.FinishRebalance() && !r.Over() {
+		r.awaitRecovery("the rebalance")
+	}
 }
 
 func (r *run) endFaults() {

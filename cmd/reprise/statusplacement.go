@@ -11,7 +11,6 @@ import (
 // placementView says how well the replicas are placed; see core.Placement. It has no part in the
 // cluster's state, because scripts wait for that state after a node has joined or was drained.
 type placementView struct {
-	Moves       int      `json:"moves"`
 	Uneven      bool     `json:"uneven"`
 	Crowded     []string `json:"sharing_a_rack,omitempty"`
 	Exposed     []string `json:"stopped_by_rack_loss,omitempty"`
@@ -20,18 +19,15 @@ type placementView struct {
 	Notes []string `json:"notes,omitempty"`
 }
 
-// viewPlacement reviews the placement as if all nodes were up, so that an outage does not change it.
 func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
-	allUp := &api.MetadataResponse{Topics: m.Topics}
 	var rackless []string
 	for _, n := range m.Nodes {
-		allUp.Nodes = append(allUp.Nodes, &api.NodeInfo{Id: n.Id, Rack: n.Rack, MetaVoter: n.MetaVoter, Removing: n.Removing})
 		if n.Rack == "" {
 			rackless = append(rackless, fmt.Sprintf("node %d", n.Id))
 		}
 	}
-	r := core.ReviewPlacement(allUp, nil)
-	p := placementView{Moves: len(r.Moves), Uneven: r.Uneven, Crowded: r.Crowded, Exposed: r.Exposed, MetaExposed: r.MetaExposed}
+	r := core.ReviewPlacement(m)
+	p := placementView{Uneven: r.Uneven, Crowded: r.Crowded, Exposed: r.Exposed, MetaExposed: r.MetaExposed}
 	note := func(applies bool, text string) {
 		if applies {
 			p.Notes = append(p.Notes, text)

@@ -61,7 +61,7 @@ func (c *Cluster) Add() *Node {
 	if c.canChangeAddresses() {
 		n.Host.MoveTo(n.newAddress()) // so that addresses differ from machine names
 	}
-	n.firstAddress = n.Host.Address
+	n.firstAddress, n.Rack = n.Host.Address, c.run.Plan.RackOf(n.Number)
 	c.Nodes = append(c.Nodes, n)
 	c.run.Oracle.AddHost(n.Host.Name)
 	return n

@@ -22,6 +22,8 @@ type Node struct {
 	Host *world.Host
 	// Number identifies the node in the run, from 1 on.
 	Number int
+	// Rack is the rack of the node's next start, "" for none.
+	Rack string
 	// JournalDamaged: the journal is damaged, so the node must refuse to start.
 	JournalDamaged bool
 	// Joined: the node has stored its id, in this or an earlier start. The meta group lists a
@@ -108,6 +110,9 @@ func (n *Node) Config() broker.Config {
 	config.Init = n.Number == 1 && n.moves == 0 && !n.removed
 	if !config.Init {
 		config.Join = n.joinAddresses()
+	}
+	if n.level >= api.OperationsLevel {
+		config.Rack = n.Rack
 	}
 	config.SegmentBytes = c.SegmentBytes
 	config.JournalFileBytes, config.JournalFiles = c.JournalFileBytes, c.JournalFiles

@@ -45,7 +45,7 @@ func (c *Check) Converged() bool {
 // must serve. Every raft group must have a leader, the members that meta wants, and the whole log
 // on each of them.
 func (c *Check) Missing() testbed.Unmet {
-	for _, missing := range []func() testbed.Unmet{c.Damage, c.absentNode, c.cluster.StillLeaving, c.cluster.Misplaced, c.missingInGroups} {
+	for _, missing := range []func() testbed.Unmet{c.Damage, c.absentNode, c.cluster.StillLeaving, c.cluster.Misplaced, c.wrongRack, c.missingInGroups} {
 		if what := missing(); what.Exists() {
 			return what
 		}
@@ -81,6 +81,20 @@ func (c *Check) absentNode() testbed.Unmet {
 			return testbed.NotYet(oracle.About(oracle.Nodes).On(n.Host.Name), "%s was removed from the cluster, but still serves", n.Host.Name)
 		case !b.Serves():
 			return testbed.NotYet(oracle.About(oracle.Nodes).On(n.Host.Name), "%s has not joined yet, or does not serve again", n.Host.Name)
+		}
+	}
+	return testbed.Unmet{}
+}
+
+// wrongRack describes a member whose rack the meta group has not recorded.
+func (c *Check) wrongRack() testbed.Unmet {
+	m := c.run.Oracle.Meta()
+	if m == nil || m.Level() < api.OperationsLevel {
+		return testbed.Unmet{}
+	}
+	for _, n := range c.cluster.Members() {
+		if known := m.Node(n.MemberID()); known != nil && known.Rack != n.Rack {
+			return testbed.NotYet(oracle.About(oracle.Nodes).On(n.Host.Name), "%s is in rack %q, but meta has %q", n.Host.Name, n.Rack, known.Rack)
 		}
 	}
 	return testbed.Unmet{}

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/internal/operator"
+	"github.com/reprise-mq/reprise/sim/internal/racks"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -39,6 +40,7 @@ type Nemesis struct {
 	network  network
 	admin    administration
 	operator *operator.Operator
+	racks    *racks.Judge
 	seconds  secondClusters
 	// unplanned counts the calls of Inject.
 	unplanned int
@@ -58,6 +60,7 @@ func New(run *testbed.Run, c *cluster.Cluster, all *clients.Clients, a *adversar
 	n.network = network{run: run, cluster: c, clients: all}
 	n.admin = administration{run: run, cluster: c, admin: all.Admin}
 	n.operator = operator.New(run, c, all.Admin)
+	n.racks = racks.New(run, c, all.Admin)
 	n.seconds = secondClusters{run: run, cluster: c, clients: all}
 	return n
 }
@@ -111,6 +114,7 @@ func (n *Nemesis) inject(i *injection) {
 	n.latest[i.index] = i
 	if i.fired = n.injectKind(i); i.fired {
 		n.run.Counts.Faults[string(i.fault.Kind)]++
+		n.racks.Fired(i.fault)
 	}
 }
 
@@ -136,6 +140,10 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.clients.Pipeline.Interfere(f)
 	case plan.LateRequests:
 		return n.adversary.RepeatRequests(f)
+	case plan.Rebalance:
+		return n.racks.Rebalance(f)
+	case plan.RackLoss:
+		return n.loseRack(i)
 	case plan.CrashAll:
 		return n.crashAll(i)
 	case plan.RollingRestart:

@@ -27,6 +27,10 @@ func (n *Nemesis) injectIntoNode(i *injection) bool {
 	case plan.Kill:
 		node.Kill()
 		i.endLater(node.Boot)
+	case plan.SetRack:
+		node.Kill()
+		node.Rack = f.Rack
+		i.endLater(node.Boot)
 	case plan.Pause:
 		node.Host.Pause()
 		i.endLater(node.Host.Resume)

@@ -107,6 +107,7 @@ func (g *generator) drawFaults() {
 	g.addAimedFaults()
 	script{g}.addOutage()
 	g.addPipelineFaults()
+	g.addRacks()
 	g.fitFaultsToShape()
 }
 

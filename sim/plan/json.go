@@ -85,7 +85,7 @@ func (p *Plan) Check() error {
 	case p.Workload.Kind != "" && !slices.Contains(workloads.Kinds, p.Workload.Kind):
 		return fmt.Errorf("there is no workload %q; there are %q and %v", p.Workload.Kind, "", workloads.Kinds)
 	}
-	return errors.Join(p.checkFaults(), p.checkOperations(), p.checkKafka(), p.checkDisaster(), p.CheckPipeline(), p.Config.check(), p.Thresholds.check())
+	return errors.Join(CheckRacks(p.Racks...), p.checkFaults(), p.checkOperations(), p.checkKafka(), p.checkDisaster(), p.CheckPipeline(), p.Config.check(), p.Thresholds.check())
 }
 
 func (p *Plan) checkFaults() error {
@@ -126,7 +126,7 @@ func (f *Fault) Check() error {
 	case slices.Contains(repeated, f.Kind) && f.Strength > maxCount:
 		return fmt.Errorf("strength %d; at most %d is possible", f.Strength, maxCount)
 	}
-	return errors.Join(f.Worse.Check(), f.checkMoment())
+	return errors.Join(f.Worse.Check(), f.checkMoment(), CheckRacks(f.Rack))
 }
 
 // actions are all actions of clients.

@@ -98,6 +98,8 @@ var scenarios = []Scenario{
 		Says: "A replica moves to a new node while the partition's leader is cut off from the others."},
 	{Name: "new-addresses", families: process, play: script.newAddresses,
 		Says: "One node, a majority, or all come back at other addresses, or at each other's."},
+	{Name: "rack-loss", families: Families{Process: true, Membership: true}, play: script.rackLoss,
+		Says: "A cluster grows to three racks or more. One of them loses power, before and after an operator's rebalance."},
 	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,
 		Says: "An operator gives a partition new lists of replicas in quick succession, and cancels some."},
 	{Name: "removal-at-a-bad-moment", families: Families{Process: true, Membership: true}, play: script.removalAtBadMoment,

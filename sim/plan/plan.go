@@ -23,6 +23,8 @@ type Plan struct {
 	Seed   uint64 `json:"seed"`
 	// Nodes is the number of initial nodes. Further nodes join by faults of kind Join.
 	Nodes int `json:"nodes" needed:"true"`
+	// Racks has the rack of each node by its number, "" for none. The list repeats for further nodes.
+	Racks []string `json:"racks,omitempty"`
 	// Replicas is the replication factor of the workload's main topic; 0 is 3. A cluster with fewer
 	// nodes has one replica on each.
 	Replicas int    `json:"replicas,omitempty"`
@@ -284,12 +286,13 @@ var Kinds = []Kind{
 	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
 	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
 	AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio, LostMajority,
+	RackLoss, SetRack, Rebalance,
 }
 
 // Family returns the family of faults that a kind belongs to.
 func (k Kind) Family() string {
 	switch k {
-	case Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, PauseClient, CrashLoop, RollingRestart, Upgrade, Readdress:
+	case Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, PauseClient, CrashLoop, RollingRestart, Upgrade, Readdress, RackLoss, SetRack:
 		return "process"
 	case SlowDisk, StallDisk, FullDisk, BitFlip, BadSector, Misdirect, StaleRead, LostSegment,
 		LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite, FailSync, LostMajority:
@@ -304,7 +307,7 @@ func (k Kind) Family() string {
 		return "groups"
 	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions, DeleteRetention, MinLag, MaxLag, DirtyRatio:
 		return "topics"
-	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, Reassign:
+	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, Reassign, Rebalance:
 		return "membership"
 	}
 	return "" // k is not a valid Kind
@@ -361,6 +364,8 @@ type Fault struct {
 	Lose int64 `json:"lose,omitempty"`
 	Mix  int64 `json:"mix,omitempty"`
 	Tear int64 `json:"tear,omitempty"`
+	// Rack is the node's new rack in a fault of kind SetRack, "" for none.
+	Rack string `json:"rack,omitempty"`
 	// Worse is the loss, delay and so on that a Weather fault adds to all network links.
 	Worse netsim.Profile `json:"worse,omitzero"`
 }

@@ -18,7 +18,7 @@ var (
 	damages = append([]plan.Kind{plan.BitFlip, plan.BadSector, plan.Misdirect, plan.LostSegment}, losses...)
 	// moves change the replicas of partitions.
 	moves = append([]plan.Kind{
-		plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.SetReplicas, plan.Reassign, plan.Join, plan.Leave,
+		plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.SetReplicas, plan.Reassign, plan.Rebalance, plan.Join, plan.Leave,
 	}, losses...)
 )
 

@@ -20,6 +20,9 @@ const sketchFaults = 10
 func Sketch(p *plan.Plan) string {
 	w := &p.Workload
 	text := fmt.Sprintf("seed: %d\nnodes: %d\nreplicas: %d\n", p.Seed, p.Nodes, p.ReplicationFactor())
+	if len(p.Racks) > 0 {
+		text += `racks: ["` + strings.Join(p.Racks, `", "`) + "\"]\n"
+	}
 	if p.Unrestricted {
 		text += "unrestricted: true\n"
 	}
@@ -51,6 +54,9 @@ func sketchFault(p *plan.Plan, f *plan.Fault) string {
 		text += ", target: " + sketchNode(p, f.Target)
 	case aPartition:
 		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
+	}
+	if f.Rack != "" {
+		text += fmt.Sprintf(", rack: %q", f.Rack)
 	}
 	if u.takes("client") {
 		text += fmt.Sprintf(", client: %d", f.Client)

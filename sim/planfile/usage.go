@@ -52,6 +52,8 @@ var usages = map[plan.Kind]usage{
 	plan.RollingRestart: {nothing, "for", span{}},
 	plan.Upgrade:        {aNode, "for", number(int64(api.HighestLevel), 0, int64(api.HighestLevel))},
 	plan.Readdress:      {aNode, "for inward", number(1, 1, 12)},
+	plan.RackLoss:       {aNode, powerLoss, span{}},
+	plan.SetRack:        {aNode, "for rack", span{}},
 	plan.CrashClient:    {nothing, "for client", span{}},
 	plan.PauseClient:    {nothing, "for client", span{}},
 
@@ -106,6 +108,7 @@ var usages = map[plan.Kind]usage{
 	plan.RenewReplica: {aPartition, "", span{}},
 	plan.CancelMove:   {aPartition, "", span{}},
 	plan.Reassign:     {aPartition, "", number(0, 0, 1)},
+	plan.Rebalance:    {nothing, "", number(2, 1, 100)},
 	plan.SetReplicas:  {aTopic, "", number(2, 1, 7)},
 	plan.Permit:       {nothing, "", number(10, 0, 100)},
 

@@ -11,9 +11,12 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// fewerNodes finds the smallest number of nodes with which the plan still fails.
+// fewerNodes finds the smallest number of nodes with which the plan still fails, if possible without racks.
 func (s *shrinker) fewerNodes() {
 	s.stage = "nodes"
+	if len(s.best.Racks) > 0 {
+		s.try(func(p *plan.Plan) { p.Racks = nil })
+	}
 	for nodes := 1; nodes < s.best.Nodes; nodes++ {
 		if s.try(func(p *plan.Plan) { p.Nodes = nodes }) {
 			break

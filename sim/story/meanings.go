@@ -85,6 +85,8 @@ var Inside = map[string]Meaning{
 	"commit-regress":     {"the commit index or the applied index of a running replica went back", "what resets the replica while its node runs, such as a snapshot"},
 	"records-missing":    {"a replica's files begin above the log start", "retention, and snapshots"},
 	"too-few-voters":     {"a replica lost its vote before the one in its place had one", "the steps of a move"},
+	"stopped-with-rack":  {"the loss of one rack stopped a group that could have survived it", "how the group's nodes were chosen, and whether meta knew their racks"},
+	"uneven-replicas":    {"a rebalance ended although a move would have improved the placement", "when the planner stops, and which moves it takes for impossible"},
 	"majority-lost":      {"a command left a group that served without a live majority", "whom the leader has heard from before it changes the voters, and which voters meta chooses"},
 	"brought-back":       {"a replica came back to its group after meta had recorded that it is gone", "a leader that is behind in meta"},
 	"batch-too-large":    {"a leader took a batch above the topic's limit, long after that was set", "which limit the leader checks, and how it learns configs"},

@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/internal/placement"
@@ -40,33 +39,44 @@ func (l layout) members(p *api.PartitionInfo) (g placement.Group) {
 // Placement says how well a cluster's replicas are placed. Moves that are under way count as done.
 // Partitions are named as in "orders/2".
 type Placement struct {
-	// Moves are the moves of a rebalance. Those of crowded partitions come first.
-	Moves []Move
-	// Uneven is set if the moves make the nodes' numbers of replicas more even.
+	// Uneven is set if a rebalance would make the nodes' numbers of replicas more even.
 	Uneven bool
-	// Crowded lists the partitions that the moves spread better over the racks.
+	// Crowded lists the partitions that a rebalance would spread better over the racks.
 	Crowded []string
 	// Exposed lists the partitions with three replicas or more that lose their majority with one
-	// rack, even after the moves. MetaExposed says the same of the meta group's present voters.
+	// rack, even after a rebalance. MetaExposed says the same of the meta group's present voters.
 	Exposed     []string
 	MetaExposed bool
 }
 
-// ReviewPlacement plans a rebalance. Nodes that are excluded, down or being removed neither get nor
-// lose replicas. Partitions whose replicas cannot change until a node is back stay as they are.
-func ReviewPlacement(m *api.MetadataResponse, exclude []uint64) Placement {
-	l, down := layoutOf(m), downNodes(m)
-	var open, voters placement.Group
-	for _, n := range m.GetNodes() {
-		if !n.GetDown() && !n.GetRemoving() && !slices.Contains(exclude, n.GetId()) {
-			open = append(open, l[n.GetId()])
+// ReviewPlacement reviews a cluster as if all nodes were up, so that an outage does not change the result.
+func ReviewPlacement(m *api.MetadataResponse) (review Placement) {
+	l := layoutOf(m)
+	partitions, names := l.countAll(m, nil)
+	review.Uneven = placement.Review(l.where(m, func(n *api.NodeInfo) bool { return !n.GetRemoving() }), partitions)
+	review.MetaExposed = isExposed(l.where(m, (*api.NodeInfo).GetMetaVoter))
+	for i, p := range partitions {
+		if p.Crowded {
+			review.Crowded = append(review.Crowded, names[i].String())
 		}
-		if n.GetMetaVoter() {
-			voters = append(voters, l[n.GetId()])
+		if isExposed(p.Planned) {
+			review.Exposed = append(review.Exposed, names[i].String())
 		}
 	}
-	var partitions []*placement.Partition
-	var names []partitionName
+	return review
+}
+
+func (l layout) where(m *api.MetadataResponse, is func(*api.NodeInfo) bool) (nodes []*placement.Node) {
+	for _, n := range m.GetNodes() {
+		if is(n) {
+			nodes = append(nodes, l[n.GetId()])
+		}
+	}
+	return nodes
+}
+
+// countAll sets the loads of the nodes, and returns the partitions that are not stuck.
+func (l layout) countAll(m *api.MetadataResponse, down map[uint64]bool) (partitions []*placement.Partition, names []partitionName) {
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
 			if counted := l.count(t, p); !isStuck(p, down) {
@@ -74,11 +84,7 @@ func ReviewPlacement(m *api.MetadataResponse, exclude []uint64) Placement {
 			}
 		}
 	}
-	before := sumOfSquares(open)
-	placement.Rebalance(open, partitions)
-	review := summarize(partitions, names)
-	review.Uneven, review.MetaExposed = sumOfSquares(open) < before, isExposed(voters)
-	return review
+	return partitions, names
 }
 
 type partitionName struct {
@@ -100,34 +106,8 @@ func (l layout) count(t *api.TopicInfo, p *api.PartitionInfo) *placement.Partiti
 	return counted
 }
 
-func summarize(partitions []*placement.Partition, names []partitionName) (review Placement) {
-	var later []Move
-	for i, p := range partitions {
-		name, moves := names[i], &later
-		if p.Crowded {
-			review.Crowded, moves = append(review.Crowded, name.String()), &review.Moves
-		}
-		if isExposed(p.Planned) {
-			review.Exposed = append(review.Exposed, name.String())
-		}
-		for _, m := range p.Moves() {
-			*moves = append(*moves, Move{name.topic, name.number, uint64(m.From.ID), uint64(m.To.ID)})
-		}
-	}
-	review.Moves = append(review.Moves, later...)
-	return review
-}
-
 // isExposed reports whether a group survives the loss of a node, but not that of a rack.
 func isExposed(g placement.Group) bool { return len(g) >= 3 && !g.Survives() }
-
-// sumOfSquares is the lower, the more evenly the nodes share their load.
-func sumOfSquares(nodes []*placement.Node) (sum int64) {
-	for _, n := range nodes {
-		sum += int64(n.Load) * int64(n.Load)
-	}
-	return sum
-}
 
 func downNodes(m *api.MetadataResponse) map[uint64]bool {
 	down := make(map[uint64]bool)

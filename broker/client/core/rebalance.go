@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/internal/placement"
 )
 
 // maxPlans limits how often one rebalance plans. Without a limit, it and a drain would undo each
@@ -29,7 +30,29 @@ func (r *Rebalancer) Plan(m *api.MetadataResponse) ([]Move, error) {
 	if err := r.check(m); err != nil {
 		return nil, err
 	}
-	return ReviewPlacement(m, r.Exclude).Moves, nil
+	return r.plan(m), nil
+}
+
+// plan puts the moves of partitions that share a rack first, because they are the urgent ones.
+func (r *Rebalancer) plan(m *api.MetadataResponse) []Move {
+	l := layoutOf(m)
+	partitions, names := l.countAll(m, downNodes(m))
+	placement.Rebalance(l.where(m, r.includes), partitions)
+	var urgent, others []Move
+	for i, p := range partitions {
+		list := &others
+		if p.Crowded {
+			list = &urgent
+		}
+		for _, move := range p.Moves() {
+			*list = append(*list, Move{names[i].topic, names[i].number, uint64(move.From.ID), uint64(move.To.ID)})
+		}
+	}
+	return append(urgent, others...)
+}
+
+func (r *Rebalancer) includes(n *api.NodeInfo) bool {
+	return !n.GetRemoving() && !slices.Contains(r.Exclude, n.GetId())
 }
 
 func (r *Rebalancer) check(m *api.MetadataResponse) error {
@@ -41,7 +64,7 @@ func (r *Rebalancer) check(m *api.MetadataResponse) error {
 	}
 	var down []uint64
 	for _, n := range m.GetNodes() {
-		if n.GetDown() && !n.GetRemoving() && !slices.Contains(r.Exclude, n.GetId()) {
+		if n.GetDown() && r.includes(n) {
 			down = append(down, n.GetId())
 		}
 	}
@@ -59,20 +82,21 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 	}
 	resting, moving := restingPartitions(m)
 	if r.plans == 0 || len(r.pending)+len(moving) == 0 {
-		r.pending = ReviewPlacement(m, r.Exclude).Moves
+		r.pending = r.plan(m)
 		if r.plans++; r.plans > maxPlans && len(r.pending) > 0 {
 			return nil, 0, fmt.Errorf("rebalance: replicas are still uneven after %d plans; wait until other changes, such as a drain, are over", maxPlans)
 		}
 	}
 	left = len(r.pending) + len(moving)
 	l := layoutOf(m)
+	included := l.where(m, r.includes)
 	r.pending = slices.DeleteFunc(r.pending, func(move Move) bool {
 		name := partitionName{move.Topic, move.Partition}
 		if len(moving) >= r.Parallel || moving[name] {
 			return false
 		}
 		// A move that others' changes have outdated is dropped.
-		if to := l[move.To]; to != nil && l.members(resting[name]).Allows(l[move.From], to) {
+		if to := l[move.To]; slices.Contains(included, to) && l.members(resting[name]).Allows(l[move.From], to) {
 			begin, moving[name] = append(begin, move), true
 		}
 		return true

@@ -53,12 +53,48 @@ func (p *Partition) Moves() (moves []Move) {
 //
 // For a given number of nodes, the time is about linear in the number of replicas.
 func Rebalance(nodes []*Node, partitions []*Partition) {
-	b := balancer{stocks: make(map[*Node]*stock)}
+	for b := spreadAll(nodes, partitions); b.improve(); {
+	}
+}
+
+// Review begins like Rebalance, and reports whether the loads could be more even. It is faster, because
+// it stops at the first improvement. The planned groups are spread over the racks as well as at the end.
+func Review(nodes []*Node, partitions []*Partition) (uneven bool) {
+	before := sumOfSquares(nodes)
+	for b := spreadAll(nodes, partitions); sumOfSquares(nodes) >= before; {
+		if !b.improve() {
+			return false
+		}
+	}
+	return true
+}
+
+// sumOfSquares is the lower, the more evenly the nodes share their load.
+func sumOfSquares(nodes []*Node) (sum int64) {
+	for _, n := range nodes {
+		sum += int64(n.Load) * int64(n.Load)
+	}
+	return sum
+}
+
+// balancer evens out loads in rounds.
+type balancer struct {
+	nodes  []*Node
+	stocks map[*Node]*stock
+	// open has the nodes whose load may still change in this round.
+	open []*Node
+	// blocked has the moves that no partition allowed at some time in this round.
+	blocked map[Move]bool
+}
+
+// spreadAll spreads the partitions over the racks, and returns a balancer for the result.
+func spreadAll(nodes []*Node, partitions []*Partition) *balancer {
+	b := &balancer{nodes: nodes, stocks: make(map[*Node]*stock)}
 	for _, n := range nodes {
 		b.stocks[n] = &stock{topics: make(map[api.TopicID]int)}
 	}
 	for _, p := range partitions {
-		b.spread(p, nodes)
+		b.spread(p)
 	}
 	random := prng.New(0)
 	for _, p := range partitions {
@@ -66,14 +102,7 @@ func Rebalance(nodes []*Node, partitions []*Partition) {
 			b.stocks[n].addAnywhere(p, random)
 		}
 	}
-	for b.level(slices.Clone(nodes)) {
-	}
-}
-
-type balancer struct {
-	stocks map[*Node]*stock
-	// blocked has the moves that no partition allowed at some time in this call of level.
-	blocked map[Move]bool
+	return b
 }
 
 func (b *balancer) movable(g Group) []*Node {
@@ -81,14 +110,14 @@ func (b *balancer) movable(g Group) []*Node {
 }
 
 // spread plans the fewest moves that spread a partition over the racks.
-func (b *balancer) spread(p *Partition, nodes []*Node) {
+func (b *balancer) spread(p *Partition) {
 	p.Planned, p.Crowded = slices.Clone(p.Nodes), false
 	for {
 		sources := b.movable(p.Planned)
 		if p.Elected != nil && Group(sources).Sharing(p.Elected) > 0 {
 			sources = without(sources, Group{p.Elected})
 		}
-		from, to, found := p.Planned.Improve(sources, nodes)
+		from, to, found := p.Planned.Improve(sources, b.nodes)
 		if !found {
 			return
 		}
@@ -103,19 +132,26 @@ func (p *Partition) plan(m Move) {
 	m.To.Load++
 }
 
-// level evens out the loads, and reports whether it has improved them. It must then be called again,
-// because its moves may have unblocked others.
-func (b *balancer) level(nodes []*Node) (improved bool) {
-	b.blocked = make(map[Move]bool)
-	for len(nodes) > 0 {
-		slices.SortStableFunc(nodes, func(a, b *Node) int { return a.Load - b.Load })
-		if path, unreached := b.findPath(nodes); path == nil {
-			nodes = unreached // the others are even among themselves, and can give nothing away
+// improve makes the loads one step more even, and reports whether that was possible. Only a new round
+// can tell that it is not, because moves may have unblocked others.
+func (b *balancer) improve() bool {
+	if b.continueRound() {
+		return true
+	}
+	b.open, b.blocked = slices.Clone(b.nodes), make(map[Move]bool)
+	return b.continueRound()
+}
+
+func (b *balancer) continueRound() (improved bool) {
+	for len(b.open) > 0 {
+		slices.SortStableFunc(b.open, func(a, b *Node) int { return a.Load - b.Load })
+		if path, unreached := b.findPath(b.open); path == nil {
+			b.open = unreached // the others are even among themselves, and can give nothing away
 		} else if b.shift(path) {
-			improved = true
+			return true
 		}
 	}
-	return improved
+	return false
 }
 
 // findPath searches breadth first for moves that lead from a most loaded node to one with at least two

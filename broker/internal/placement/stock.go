@@ -9,7 +9,7 @@ import (
 
 // sampleSize is how many of a node's partitions are compared for one move. To compare all would take
 // quadratic time.
-const sampleSize = 128
+const sampleSize = 64
 
 // stock is the partitions that are planned for one node.
 type stock struct {

@@ -119,6 +119,7 @@ var plan = map[string]int{
 	"sim/internal/program":  11,
 	"sim/convergence":       11,
 	"sim/internal/disaster": 11,
+	"sim/internal/racks":    11,
 	"sim/internal/operator": 11,
 
 	"sim/nemesis":               12,
