@@ -82,6 +82,7 @@ func (m *clusterMachine) checkNewID(t *rapid.T, format string, args ...any) {
 func (m *clusterMachine) Join(t *rapid.T) {
 	m.joined++
 	q := join(fmt.Sprint("token", m.joined), "host:1")
+	q.GetJoin().Rack = rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "rack")
 	q.GetJoin().Level = uint64(m.live.Level())
 	r := m.apply(t, q)
 	m.checkNewID(t, "node %d", r.GetJoin().GetNodeId())

@@ -189,10 +189,10 @@ func (a arguments) request(name string) *api.Request {
 	token, address := a.values["token"], a.values["address"]
 	switch name {
 	case "join":
-		return join(token, address)
+		return api.NewRequest(&api.JoinRequest{Token: []byte(token), Address: address, Rack: a.values["rack"], Level: uint64(api.HighestLevel)})
 	case "update":
 		return api.NewRequest(&api.UpdateNodeRequest{
-			NodeId: node, Token: []byte(token), Address: address})
+			NodeId: node, Token: []byte(token), Address: address, Rack: a.values["rack"]})
 	case "create":
 		return api.NewRequest(&api.CreateTopicRequest{
 			Name: a.values["name"], Partitions: int32(a.number("partitions")),

@@ -20,8 +20,8 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 // TestScripts runs testdata/*.txt. Each line is a command; the answer stands below it, indented.
 // Every file begins with a cluster of node 1.
 //
-//	join token=T address=A
-//	update node=N token=T address=A
+//	join token=T address=A [rack=R]
+//	update node=N token=T address=A [rack=R]
 //	create name=S [partitions=N] [replicas=N] [segment=N] [configs=NAME:VALUE,...]
 //	       [silent=N,...] [on=N,.../N,...]
 //	alter name=S [set=NAME:VALUE,...] [unset=NAME,...]
@@ -42,7 +42,7 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	forget [principal=S] [name=S]
 //	changed [group=N] index=N voters=N,... [learners=N,...] [revision=N]
 //	raise                             raises the cluster level to the highest
-//	grow [silent=N,...]               the leader's command that gives __groups more replicas
+//	grow [silent=N,...]               the leader's command that gives __groups more replicas or racks
 //	voters [silent=N,...]             lists the voters that the meta group should have
 //	wait minutes=N                    advances the time with one no-op command per minute
 //	restart                           saves the state, and restores it into a new State
@@ -164,7 +164,7 @@ func describe(r *api.Response) string {
 func show(s *State) string {
 	var b strings.Builder
 	for _, n := range s.Nodes() {
-		fmt.Fprintf(&b, "node %d %s%s\n", n.ID, n.Address, marks(n.Voter, " voter", n.Removing, " removing"))
+		fmt.Fprintf(&b, "node %d %s%s%s\n", n.ID, n.Address, marks(n.Rack != "", " in "+n.Rack, false, ""), marks(n.Voter, " voter", n.Removing, " removing"))
 	}
 	for _, t := range s.Topics() {
 		for _, p := range t.Partitions {

@@ -67,11 +67,12 @@ func (r *fieldReader) millis(of string, names ...string) {
 }
 
 // flags reads a byte with one bit for each name, the lowest bit first.
-func (r *fieldReader) flags(of string, names ...string) {
+func (r *fieldReader) flags(of string, names ...string) byte {
 	bits := r.in.Byte()
 	for i, name := range names {
 		r.add("flag "+name+of, bits>>i&1 == 1)
 	}
+	return bits
 }
 
 // limit reads a number that is stored plus 1, so that 0 can mean "no limit".
@@ -196,7 +197,10 @@ func (r *fieldReader) meta() {
 		if r.stateLevel > 0 {
 			r.numbers(of, "address revision")
 		}
-		r.flags(of, "Voter", "Removing")
+		const hasRack = 4
+		if r.flags(of, "Voter", "Removing", "has a rack", "attracts groups")&hasRack != 0 {
+			r.texts(of, "rack")
+		}
 	}
 	for range r.count("topics") {
 		r.topic()

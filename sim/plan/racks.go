@@ -88,7 +88,7 @@ func (g script) rackLoss(s *prng.Stream, _ Milliseconds) {
 	}
 	p, growth := g.plan, growths[s.Below(int64(len(growths)))]
 	p.Nodes, p.Racks, p.Replicas = len(growth.first), racksOf(growth.first+growth.joining), []int{3, 3, 4, 5}[s.Below(4)]
-	p.Workload.Kind, p.Workload.Members = workloads.Group, 2
+	p.Workload.Kind, p.Workload.Members, p.Workload.Ops = workloads.Group, 2, p.Workload.Ops/3
 	for range growth.joining {
 		g.schedule(Fault{Kind: Join, At: between(s, 2_000, 4_000)})
 	}
