@@ -39,6 +39,8 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 	fix := "; run 'reprise cluster rebalance'"
 	if slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return !n.Answers }) {
 		fix += " when the missing nodes are back or removed"
+	} else if slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.Replicas == 0 }) {
+		fix += ", but first remove any node that you have drained"
 	}
 	note(r.Uneven, "replicas are unevenly spread over the nodes"+fix)
 	note(len(r.Crowded) > 0, "replicas share a rack although another could take one, in "+some(r.Crowded)+fix)

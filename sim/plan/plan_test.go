@@ -66,6 +66,8 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // only by scenarios, and only in plans that damage no disk
 		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio:
 			least /= 2 // these need a consumer group or a pipeline
+		case RackLoss, SetRack, Rebalance:
+			least /= 2 // only in plans with racks
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults
 		}

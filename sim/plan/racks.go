@@ -49,7 +49,7 @@ func racksOf(letters string) (racks []string) {
 
 // addRacks gives a sixth of the plans racks and their faults.
 func (g *generator) addRacks() {
-	s, names := g.seed.Split("racks"), racksOf("aabbc.")
+	s, names := g.seed.Split("racks of nodes"), racksOf("aabbc.")
 	if !s.Chance(1, 6) {
 		return
 	}
