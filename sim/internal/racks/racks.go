@@ -64,7 +64,7 @@ func New(run *testbed.Run, c *cluster.Cluster, admin cluster.Admin) *Judge {
 	config := &run.Plan.Config
 	good := netsim.Profile{Latency: min(config.Network.Latency, 1e6), Jitter: min(config.Network.Jitter, 1e6)}
 	slow := config.Network != good || config.DiskFactor > 4 || config.CopyRate > 0
-	return &Judge{run: run, cluster: c, admin: admin, disturbed: slow || config.Older}
+	return &Judge{run: run, cluster: c, admin: admin, disturbed: slow || config.Older || run.Former != nil}
 }
 
 // Fired is called after each fault that was carried out.
