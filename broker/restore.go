@@ -6,7 +6,6 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
-	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
 )
 
@@ -77,17 +76,14 @@ func (h *handlers) prepareRange(r *partition.Range) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
-	for rest, compressed := r.Batches, 0; len(rest) > 0; {
+	for rest, before := r.Batches, h.checker.Unpacked(); len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // Check has parsed it
-		if batch.CompressionOf(data) != batch.None {
-			compressed++
-		}
-		if compressed > partition.MaxCompressedBatches || len(rest) > 0 && len(r.Batches) > meta.LargestBatchLimit {
-			return fmt.Errorf("several batches may have %d bytes, and %d may be compressed", meta.LargestBatchLimit, partition.MaxCompressedBatches)
-		}
 		if _, err := h.checker.Check(data, batch.MaxUnpackedBytes); err != nil {
 			return err
+		}
+		if max(len(r.Batches), h.checker.Unpacked()-before) > batch.MaxUnpackedBytes {
+			return fmt.Errorf("its batches have more than %d bytes, as sent or decompressed", batch.MaxUnpackedBytes)
 		}
 		batch.ClearProducer(data)
 	}

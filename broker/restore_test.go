@@ -24,9 +24,9 @@ func restoring(from, to int64, batches []byte) func() *api.Request {
 }
 
 // batchesAt returns a batch with one record of 2 KiB for each offset.
-func batchesAt(t *testing.T, producer batch.Producer, codec batch.Codec, offsets ...int64) (all []byte) {
+func batchesAt(t *testing.T, producer batch.Producer, offsets ...int64) (all []byte) {
 	for _, offset := range offsets {
-		data, err := batch.Encode([]batch.Record{{Value: make([]byte, 2048)}}, producer, codec)
+		data, err := batch.Encode([]batch.Record{{Value: make([]byte, 2048)}}, producer, batch.Plain{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func TestRestoredGaps(t *testing.T) {
 	var want []int64
 	end := int64(restoredStart)
 	for range 12 {
-		c.ok(restoring(end, end+1e9, batchesAt(t, batch.Producer{ID: 5}, batch.Plain{}, end+3, end+1e9-1)), three...)
+		c.ok(restoring(end, end+1e9, batchesAt(t, batch.Producer{ID: 5}, end+3, end+1e9-1)), three...)
 		c.ok(restoring(end+1e9, end+1e9+7*segment.LeapOffsets, nil), three...)
 		want, end = append(want, end+3, end+1e9-1), end+1e9+7*segment.LeapOffsets
 	}
@@ -90,20 +90,22 @@ func (c *cluster) offsetsByBatches(node env.Endpoint, i api.Isolation, latest in
 func TestMalformedRanges(t *testing.T) {
 	c := newCluster(t, 4, three...)
 	c.prepareTopic(three...)
-	plain := func(offsets ...int64) []byte { return batchesAt(t, batch.NoProducer, batch.Plain{}, offsets...) }
+	plain := func(offsets ...int64) []byte { return batchesAt(t, batch.NoProducer, offsets...) }
 	badRecord := plain(0)
 	badRecord[batch.Overhead]++
 	batch.ClearProducer(badRecord) // this corrects the CRC
-	var compressed []byte
-	for offset := range int64(partition.MaxCompressedBatches + 1) {
-		compressed = append(compressed, batchesAt(t, batch.NoProducer, batch.NewGzip(), offset)...)
+	half, err := batch.Encode([]batch.Record{{Value: make([]byte, batch.MaxUnpackedBytes/2)}}, batch.NoProducer, batch.NewGzip())
+	if err != nil {
+		t.Fatal(err)
 	}
+	tooLarge := slices.Concat(half, half)
+	batch.SetBaseOffset(tooLarge[len(half):], 1)
 	for i, q := range []func() *api.Request{
 		restoring(-1, 0, nil), restoring(5, 2, nil), restoring(0, 1<<62, nil), restoring(0, 1<<31+1, nil),
 		restoring(0, 1<<31, plain(1<<31-1)), restoring(0, 0, plain(0)), restoring(0, 9, plain(0)), restoring(0, 2, plain(1, 1)),
 		restoring(0, 1, plain(0)[:99]), restoring(0, 1, badRecord), restoring(0, 1, partition.Filler(1)),
-		restoring(0, 1, batchesAt(t, batch.Producer{ID: 5, Transactional: true}, batch.Plain{}, 0)),
-		restoring(0, partition.MaxCompressedBatches+1, compressed),
+		restoring(0, 1, batchesAt(t, batch.Producer{ID: 5, Transactional: true}, 0)),
+		restoring(0, 2, tooLarge),
 	} {
 		if got := c.askUntilFinal(q, three...); got.GetError().GetCode() != api.Code_INVALID_REQUEST {
 			t.Errorf("case %d: %v", i, got)

@@ -4892,8 +4892,8 @@ type RestoreRecordsRequest struct {
 	From int64 `protobuf:"varint,4,opt,name=from,proto3" json:"from,omitempty"`
 	To   int64 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`
 	// Batches outside any transaction, with ascending base offsets. There may be gaps, but the last
-	// batch ends at "to". None: the whole range is a gap. At most 32 may be compressed. The topic's
-	// rules for size, keys and timestamps do not apply. The node removes their producer ids.
+	// batch ends at "to". None: the whole range is a gap. At most 16 MiB, as sent and decompressed.
+	// The topic's rules for size, keys and timestamps do not apply. The node removes producer ids.
 	Batches []byte `protobuf:"bytes,6,opt,name=batches,proto3" json:"batches,omitempty"`
 	// The offsets below this one are deleted as they arrive.
 	LogStart      int64 `protobuf:"varint,7,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`

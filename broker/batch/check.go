@@ -86,6 +86,9 @@ func (c *Checker) CheckKafka(data []byte, maxBytes int) (Info, error) {
 // Keyless reports whether the last valid batch had a record with a null key.
 func (c *Checker) Keyless() bool { return c.keyless }
 
+// Unpacked returns the bytes that were decompressed since EndBurst.
+func (c *Checker) Unpacked() int { return c.unpacked }
+
 // Busy reports whether the Checker has decompressed enough for one burst; see ErrBusy.
 func (c *Checker) Busy() bool { return c.unpacked >= burstBytes }
 

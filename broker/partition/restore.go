@@ -10,13 +10,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-const (
-	// MaxRestoredEnd limits the offsets of a restore, so that any gap needs only one leap.
-	MaxRestoredEnd = segment.LeapOffsets*segment.LeapOffsets - 1
-	// MaxCompressedBatches limits the compressed batches of a Range. The leader decompresses them
-	// without a pause, and their size says little about that work.
-	MaxCompressedBatches = 32
-)
+// maxRestoredEnd limits the offsets of a restore, so that any gap needs only one leap.
+const maxRestoredEnd = segment.LeapOffsets*segment.LeapOffsets - 1
 
 // Range is a part of a backup: the offsets from From up to, but not including, To. It has fewer than
 // segment.LeapOffsets, or else is a gap with a multiple of that.
@@ -75,8 +70,8 @@ func (r *Range) Check() error {
 // describe checks a range, and sums up its batches in Length, MaxTimestamp and Control.
 func (r *Range) describe() (batch.Info, error) {
 	all, at := batch.Info{Length: len(r.Batches), MaxTimestamp: math.MinInt64}, r.From
-	if r.From < 0 || r.To <= r.From || r.To > MaxRestoredEnd || r.LogStart < 0 {
-		return all, fmt.Errorf("offsets must ascend, from 0 to at most %d", api.Offset(MaxRestoredEnd))
+	if r.From < 0 || r.To <= r.From || r.To > maxRestoredEnd || r.LogStart < 0 {
+		return all, fmt.Errorf("offsets must ascend, from 0 to at most %d", api.Offset(maxRestoredEnd))
 	}
 	for rest := r.Batches; len(rest) > 0; {
 		var data []byte

@@ -2,28 +2,34 @@ package restore
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
-	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
-// rangeBytes limits a range with several batches. It becomes one entry, which a fetch reads as a whole.
-const rangeBytes = 512 << 10
+// Limits of a range with several batches. A fetch reads it as a whole, and its leader decompresses it
+// without a pause.
+const (
+	rangeBytes    = 512 << 10
+	unpackedBytes = 2 << 20
+)
 
 // offsetRange is what one request restores; see api.RestoreRecordsRequest.
 type offsetRange struct {
 	from, to api.Offset
 	batches  []byte
-	// records leaves out those below the log start. compressed counts batches.
-	records    int64
-	compressed int
+	// records leaves out those below the log start.
+	records int64
+	// unpacked is the size of the compressed batches when they are decompressed.
+	unpacked int
 }
 
 // cutter divides a partition's log into ranges. From the end of any range it finds the same further
 // ranges, so a late request of an interrupted run is only a duplicate.
 type cutter struct {
+	checker  *batch.Checker
 	logStart api.Offset
 	// open is the range that takes the next batch.
 	open  offsetRange
@@ -32,20 +38,23 @@ type cutter struct {
 
 var errStopped = errors.New("no more ranges are wanted")
 
-// add copies the next batch. Its only error is errStopped.
+// add copies the next batch.
 func (c *cutter) add(data []byte) error {
 	base, _ := batch.Position(data)
+	c.checker.EndBurst()
+	if _, err := c.checker.Check(data, batch.MaxUnpackedBytes); err != nil {
+		return fmt.Errorf("the batch at offset %d: %w", base, err)
+	}
+	unpacked := c.checker.Unpacked()
 	end, r := batch.End(data), &c.open
 	tooLong := func() bool { return end-r.from >= segment.LeapOffsets }
-	full := len(r.batches)+len(data) > rangeBytes || r.compressed == partition.MaxCompressedBatches
+	full := len(r.batches)+len(data) > rangeBytes || r.unpacked+unpacked > unpackedBytes
 	if (full || tooLong()) && !c.cutAt(r.to) || tooLong() && !c.skipTo(base) {
 		return errStopped
 	}
 	r.to, r.batches = end, append(r.batches, data...)
 	r.records += int64(end - max(base, c.logStart))
-	if batch.CompressionOf(data) != batch.None {
-		r.compressed++
-	}
+	r.unpacked += unpacked
 	return nil
 }
 

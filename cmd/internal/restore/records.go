@@ -2,10 +2,13 @@ package restore
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/batch/zstd"
 )
 
 // Bounds of the pipeline.
@@ -24,6 +27,7 @@ type answer func() (*api.RestoreRecordsResponse, error)
 // pipeline sends the ranges of several partitions without waiting for each answer.
 type pipeline struct {
 	*run
+	checker batch.Checker
 	streams []*stream
 	// flights are the unanswered requests, oldest first. bytes is the size of their batches.
 	flights []flight
@@ -52,6 +56,7 @@ func (r *run) writeRecords(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p := &pipeline{run: r}
+	p.checker.Codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 	defer p.close()
 	for _, t := range r.topics {
 		for number := range t.Partitions {
@@ -73,10 +78,12 @@ func (p *pipeline) open(t *topic, number int) {
 	}
 	s := &stream{topic: t, number: number}
 	s.next, s.stop = iter.Pull(func(yield func(offsetRange) bool) {
-		c := cutter{logStart: log.Start, open: offsetRange{from: from, to: from}, yield: yield}
-		if s.err = p.backup.Read(log, from, c.add); s.err == nil {
-			c.skipTo(log.End)
+		c := cutter{checker: &p.checker, logStart: log.Start, open: offsetRange{from: from, to: from}, yield: yield}
+		if err := p.backup.Read(log, from, c.add); err != nil {
+			s.err = fmt.Errorf("read topic %q partition %d: %w", t.Name, number, err)
+			return
 		}
+		c.skipTo(log.End)
 	})
 	p.streams = append(p.streams, s)
 }
