@@ -176,3 +176,15 @@ const (
 	AclAllow         = api.Acl_ALLOW
 	AclDeny          = api.Acl_DENY
 )
+
+// Types of backup and restore.
+type (
+	// ScramCredential is what a cluster stores of a password.
+	ScramCredential = api.ScramCredential
+	// RestoreRecordsRequest is a range of offsets, with its batches.
+	RestoreRecordsRequest = api.RestoreRecordsRequest
+	// RestoreRecordsResponse says how far a partition is restored.
+	RestoreRecordsResponse = api.RestoreRecordsResponse
+	// TopicRef names a topic, and optionally its id.
+	TopicRef = api.TopicRef
+)
