@@ -64,10 +64,8 @@ func TestSwarm(t *testing.T) {
 			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
 		case DropReplica, RenewReplica:
 			least /= 3 // only by scenarios, and only in plans that damage no disk
-		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio:
-			least /= 2 // these need a consumer group or a pipeline
-		case RackLoss, SetRack, Rebalance:
-			least /= 2 // only in plans with racks
+		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio, RackLoss, SetRack, Rebalance:
+			least /= 2 // these need a consumer group, a pipeline or racks
 		case CutClient:
 			least /= 3 // needs both a consumer group and network faults
 		}
