@@ -19,6 +19,9 @@ init: true
 # The address at which clients and other nodes reach this node.
 #advertise: broker-1.example.org:9092
 
+# The node's rack or availability zone. The replicas of a partition are spread over racks.
+#rack: zone-a
+
 # Give all nodes the same list. With init, a new node founds a cluster if it finds none there in
 # 10 s, so open the firewall first. Remove init when the cluster is up.
 #join: [broker-1.example.org:9092, broker-2.example.org:9092, broker-3.example.org:9092]
