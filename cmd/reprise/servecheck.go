@@ -53,7 +53,7 @@ func checkListeners(addresses []string) error {
 		if err != nil {
 			return fmt.Errorf("listen at %s: %w", address, err)
 		}
-		if !isWildcard(address) && !isLocal(at.IP) {
+		if !isWildcard(address) && !at.IP.IsLoopback() && !isLocal(at.IP) {
 			return fmt.Errorf("listen at %s: choose an address of this machine", address)
 		}
 		for i, other := range earlier {
@@ -69,7 +69,7 @@ func checkListeners(addresses []string) error {
 // isLocal reports whether this machine has an IP address. It says yes if it cannot list them.
 func isLocal(ip net.IP) bool {
 	own, err := net.InterfaceAddrs()
-	return err != nil || ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+	return err != nil || slices.ContainsFunc(own, func(a net.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip)
 	})
