@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,11 +31,18 @@ func TestUnderFaults(t *testing.T) {
 		logs := []sourceLog{drawLog(c, s, 250), drawLog(c, s, int(s.Below(3)))}
 		group := backupdir.Group{Name: "g", Offsets: []backupdir.Offset{{Topic: "plain", Offset: logs[0].end, Metadata: "m"}}}
 		b := save(t, t.TempDir(), backupdir.Manifest{Topics: topics, Groups: []backupdir.Group{group}}, logs...)
+		// Slow disks keep ranges in flight, so that other faults lose their answers.
+		for _, node := range []string{"n1", "n2", "n3"}[:s.Below(4)] {
+			c.Inject(simtest.Fault{Kind: simtest.SlowDisk, Target: node, For: config.FaultTime})
+		}
 		c.Go("restore", func(ctx context.Context, cl *client.Client) error {
 			o := quiet()
 			o.Progress = func(Summary) { time.Sleep(100 * time.Millisecond) } // so that it lasts as long as the faults
 			_, err := Run(ctx, cl, b, o)
-			return err
+			if err != nil && strings.Contains(err.Error(), "RESTORE_CONFLICT") { // after a lost answer, a conflict has that error's code
+				c.Fatalf("nobody else writes, but: %v", err)
+			}
+			return err // the process is started again
 		})
 		c.Wait()
 		c.Settle()
