@@ -12,7 +12,7 @@ import (
 
 const (
 	everythingWorks = "everything"
-	nothingWorks    = "nothing: no record can be produced or consumed until a majority is back; what was acknowledged stays on the disks"
+	nothingWorks    = "nothing: no record can be produced or consumed until a majority is back; what was acknowledged stays on the disks. If the missing nodes are gone for good, see 'reprise recover --help'"
 )
 
 // judge sets the cluster's state, the problems, and what still works.
