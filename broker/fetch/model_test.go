@@ -16,9 +16,10 @@ import (
 	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
-// modelRecord is one offset of the log. Its timestamp is its offset.
+// modelRecord is one offset of the log.
 type modelRecord struct {
 	term api.Term
+	time api.Milliseconds
 	// open is the producer while its transaction is open.
 	open               api.ProducerID
 	committed, cleaned bool
@@ -50,7 +51,7 @@ func (m *modelLog) Lost(*segment.Store) *api.Error { return nil }
 func TestCompactedLogAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModelLog(t, rapid.Uint64().Draw(t, "seed"))
-		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.disturb, m.drop, m.work}
+		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.seekHighest, m.disturb, m.drop, m.work}
 		for range 300 {
 			steps[m.draw(len(steps))]()
 		}
@@ -98,10 +99,13 @@ func (m *modelLog) configure() {
 	}))
 }
 
+// timeAt returns the timestamp of a record. Timestamps rise only on the whole, and may repeat.
+func timeAt(offset api.Offset) api.Milliseconds { return api.Milliseconds(1 + offset/4 + offset*7%23) }
+
 func encodeRange(from api.Offset, count int, p batch.Producer) []byte {
 	list := make([]batch.Record, count)
 	for i := range list {
-		list[i].Timestamp = api.Milliseconds(from) + api.Milliseconds(i)
+		list[i].Timestamp = timeAt(from + api.Offset(i))
 	}
 	data, _ := batch.Encode(list, p, batch.Plain{})
 	return data
@@ -110,6 +114,9 @@ func encodeRange(from api.Offset, count int, p batch.Producer) []byte {
 func (m *modelLog) write(w partition.Write, r modelRecord) {
 	r.term = m.term
 	for range m.apply(partition.EncodeTransactional(partition.Tag{}, 0, 0, w)).Count {
+		if !batch.IsControl(w.Batch) {
+			r.time = timeAt(api.Offset(len(m.records)))
+		}
 		m.records = append(m.records, r)
 	}
 }
@@ -236,14 +243,36 @@ func (m *modelLog) consume(i api.Isolation, at api.Offset, r *api.FetchResponse)
 }
 
 func (m *modelLog) seek() {
-	time, i := m.between(0, m.state.End()), api.Isolation(m.draw(3))
+	time, i := timeAt(m.between(0, m.state.End())), api.Isolation(m.draw(3))
 	m.reads++
 	m.readers.ListOffsets(&api.ListOffsetsRequest{Spec: api.OffsetSpec_AT_TIME, Time: int64(time), Isolation: i}, func(r *api.Response) {
 		m.reads--
 		got := r.GetListOffsets()
-		if got == nil || got.Found && (got.Offset < int64(time) || i == api.Isolation_COMMITTED_RECORDS && !m.records[got.Offset].committed) {
+		if got == nil || got.Found && (m.records[got.Offset].time < time || i == api.Isolation_COMMITTED_RECORDS && !m.records[got.Offset].committed) {
 			m.t.Fatalf("a search of %v for time %d gets %v", i, time, r)
 		}
-		m.expectGap(time, api.Offset(got.Offset))
+		for at := range api.Offset(got.Offset) {
+			if m.records[at].time >= time {
+				m.expectGap(at, at+1)
+			}
+		}
+	})
+}
+
+// seekHighest compares the answer only if the log has not changed during the search.
+func (m *modelLog) seekHighest() {
+	i, last, want := api.Isolation(1+m.draw(2)), m.store.Last(), partition.NoOffset
+	for at := m.state.LogStart(); at < m.state.End(); at++ {
+		if r := m.records[at]; !r.cleaned && (want < 0 || r.time > m.records[want].time) {
+			want = at
+		}
+	}
+	found := want >= 0 && want < m.readers.latest(i)
+	m.reads++
+	m.readers.ListOffsets(&api.ListOffsetsRequest{Spec: api.OffsetSpec_HIGHEST_TIME, Isolation: i}, func(r *api.Response) {
+		m.reads--
+		if got := r.GetListOffsets(); got == nil || m.store.Last() == last && (got.Found != found || found && got.Offset != int64(want)) {
+			m.t.Fatalf("a search of %v for the highest timestamp, at offset %d, gets %v", i, want, r)
+		}
 	})
 }

@@ -1,6 +1,8 @@
 package fetch
 
 import (
+	"math"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -29,11 +31,10 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		offset := p.latest(q.GetIsolation())
 		switch q.GetSpec() {
 		case api.OffsetSpec_AT_TIME:
-			p.seek(q.GetIsolation(), api.Milliseconds(q.GetTime()), answer)
+			p.seek(&seek{isolation: q.GetIsolation(), time: api.Milliseconds(q.GetTime()), answer: answer})
 			return
 		case api.OffsetSpec_HIGHEST_TIME:
-			// As in Kafka, the highest timestamp may be that of a marker or an aborted record.
-			p.seek(max(q.GetIsolation(), api.Isolation_READ_COMMITTED), p.State().HighestTime(), answer)
+			p.seekHighest(q.GetIsolation(), answer)
 			return
 		case api.OffsetSpec_EARLIEST:
 			offset = p.State().LogStart()
@@ -69,16 +70,35 @@ type seek struct {
 	// end is the reader's end of the log when the search began. The search stops there. Otherwise it might
 	// never end in a log that grows all the time.
 	end api.Offset
+	// descends: if no record is found, the search is repeated for the next lower timestamp.
+	descends bool
+	// nextLower is the highest timestamp below time that the search has seen.
+	nextLower api.Milliseconds
 }
 
-func (p *Partition) seek(i api.Isolation, time api.Milliseconds, answer func(*api.Response)) {
+// seekHighest finds the first record with the highest timestamp. As in Kafka, that may be a marker or
+// an aborted record, and a committed read finds nothing if an open transaction holds it back.
+//
+// The state may name the timestamp of a removed record, in a span or piece that the log start or a
+// pass has cut. There are at most three of those, so the search descends only a few times.
+func (p *Partition) seekHighest(i api.Isolation, answer func(*api.Response)) {
+	stable := int64(p.State().Stable())
+	p.seek(&seek{isolation: api.Isolation_READ_UNCOMMITTED, time: p.State().HighestTime(math.MaxInt64), descends: true, answer: func(r *api.Response) {
+		if out := r.GetListOffsets(); out != nil && i != api.Isolation_READ_UNCOMMITTED && out.Offset >= stable {
+			out.Offset, out.Found, out.Time = max(stable, out.LogStart), false, 0
+		}
+		answer(r)
+	}})
+}
+
+func (p *Partition) seek(s *seek) {
 	r := p.reader
 	if r.seeks >= r.Limits.Seeks {
-		answer(&api.Response{Error: api.Errorf(api.Code_OVERLOADED, "node %d looks for %d time stamps already; retry after a pause", r.Node, r.seeks)})
+		s.answer(&api.Response{Error: api.Errorf(api.Code_OVERLOADED, "node %d looks for %d time stamps already; retry after a pause", r.Node, r.seeks)})
 		return
 	}
 	r.seeks++
-	s := &seek{partition: p, answer: answer, time: time, isolation: i, end: p.latest(i)}
+	s.partition, s.end = p, p.latest(s.isolation)
 	s.searchFrom(0)
 }
 
@@ -89,11 +109,21 @@ func (s *seek) searchFrom(searchFrom api.Offset) {
 	at, found := state.Seek(searchFrom, s.time)
 	at = s.partition.skip(s.isolation, at)
 	if !found || at >= s.end {
-		s.finish(&api.ListOffsetsResponse{Offset: int64(max(s.end, state.LogStart())), LogStart: int64(state.LogStart())}, nil)
+		s.notFound()
 		return
 	}
 	store := s.partition.Store()
 	s.partition.readChunk(s.isolation, at, s.partition.reader.Limits.SeekBytes, func(c chunk, err error) { s.read(at, store, c, err) })
+}
+
+func (s *seek) notFound() {
+	state := s.partition.State()
+	if s.descends && s.time > 0 {
+		s.time, s.nextLower = max(s.nextLower, state.HighestTime(s.time-1)), 0
+		s.searchFrom(0)
+		return
+	}
+	s.finish(&api.ListOffsetsResponse{Offset: int64(max(s.end, state.LogStart())), LogStart: int64(state.LogStart())}, nil)
 }
 
 func (s *seek) read(at api.Offset, store *segment.Store, c chunk, err error) {
@@ -122,6 +152,7 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Off
 		data := frame.Data
 		info, err := batch.Parse(data)
 		if err == nil && info.MaxTimestamp < s.time {
+			s.nextLower = max(s.nextLower, info.MaxTimestamp)
 			continue
 		}
 		var found *api.ListOffsetsResponse
@@ -131,6 +162,8 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Off
 					found = &api.ListOffsetsResponse{
 						Offset: int64(offset), Found: true, Time: int64(r.Timestamp), LogStart: int64(s.partition.State().LogStart()),
 					}
+				} else if offset >= at && r.Timestamp < s.time {
+					s.nextLower = max(s.nextLower, r.Timestamp)
 				}
 			})
 		}

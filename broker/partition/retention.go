@@ -133,14 +133,19 @@ func (s *State) Seek(from api.Offset, time api.Milliseconds) (api.Offset, bool) 
 	return at, false
 }
 
-// HighestTime returns the highest timestamp in the log, and at least 0. Deleted records count until
-// the rest of their span or piece is deleted, too.
-func (s *State) HighestTime() (highest api.Milliseconds) {
+// HighestTime returns the highest timestamp of the spans and pieces that have none above a limit, and
+// at least 0. A removed record counts until the rest of its span or piece is removed, too.
+func (s *State) HighestTime(limit api.Milliseconds) (highest api.Milliseconds) {
+	consider := func(latest api.Milliseconds) {
+		if latest <= limit {
+			highest = max(highest, latest)
+		}
+	}
 	for i := range s.cleaning.pieces.count() {
-		highest = max(highest, s.cleaning.pieces.at(i).latest)
+		consider(s.cleaning.pieces.at(i).latest)
 	}
 	for _, p := range s.dirtySpans() {
-		highest = max(highest, p.latest)
+		consider(p.latest)
 	}
 	return highest
 }
