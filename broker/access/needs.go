@@ -310,7 +310,7 @@ func Filter(r *api.Response, may func(Need) bool) *api.Response {
 	case r.GetDescribeTransaction().GetTransaction() != nil:
 		r = proto.CloneOf(r)
 		t := r.GetDescribeTransaction().GetTransaction()
-		t.Partitions = without(t.Partitions, func(p *api.GroupPartition) bool { return !canSeeTopic(p.GetTopic(), may) })
+		t.Partitions = without(t.Partitions, func(p *api.GroupPartition) bool { return !may(topic(api.Acl_DESCRIBE, p.GetTopic())) })
 	}
 	return r
 }
