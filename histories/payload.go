@@ -11,6 +11,9 @@ import (
 // MinPayload is the smallest size of a payload, in bytes: a 4-byte checksum and an 8-byte value.
 const MinPayload = 12
 
+// PayloadHeader names the header that has the payload of a tombstone, whose value must be null.
+const PayloadHeader = "payload"
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Payload returns the payload of a record that carries a value. It has the given size, but at least

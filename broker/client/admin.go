@@ -143,8 +143,8 @@ type TopicChange struct {
 	ValidateOnly bool
 }
 
-// AlterTopic changes configs of a topic: max.message.bytes, replication.factor, retention.bytes,
-// retention.ms and segment.bytes. Partitions apply the change within about a second, but new replicas
+// AlterTopic changes configs of a topic, such as cleanup.policy, replication.factor or
+// retention.ms. Partitions apply the change within about a second, but new replicas
 // first copy their logs. Metadata shows the configs that are set. An unknown name or an invalid value
 // is refused with INVALID_CONFIG.
 func (c *Client) AlterTopic(ctx context.Context, topic string, change TopicChange) error {
@@ -152,6 +152,9 @@ func (c *Client) AlterTopic(ctx context.Context, topic string, change TopicChang
 		op: "alter topic " + topic,
 		start: func(timeout env.Time, done func(core.Result)) {
 			q := &api.AlterTopicRequest{Set: configs(change.Set), Unset: change.Unset, ValidateOnly: change.ValidateOnly}
+			if !q.ValidateOnly {
+				c.config.History.noteConfigs(topic, q.Set)
+			}
 			c.core.AlterTopic(topic, q, timeout, done)
 		},
 	})

@@ -163,7 +163,7 @@ func (c *Client) coreConfig(nodes []env.Endpoint, codec batch.Codec) core.Config
 		Waiting:          2 * maxCalls,
 		BufferedBytes:    coreBuffer(c.config.Buffer),
 		Trouble:          c.trouble,
-		Observer:         c.observer.core(),
+		Observer:         c.observer.core(c.config.History),
 	}
 }
 

@@ -1,6 +1,10 @@
 package client
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,9 +18,11 @@ import (
 //
 // The checker relies on these rules:
 //
-//   - Make the values of records with histories.Payload, each with its own number.
+//   - Make the values of records with histories.Payload, each with its own number. A tombstone has
+//     its payload in the header histories.PayloadHeader.
 //   - Do not use the name of a deleted topic again.
-//   - Do not use compacted topics, because keys are not recorded.
+//   - Before another program turns on compaction for a topic in use, add a histories.Compaction Note.
+//     The History adds one by itself for topics that its clients find compacted, or alter so.
 //   - Do not reset the offsets of a consumer group, and do not delete the group.
 //
 // For consumer groups, History records the messages that members receive, their commits, and calls
@@ -28,11 +34,13 @@ type History struct {
 	// free lists the idle process ids, for reuse. As in Jepsen, a process is a logical client that
 	// runs one operation at a time.
 	free []histories.Process
+	// compacted has the topics for which the History has added a histories.Compaction note.
+	compacted map[string]bool
 }
 
 // NewHistory returns a History that passes each event to the keep callback, one at a time.
 func NewHistory(keep func(histories.Event)) *History {
-	return &History{recorder: histories.NewRecorder(keep), start: time.Now()}
+	return &History{recorder: histories.NewRecorder(keep), start: time.Now(), compacted: map[string]bool{}}
 }
 
 // Note records an event that no client sees, such as a fault.
@@ -40,6 +48,23 @@ func (h *History) Note(note histories.Note) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.recorder.Note(h.now(), note)
+}
+
+// noteConfigs tells the checker if a topic's configs allow compaction. The note promises no time for
+// tombstones, because delete.retention.ms may be lowered unseen.
+func (h *History) noteConfigs(topic string, configs []*api.TopicConfig) {
+	compacts := func(c *api.TopicConfig) bool {
+		return c.GetName() == "cleanup.policy" && strings.Contains(c.GetValue(), "compact")
+	}
+	if h == nil || !slices.ContainsFunc(configs, compacts) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.compacted[topic] {
+		h.compacted[topic] = true
+		h.recorder.Note(h.now(), histories.Note{Op: histories.Compaction, Topic: topic})
+	}
 }
 
 // process is a process in the sense of Jepsen: it performs one operation after the other. After an
@@ -173,7 +198,7 @@ func gapEnd(r core.Result) api.Offset {
 func parseRecords(records []core.Record) []histories.Record {
 	list := make([]histories.Record, 0, len(records))
 	for _, r := range records {
-		list = append(list, histories.ParsePayload(r.Offset, r.Value))
+		list = append(list, histories.ParsePayload(r.Offset, payloadOf(r.Record)))
 	}
 	return list
 }
@@ -183,8 +208,33 @@ func produceCall(mode Mode, topic string, partition int32, records []Record) his
 	if mode == Unacknowledged {
 		call.Acks = api.Acks_NONE
 	}
+	keyed := slices.ContainsFunc(records, func(r Record) bool { return r.Key != nil })
 	for _, r := range records {
-		call.Values = append(call.Values, histories.ParsePayload(0, r.Value).Value)
+		value := histories.ParsePayload(0, payloadOf(r)).Value
+		call.Values = append(call.Values, value)
+		if keyed {
+			call.Keys = append(call.Keys, keyNumber(r.Key))
+		}
+		if r.Key != nil && r.Value == nil {
+			call.Tombstones = append(call.Tombstones, value)
+		}
 	}
 	return call
+}
+
+func payloadOf(r Record) []byte {
+	if r.Value == nil {
+		return r.Header(histories.PayloadHeader)
+	}
+	return r.Value
+}
+
+// keyNumber is a hash, so that the histories of several programs agree on it. It has 52 bits, which
+// every reader of JSON keeps exact.
+func keyNumber(key []byte) histories.Key {
+	if key == nil {
+		return 0
+	}
+	sum := sha256.Sum256(key)
+	return 1 + histories.Key(binary.BigEndian.Uint64(sum[:])>>12)
 }

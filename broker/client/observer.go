@@ -22,11 +22,14 @@ func newObserver(config Config, trouble func(env.Endpoint) (string, bool)) *obse
 	return &observer{hooks: config.Hooks, log: newLogbook(config.Logger, trouble), connected: map[env.Endpoint]bool{}}
 }
 
-// core returns the callbacks for the core. There are none if no hook or log needs them.
-func (o *observer) core() core.Observer {
+// core returns the callbacks for the core. There are none if no hook, log or history needs them.
+func (o *observer) core(h *History) core.Observer {
 	var c core.Observer
 	if o.log != nil || o.hooks.Requested != nil || o.hooks.Connected != nil || o.hooks.Disconnected != nil {
 		c.Ended, c.Lost = o.ended, o.lost
+	}
+	if h != nil {
+		c.Topic = func(t *api.TopicInfo) { h.noteConfigs(t.GetName(), t.GetConfigs()) }
 	}
 	return c
 }

@@ -12,6 +12,8 @@ type Observer struct {
 	Ended func(EndedAttempt)
 	// Lost: the link to a node broke, or could not be made.
 	Lost func(env.Endpoint)
+	// Topic: an answer has described a topic.
+	Topic func(*api.TopicInfo)
 }
 
 // EndedAttempt describes an attempt that has ended. An attempt is one sending of a request.
@@ -30,6 +32,11 @@ type EndedAttempt struct {
 
 // ended reports the end of an attempt.
 func (o *Observer) ended(a *attempt, r *api.Response, clock env.Clock) {
+	if o.Topic != nil {
+		for _, t := range r.GetMetadata().GetTopics() {
+			o.Topic(t)
+		}
+	}
 	if o.Ended != nil {
 		o.Ended(EndedAttempt{
 			To: a.to, Request: a.request, Answered: a.answered, Code: r.Error.GetCode(), Took: clock.Now() - a.begunAt, Retry: a.retry,
