@@ -31,8 +31,9 @@ func (l cleanerLog) Plan() (cleaner.Plan, bool) {
 
 // Obstacle implements cleaner.Log.
 func (l cleanerLog) Obstacle() error {
-	if e := l.group.host.space.checkRoom(l.group); e != nil {
-		return e
+	if l.group.host.space.checkRoom(l.group) != nil {
+		// The advice for producers includes deleting records, which here would lose keys.
+		return errors.New("the disk of the leader or of too many replicas is nearly full, and a pass writes before it frees; free some space, or lower --reserve-bytes")
 	}
 	if _, begun := l.state.Pass(); !begun && l.group.replica.SendsSnapshot() {
 		return errors.New("a replica is copying the files that the pass would remove; it begins after the copy")
