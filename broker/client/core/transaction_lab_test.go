@@ -125,9 +125,17 @@ func (l *lab) copy(tx *core.Transaction, k *core.Consumer) *core.Transaction {
 // wantOutput reads "out" to its end, and compares the values, those of partition 0 first.
 func (l *lab) wantOutput(want string) {
 	l.t.Helper()
-	var reader *core.Reader
+	l.wantRead(l.readOutput(core.Start{}), want)
+}
+
+func (l *lab) readOutput(start core.Start) (reader *core.Reader) {
+	l.host.Do(func(env.Process) { reader = l.Read(core.ReadRequest{Topic: "out", Start: start, UntilEnd: true}) })
+	return reader
+}
+
+func (l *lab) wantRead(reader *core.Reader, want string) {
+	l.t.Helper()
 	var values [2]string
-	l.host.Do(func(env.Process) { reader = l.Read(core.ReadRequest{Topic: "out", UntilEnd: true}) })
 	for end := false; !end; {
 		l.must(func(done func(core.Result)) {
 			reader.Poll(0, 1000*env.Second, func(r core.ReadResult) {
