@@ -137,18 +137,18 @@ func (l *lookup) narrow(at numberedLedger) {
 	l.search()
 }
 
-// settle notes the outcomes of the pending transactions that a source knows. Those that are not
-// among its aborted ones have committed.
-func (l *lookup) settle(aborted []partition.Aborted, knows func(first api.Offset) bool) {
-	if !slices.ContainsFunc(l.pending, knows) {
+// settle removes a transaction from l.pending if hasEnded is true for its first offset. If the
+// transaction is in aborted, settle adds it to l.aborted. Otherwise it has committed.
+func (l *lookup) settle(aborted []partition.Aborted, hasEnded func(first api.Offset) bool) {
+	if !slices.ContainsFunc(l.pending, hasEnded) {
 		return
 	}
 	for _, a := range aborted {
-		if contains(l.pending, a.First) && knows(a.First) {
+		if contains(l.pending, a.First) && hasEnded(a.First) {
 			l.aborted = append(l.aborted, a)
 		}
 	}
-	l.pending = slices.DeleteFunc(l.pending, knows)
+	l.pending = slices.DeleteFunc(l.pending, hasEnded)
 }
 
 func (l *lookup) finish() {

@@ -97,9 +97,11 @@ func (l *logs) checkMarker(p participation, index api.Index, commit bool) *Viola
 	return nil
 }
 
-// checkFenceIsSaved offers a late batch to a partition's saved state, after a marker without records.
-// Hardly any run has a replica restore its state just between the two. And a comparison of saved states
-// cannot show a fence that all of them lack.
+// checkFenceIsSaved checks that a marker's fence survives a restart if its transaction wrote nothing
+// to the partition. It saves and restores the state, and expects the copy to refuse a late batch.
+//
+// The oracle makes up that batch, because a real one seldom arrives just after a restart. Comparing
+// replicas would not help either, because all of them would omit the fence.
 func (l *logs) checkFenceIsSaved(g *group, f *segment.Frame, t transactionID) {
 	p, restored := g.machine.partition(), partition.New(0, 0)
 	if p == nil || f.Count > 0 || restored.Restore(p.Save()) != nil {
@@ -116,7 +118,8 @@ func (l *logs) checkFenceIsSaved(g *group, f *segment.Frame, t transactionID) {
 	}
 }
 
-// noteEnd remembers which transaction a request is to end: its sender's open one, or else the same as before.
+// noteEnd records which transaction an EndTransaction request is meant for: the one that its sender has
+// open. If none is open, the request is a retry, and is meant for the same one as the sender's last.
 func (l *logs) noteEnd(from env.Endpoint, q *api.Request) {
 	t := q.GetEndTransaction().GetTransactor()
 	if t == nil {

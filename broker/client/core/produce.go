@@ -43,7 +43,8 @@ func (c *Client) Produce(topic string, number api.Partition, records []batch.Rec
 	c.produce(writerKey{topic: topic, partition: number, mode: options.Mode}, records, options, done)
 }
 
-// produce queues records, and returns their writer. It returns nil if it has refused them before they had one.
+// produce queues records with the writer for key, or refuses them. It returns that writer even after a
+// refusal, so that a transaction can remove it later. It returns nil if no writer was looked up or created.
 func (c *Client) produce(key writerKey, records []batch.Record, options ProduceOptions, done func(Result)) *partitionWriter {
 	topic, number, bytes := key.topic, key.partition, encodedSize(records)
 	switch {

@@ -126,9 +126,11 @@ func (tx *Transaction) checkConsumer(k *Consumer) *api.Error {
 	return nil
 }
 
-// Commit stages the offsets of what was polled, waits for them and for all produces, and commits. If
-// any of them fails, Commit aborts and reports that failure. After a definite error the transaction
-// never commits. After any other, it may have committed or may still.
+// Commit sends the offsets of the polled records to their groups. It asks the coordinator to commit
+// once all offsets and records are acknowledged. If one fails, Commit aborts and reports that error.
+//
+// An error with Result.Definite means that the transaction never commits. After any other error the
+// outcome is unknown.
 func (tx *Transaction) Commit(timeout env.Time, done func(Result)) {
 	if !tx.end(timeout, done) {
 		return
