@@ -60,6 +60,13 @@ func (a *announcer) watch() {
 	}
 }
 
+// announceNewRack does not wait for watch, because a script may rebalance as soon as the node is back.
+func (a *announcer) announceNewRack() {
+	if me := a.meta.state.Node(a.identity.Node); me != nil && me.Rack != a.cfg.Rack {
+		a.announce()
+	}
+}
+
 // announce sends this node's address to every node that it knows. It also sends each node of the
 // cluster an empty PeerBatch, which names the cluster and the receiver. A receiver that has lost
 // its disk and founded a second cluster by mistake learns from this batch that its old cluster

@@ -100,4 +100,5 @@ func (n *Node) beginServing() {
 	n.trace(trace.Event{Level: trace.Info, Name: "node serves", Detail: fmt.Sprintf("node %d of cluster %s", n.identity.Node, n.identity.Cluster)})
 	n.meta.replicasDue = true
 	n.meta.group.replica.NeedPump()
+	n.announcer.announceNewRack()
 }
