@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -29,7 +30,7 @@ func (s *State) Recover(cluster string, survivors []Survivor) {
 	s.preferred, s.changed, s.answers = 0, 0, New().answers
 	s.lastTopic += topicIDJump
 	s.lastGroup += topicIDJump
-	s.lastProducer, s.producers = s.RetiredProducers()+producerIDJump, newProducers()
+	s.lastProducer, s.producers = s.nextProducerBlock(), newProducers()
 	var nodes []*Node
 	for _, v := range survivors {
 		n := &Node{ID: v.ID}
@@ -48,6 +49,13 @@ func (s *State) Recover(cluster string, survivors []Survivor) {
 			t.Regrow = factor
 		}
 	}
+}
+
+// nextProducerBlock returns an id in the first half of the next block. The cluster id picks it, because
+// another survivor, or a copy of this one, may have been recovered into the same block.
+func (s *State) nextProducerBlock() api.ProducerID {
+	const step = producerIDJump / 2 >> 32
+	return s.RetiredProducers() + producerIDJump + api.ProducerID(crc32.ChecksumIEEE([]byte(s.cluster)))*step
 }
 
 // RetiredProducers is the highest producer id that the cluster may have given out before its last
