@@ -16,21 +16,25 @@ type candidate struct {
 // candidates are all readable logs of a raft group, by node.
 type candidates []candidate
 
-// best returns the most up-to-date log, as an election would. Of equal logs it prefers that of the
-// node with the least load. A log with damage in its older segments gives way to one with more intact
-// offsets, because the other logs are dropped.
+// best returns the log to keep: the newest, unless its older segments are damaged and another log has
+// more intact offsets. Offsets that the newest log has deleted on purpose do not count.
 func (cs candidates) best(load map[api.NodeID]int) candidate {
-	best := slices.MaxFunc(cs, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last), cmp.Compare(load[b.node], load[a.node]))
-	})
-	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool { return c.intactOffsets() <= best.intactOffsets() })
-	if (best.LostHead || best.DamagedBelow > 0) && len(others) > 0 {
+	newest := cs.newest(load)
+	intact := func(c candidate) api.Offset { return c.End - max(c.Start, c.DamagedBelow, newest.Trimmed) }
+	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool { return intact(c) <= intact(newest) })
+	if (newest.LostHead || newest.DamagedBelow > 0) && len(others) > 0 {
 		return others.best(load)
 	}
-	return best
+	return newest
 }
 
-func (l *Log) intactOffsets() api.Offset { return l.End - max(l.Start, l.DamagedBelow) }
+// newest returns the most up-to-date log, as an election would. Of equal logs it prefers that of the
+// node with the least load.
+func (cs candidates) newest(load map[api.NodeID]int) candidate {
+	return slices.MaxFunc(cs, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last), cmp.Compare(load[b.node], load[a.node]))
+	})
+}
 
 // hasMajority reports whether the intact logs are a majority of the voters that a log knows.
 func (cs candidates) hasMajority(of *Log) bool {

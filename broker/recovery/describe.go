@@ -90,7 +90,7 @@ func (p *Partition) risk() string {
 	l := p.Log
 	text := fmt.Sprintf("offsets from %d", l.End)
 	switch {
-	case p.majority && !l.LostTail:
+	case p.complete && !l.LostTail:
 		text = "no later writes: a majority survives"
 	case p.shard:
 		text = "later commits"

@@ -56,8 +56,8 @@ type Partition struct {
 
 	replica api.ReplicaID
 	shard   bool
-	// majority: most voters have survived, so one of them has each acknowledged entry.
-	majority bool
+	// complete: Log is the newest among a majority of the voters, so it has each acknowledged entry.
+	complete bool
 	// Either entries are appended to Log, or fresh begins a new log.
 	entries []*raftpb.Entry
 	fresh   *segment.State
@@ -117,7 +117,7 @@ func (p *planner) chooseMetadata() error {
 	if len(logs) == 0 {
 		return ErrNoMetadata
 	}
-	p.source = logs.best(nil)
+	p.source = logs.newest(nil)
 	p.Needless = logs.hasMajority(p.source.Log)
 	if p.Needless {
 		p.note("The survivors are a majority of the metadata's voters. Without a recovery they serve each partition whose majority survives.")
@@ -198,16 +198,21 @@ func (p *planner) adoptUnknownLogs() {
 // choose picks a partition's only replica.
 func (p *planner) choose(part *meta.Partition) Partition {
 	out := Partition{Name: part.String(), Group: part.Group, shard: part.Topic.Name == api.GroupsTopic}
-	logs := p.logs[part.Group]
+	logs, majority := p.logs[part.Group], false
 	if len(logs) > 0 {
-		best := logs.best(p.load)
-		out.Node, out.Log, out.replica, out.majority = best.node, best.Log, best.Replica, logs.hasMajority(best.Log)
+		best, newest := logs.best(p.load), logs.newest(p.load)
+		majority = logs.hasMajority(newest.Log)
+		out.Node, out.Log, out.replica, out.complete = best.node, best.Log, best.Replica, majority
+		if best.Last != newest.Last || best.LastTerm != newest.LastTerm {
+			out.complete = false
+			p.note("Node %d has a newer log of %s, which ends at offset %d. It is DAMAGED, and is removed.", newest.node, part, newest.End)
+		}
 	} else {
 		out.Node = slices.MinFunc(p.Survivors, func(a, b meta.Survivor) int { return p.load[a.ID] - p.load[b.ID] }).ID
 		out.replica = part.LastReplica() + 1
 	}
 	p.load[out.Node]++
-	p.Needless = p.Needless && out.majority
+	p.Needless = p.Needless && majority
 	part.KeepOnly(meta.Replica{Node: out.Node, ID: out.replica}, logs.lastReplica())
 	return out
 }

@@ -62,6 +62,8 @@ func TestBestLogWins(t *testing.T) {
 		{Log{Last: 6, End: 6, DamagedBelow: 3}, Log{Last: 5, End: 5}},
 		{Log{Last: 9, Start: 7, End: 9, LostHead: true}, Log{Last: 8, End: 8}},
 		{Log{Last: 2, End: 1}, Log{Last: 9, Start: 7, End: 9, LostHead: true}},
+		{Log{Last: 50, End: 50}, Log{Last: 90, Trimmed: 60, Start: 60, End: 90, DamagedBelow: 65}},
+		{Log{Last: 70, End: 70}, Log{Last: 90, Trimmed: 60, Start: 65, End: 90, LostHead: true}},
 	} {
 		c.loser.Group, c.winner.Group = t0, t0
 		a, b := newSurvey(1, c.loser), newSurvey(2, c.winner)
@@ -69,6 +71,33 @@ func TestBestLogWins(t *testing.T) {
 		if other, _ := mustPlan(t, b, a); plan.Partitions[0].Node != 2 || !reflect.DeepEqual(plan, other) {
 			t.Errorf("%+v: node %d wins, and in the other order node %d", c, plan.Partitions[0].Node, other.Partitions[0].Node)
 		}
+	}
+}
+
+func TestPreviewAdmitsThatANewerLogIsDropped(t *testing.T) {
+	behind := Log{Group: t0, Last: 8, Committed: 8, End: 8}
+	_, text := mustPlan(t, newSurvey(1, behind), newSurvey(2, behind), newSurvey(3, Log{Group: t0, Last: 10, End: 10, DamagedBelow: 5}))
+	for _, want := range []string{"t/0 1 offsets 0-7 0 offsets from 8", "Node 3 has a newer log of t/0, which ends at offset 10"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in: %s", want, text)
+		}
+	}
+}
+
+// An operator may put back the copy of a folder and recover it again, while the first attempt's clients run.
+func TestTwoRecoveriesOfOneStateShareNoProducerIDs(t *testing.T) {
+	firstID := func(nonce byte) int64 {
+		survey, state := newSurvey(1), meta.New()
+		survey.Nonce = []byte{nonce}
+		plan, _ := mustPlan(t, survey)
+		if err := state.Restore(plan.metadata.Machine); err != nil {
+			t.Fatal(err)
+		}
+		data, _ := meta.Encode(state.Level(), command.Tag{}, 0, api.NewRequest(&api.InitProducerRequest{}))
+		return state.Apply(data).Response.GetInitProducer().GetProducerId()
+	}
+	if a, b := firstID(1), firstID(2); max(a-b, b-a) < 1_000_000 {
+		t.Errorf("the ids begin at %d and at %d", a, b)
 	}
 }
 

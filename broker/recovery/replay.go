@@ -108,7 +108,7 @@ func (r *replay) result(files segment.Salvaged) Log {
 
 func (r *replay) describeRecords(files segment.Salvaged) {
 	s := r.records
-	r.Start, r.ConfigVersion = s.LogStart(), s.Settings().Version
+	r.Trimmed, r.Start, r.ConfigVersion = s.LogStart(), s.LogStart(), s.Settings().Version
 	if _, r.LostHead = files.Store.Missing(segment.Keep{Offset: s.CleanPoint(), Index: s.OldestPiece()}); r.LostHead {
 		r.Start = max(files.Store.Start(), s.CleanPoint())
 	}

@@ -43,6 +43,8 @@ type Log struct {
 	Conf     *raftpb.ConfState
 	// The log has the offsets from Start up to End. Those below Committed were known to be committed.
 	Start, Committed, End api.Offset
+	// Trimmed is the offset below which records were deleted on purpose. It is Start, unless LostHead.
+	Trimmed api.Offset `json:",omitempty"`
 	// ConfigVersion is that of the topic's configs that the partition has applied.
 	ConfigVersion uint64
 	// Open has the open transactions of a partition.
