@@ -114,7 +114,7 @@ func (x *strangers) noteCluster(to env.Endpoint, theirs *api.MetadataResponse, t
 		x.stepAside(to, theirs.GetClusterId())
 	case x.cfg.Init && x.isUnused(): // both clusters are empty; the lower address (ours) wins
 	case alone || tries == 1:
-		x.Fail(fmt.Errorf("%w: it is of cluster %s, and %s of %s; start without --join, or on another folder",
+		x.Fail(fmt.Errorf("%w: it is of cluster %s, and %s of %s; start on another folder, or without --join if this folder's cluster was not replaced by a recovery",
 			ErrWrongCluster, x.identity.Cluster, to, theirs.GetClusterId()))
 	default:
 		return false

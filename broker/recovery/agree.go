@@ -8,7 +8,7 @@ import (
 )
 
 // ErrStale: a node has run since its survey was written. Write the survey again.
-var ErrStale = errors.New("the data folder has changed since its survey was written; keep the node stopped, and write the survey again")
+var ErrStale = errors.New("the data folder has changed since its survey was written; keep the node stopped, write the survey again, and give it to all survivors; a folder that is already recovered must first be replaced by its copy")
 
 // agree returns the surveys of all survivors, by node. Once a recovery has begun in a folder, they are
 // those with which it began.

@@ -64,7 +64,7 @@ func (a *applier) resume(f *Folder) {
 func (a *applier) storeSurveys() {
 	data := seal(a.self.ID, a.plan.surveys).encode()
 	if len(data) > MaxSurveyBytes {
-		a.end(fmt.Errorf("the surveys have %d bytes, and %d is the most; recover from fewer survivors", len(data), MaxSurveyBytes))
+		a.end(fmt.Errorf("the surveys have %d bytes, and %d is the most; recover with --verify=false, or from fewer survivors", len(data), MaxSurveyBytes))
 		return
 	}
 	a.write(bootstrap.RecoveryFile, data, a.rewrite)

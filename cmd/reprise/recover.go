@@ -47,7 +47,7 @@ recover each folder with the same surveys.`,
 	flags.StringArrayVar(&f.data, "data", nil, "data `DIR` of a stopped survivor; repeat it for each survivor on this machine")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
-	flags.BoolVar(&f.verify, "verify", false, "read every segment to find damage, not only the end of each log")
+	flags.BoolVar(&f.verify, "verify", false, "read every segment to find damage, not only the end of each log (default: with several survivors)")
 	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition")
 	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
@@ -60,6 +60,8 @@ func (f *recoverFlags) check() (err error) {
 		return cli.Usagef("recover needs --data: the data folder of a stopped survivor")
 	case f.writeSurvey != "" && (len(f.data) > 1 || len(f.surveys) > 0 || f.yes || f.dryRun || f.force):
 		return cli.Usagef("--write-survey describes one folder; give one --data, and no other flag but --verify")
+	case f.verify && len(f.surveys) > 0:
+		return cli.Usagef("--verify has no effect with --surveys, because the plan comes from them; it is --write-survey that verifies")
 	}
 	for _, paths := range [][]string{f.data, f.surveys} {
 		for i := range paths {
@@ -74,6 +76,10 @@ func (f *recoverFlags) check() (err error) {
 func (f *recoverFlags) run(cmd *cobra.Command) error {
 	if err := f.check(); err != nil {
 		return err
+	}
+	if !cmd.Flags().Changed("verify") {
+		// Only one copy of each log stays, so unnoticed damage in it would destroy the intact copies.
+		f.verify = f.writeSurvey != "" || len(f.data) > 1 && len(f.surveys) == 0
 	}
 	var exchanged []*recovery.Survey
 	for _, path := range f.surveys {
@@ -91,6 +97,9 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 		defer node.Close()
+		if f.verify {
+			fmt.Fprintf(cmd.ErrOrStderr(), "reading every segment in %q\n", path)
+		}
 		folder, err := node.Inspect(cmd.Context(), f.verify)
 		if err != nil {
 			return err
@@ -129,6 +138,9 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 	}
 	if err := plan.Describe(out); err != nil {
 		return false, err
+	}
+	if !f.verify && len(f.surveys) == 0 && allAre(recovery.Untouched) {
+		fmt.Fprint(out, "- Only the end of each log was read. --verify also finds damage in older segments.\n")
 	}
 	switch {
 	case f.dryRun:
