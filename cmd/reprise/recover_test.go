@@ -22,6 +22,10 @@ func TestRecoverWithSurveys(t *testing.T) {
 		}
 		return got.stdout
 	}
+	// Once a record is acknowledged, both nodes have the partition's log on disk.
+	if got := call(t.Context(), nil, "produce", "--bootstrap", cluster.Node(1).Address(), "--topic=orders", "x"); got.code != 0 {
+		t.Fatalf("produce: %+v", got)
+	}
 	want(1, "stop its node", a, "--yes")
 	for _, n := range cluster.Nodes() {
 		n.Kill()
