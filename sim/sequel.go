@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -22,7 +23,7 @@ func (r *run) recoverCluster() {
 		return
 	}
 	r.BlackBox = false // no history shows what a recovery must keep
-	sequel := r.Plan.Sequel(r.Now())
+	struck := r.Now()
 	r.nemesis.Devastate()
 	if r.StopAt > 0 {
 		r.stopAt(r.ReadyAt() + r.asked.Until) // all scheduled events are gone
@@ -36,7 +37,7 @@ func (r *run) recoverCluster() {
 	}
 	r.inspectRegularly()
 	if d.Reopen(); !r.Over() {
-		r.playSequel(sequel)
+		r.playSequel(r.Plan.Sequel(struck, r.Now()))
 	}
 }
 
@@ -56,13 +57,13 @@ func (r *run) playSequel(p *plan.Plan) {
 		r.World.Agenda.After(0, r.clients.Start)
 	})
 	r.Until(r.At(p.Safety)-r.World.Agenda.Now(), func() bool { return false })
-	r.nemesis.Disaster.ReplaceNodes()
 	if started {
 		return
 	}
-	r.EndFaults()
+	r.EndFaults() // as in endFaults, but the clients must not start before their topic exists
 	r.nemesis.Heal()
 	r.cluster.Heal()
+	r.LogEvent("", recording.Healed)
 	if !r.Until(r.Liveness(), func() bool { return r.clients.All[0].Host.Up() }) {
 		r.FailUnmet(testbed.Stuck, r.missing(), "the recovered cluster has not created a topic %d ms after the heal", p.Liveness)
 	}

@@ -18,24 +18,29 @@ const LostMajority Kind = "lost-majority"
 // interruptions are the kinds of faults that may wait for the moment Recovering.
 var interruptions = []Kind{Crash, Kill, FailWrite, FailSync}
 
-// Sequel returns the plan for the rest of a run that has lost its majority at a given time. The
-// remaining operations use new topics, because a history cannot express that the old ones have lost
+// Sequel returns the plan for the rest of a run that has lost its majority at a given time, and goes on
+// now. All that remains is put off by the time in between.
+//
+// The remaining operations use new topics, because a history cannot express that the old ones have lost
 // acknowledged records. The pipeline, which depends on its old topics, ends.
-func (p *Plan) Sequel(at histories.Time) *Plan {
+func (p *Plan) Sequel(at, now histories.Time) *Plan {
 	const suffix = "-new"
-	next := *p
+	next, delay := *p, Milliseconds((now-at)/histories.Time(millisecond))
+	next.Safety += delay
 	next.Replicas, next.Pipeline = p.ReplicationFactor(), Pipeline{}
 	w := &next.Workload
 	w.Topic, w.Reborn, w.Roaming, w.Scanners = w.Topic+suffix, false, false, 0
 	next.Operations = slices.DeleteFunc(slices.Clone(p.Operations), func(o workloads.Op) bool { return o.At <= at })
 	for i := range next.Operations {
-		if o := &next.Operations[i]; o.Topic != "" {
+		o := &next.Operations[i]
+		if o.At += now - at; o.Topic != "" {
 			o.Topic += suffix
 		}
 	}
 	next.Faults = slices.Clone(p.Faults)
 	for i := range next.Faults {
-		if f := &next.Faults[i]; f.Kind == RogueProducer { // its writes are part of the history
+		f := &next.Faults[i]
+		if f.At += delay; f.Kind == RogueProducer { // its writes are part of the history
 			f.Target.Topic = w.Topic
 		}
 	}
@@ -74,6 +79,9 @@ func (g *generator) lostMajority() {
 	if p.Nodes = max(p.Nodes, SturdyVoters); s.Chance(1, 4) {
 		p.Nodes = 5
 	}
+	if keys := p.Thresholds["node.CleanKeys"]; keys > 0 { // one pass for each record is too slow for an outage's backlog
+		p.Thresholds["node.CleanKeys"] = max(keys, 4)
+	}
 	p.Small, p.Families.Process, p.Families.Network, p.Families.Disk = true, true, true, true
 	script{g}.disaster(s, between(s, 5_000, 10_000))
 	p.Scenario = &Staged{Name: string(LostMajority), Kinds: []Kind{LostMajority}}
@@ -81,7 +89,8 @@ func (g *generator) lostMajority() {
 }
 
 // disaster destroys a majority. Before that, survivors are cut off or lose power. They fall behind as
-// followers, and as leaders they append entries that the others replace.
+// followers, and as leaders they append entries that the others replace. Afterwards the recovery is
+// interrupted, destroyed nodes return, and a survivor needs the new nodes' copies.
 func (g script) disaster(s *prng.Stream, at Milliseconds) {
 	nodes := int64(g.plan.Nodes)
 	first := s.Below(nodes)
@@ -100,7 +109,7 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 	}
 	calls := int64(0)
 	for range s.Below(4) {
-		calls += s.Between(1, 80*f.Strength)
+		calls += s.Between(1, 35*f.Strength) // about as many as one attempt makes
 		stop := Fault{Kind: interruptions[s.Below(6)%4], Moment: Recovering, Nth: int(calls), Delay: s.Below(2) * s.Below(2_000)}
 		drawCrash(s, &stop)
 		stop.Length = between(s, 1, 100)
@@ -108,5 +117,9 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 	}
 	for range s.Between(0, nodes-f.Strength) {
 		g.schedule(Fault{Kind: OldImage, At: at + between(s, 100, 4_000)})
+	}
+	if !g.plan.Fragile() && s.Chance(1, 2) { // it strikes only if the replicas have grown back
+		kind := []Kind{BitFlip, LostSegment, LostDisk}[s.Below(3)]
+		g.schedule(Fault{Kind: kind, At: at + between(s, 3_500, 5_000), Length: between(s, 10, 1_000), Target: f.Target, Strength: s.Between(1, 8)})
 	}
 }

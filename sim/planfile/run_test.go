@@ -56,3 +56,26 @@ faults:
 		t.Errorf("%s, missed %v: %q", r.Verdict, r.Missed, r.Reasons)
 	}
 }
+
+// The majority may be lost at any time of a run, and the recovery may be interrupted.
+func TestLostMajority(t *testing.T) {
+	for _, text := range []string{
+		"length: 1s\nnodes: 2\nfaults: [{kind: lost-majority, at: 0s, for: 1ms}]",
+		"length: 2s\nworkload: group\nfaults: [{kind: lost-majority, at: 1999ms, inward: true}]",
+		`
+length: 7s
+nodes: 5
+workload: transactions
+faults:
+- {kind: isolate, at: 1s, target: n2}
+- {kind: lost-majority, at: 3s, for: 1s, target: n2, strength: 2}
+- {kind: crash, moment: recovering, nth: 20}
+- {kind: kill, moment: recovering, nth: 60}
+- {kind: old-image, at: 4s}
+- {kind: old-image, at: 4s}
+- {kind: old-image, at: 4s}
+- {kind: crash, at: 6s, target: n8}`,
+	} {
+		mustPass(t, text)
+	}
+}

@@ -53,8 +53,6 @@ type Disaster struct {
 	commits map[oracle.Transaction]bool
 	fence   fence
 	heir    *heir
-	// replaced: the new nodes have been started.
-	replaced bool
 }
 
 // stage says what runs on the survivors' machines.
@@ -106,28 +104,22 @@ func (d *Disaster) Called(host env.Endpoint, op disk.Operation) {
 	}
 }
 
-// Reopen starts the survivors, and judges what they serve by themselves. New nodes join later.
+// Reopen starts the survivors, and judges what they serve by themselves. Later, new nodes join until the
+// cluster has its first size. Clients know their addresses from the start.
 func (d *Disaster) Reopen() {
 	for _, n := range d.survivors {
 		n.Reopen()
 	}
+	var joiners []*cluster.Node
+	for i := range d.run.Plan.Nodes - len(d.survivors) {
+		if joiners = append(joiners, d.cluster.Add()); d.Fault.Inward && i < len(d.wrecks) {
+			joiners[i].TakeAddress(&d.wrecks[i])
+		}
+	}
 	d.heir = newHeir(d)
 	d.heir.takeOver()
-	d.run.After(d.Fault, 1, 1, d.ReplaceNodes)
-}
-
-// ReplaceNodes makes new nodes join until the cluster has its first size. A second call does nothing.
-func (d *Disaster) ReplaceNodes() {
-	if d.replaced {
-		return
-	}
-	d.replaced = true
-	for i := range d.run.Plan.Nodes - len(d.survivors) {
-		n := d.cluster.Add()
-		if d.Fault.Inward && i < len(d.wrecks) {
-			n.TakeAddress(&d.wrecks[i])
-		}
-		n.Boot()
+	for _, n := range joiners {
+		d.run.After(d.Fault, 1, 1, n.Boot)
 	}
 }
 

@@ -69,9 +69,7 @@ func (h *heir) start() {
 func (h *heir) takeOver() {
 	h.await(func() {
 		h.readOffsets()
-		for _, e := range h.estates {
-			h.read(e, 0)
-		}
+		h.readAll()
 	})
 	h.await(h.writeToAll)
 	if len(h.estates) == 0 {
@@ -83,15 +81,11 @@ func (h *heir) takeOver() {
 	h.host.Do(func(env.Process) { h.keepWriting(core.Result{}) })
 }
 
-// checkEnd reads all partitions again. It writes to each before, which waits for its leader.
+// checkEnd writes to each partition once more, and reads them all again.
 func (h *heir) checkEnd() {
 	h.start()
 	h.await(h.writeToAll)
-	h.await(func() {
-		for _, e := range h.estates {
-			h.read(e, 0)
-		}
-	})
+	h.await(h.readAll)
 }
 
 // await begins requests, and runs the simulation until they and those that follow from them have succeeded.
@@ -116,6 +110,12 @@ func (h *heir) insist(p *meta.Partition, request func(done func(core.Result)), t
 		then(r)
 	}
 	request(done)
+}
+
+func (h *heir) readAll() {
+	for _, e := range h.estates {
+		h.read(e, 0)
+	}
 }
 
 func (h *heir) writeToAll() {
