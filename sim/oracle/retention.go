@@ -89,6 +89,13 @@ func (l *logs) rules(t *Topic, p *partition.State) (strictest, mildest rule, seg
 	return rule{times[0], sizes[0]}, rule{slices.Max(times), slices.Max(sizes)}, slices.Max(l.possible(t, segmentBytes, known))
 }
 
+// awaitsSettings reports whether a new partition has yet to get its topic's configs. They arrive by an
+// entry, like any later change, so records may come first. PendingRetention checks that they do arrive.
+func (l *logs) awaitsSettings(t *Topic, p *partition.State) bool {
+	current := l.Meta().TopicByID(t.ID)
+	return p.Settings().Version == 0 && (current == nil || current.ConfigVersion > 0)
+}
+
 // knownTo returns a function that tells whether an order has reached a partition.
 func knownTo(p *partition.State) func(*order) bool {
 	return func(o *order) bool { return o.settled && o.version <= p.Settings().Version }
@@ -117,6 +124,9 @@ func (l *logs) checkRetention(g *group, f *segment.Frame) {
 	}
 	k, now, about := &g.kept, l.world.Now(), About(Retention).In(g.id).At(f.Index)
 	strictest, mildest, segments := l.rules(t, p)
+	if l.awaitsSettings(t, p) {
+		mildest.bytes = unlimited
+	}
 	if data, _ := batchesOf(f.Data); f.Count > 0 {
 		sum, _ := checksum(data)
 		k.batches = append(k.batches, retainedBatch{nextOffset(f), int64(len(data)), l.produced[sum], now, segments})

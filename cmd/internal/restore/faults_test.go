@@ -23,9 +23,6 @@ func TestUnderFaults(t *testing.T) {
 		{Name: "plain", Replicas: 5, Configs: map[string]string{"max.message.bytes": "100", "message.timestamp.after.max.ms": "0", "segment.bytes": small}},
 	}
 	config := simtest.Config{Faults: simtest.NodeFaults | simtest.Kill | simtest.CutOff | simtest.Slow, FaultTime: 8 * time.Second, Seeds: 6}
-	// This topic exists beforehand, because the oracles expect its limit of size from the first record on.
-	// A new partition gets that limit only at its leader's next tick.
-	config.Topics = []simtest.Topic{{Name: topics[1].Name, Partitions: 2, Configs: topics[1].Configs}}
 	simtest.Run(t, config, func(c *simtest.Cluster) {
 		s := prng.New(c.Seed())
 		logs := []sourceLog{drawLog(c, s, 250), drawLog(c, s, int(s.Below(3)))}
