@@ -20,6 +20,8 @@ type cleanLog struct {
 	latest map[string]int
 	// point is the highest end of a piece.
 	point api.Offset
+	// successors is above the successor of each removed record, and purged above each expired tombstone.
+	successors, purged api.Offset
 	// pieces are those with a record that no later piece covers, oldest first.
 	pieces []livePiece
 }
@@ -124,6 +126,31 @@ func (r *cleanRecord) whyNotRemoved(offset api.Offset, rules passRules) string {
 		return "it is the last committed record, which readers need to reach the end"
 	case rules.age-r.passedAge < rules.tombstoneTime:
 		return fmt.Sprintf("it is a tombstone that compaction first passed %d ms ago, and delete.retention.ms is %d", rules.age-r.passedAge, rules.tombstoneTime)
+	}
+	return ""
+}
+
+// remove notes that a piece has left out a record.
+func (c *cleanLog) remove(r *cleanRecord, rules passRules) {
+	switch {
+	case r.status != committed:
+	case r.successor != 0 && r.successor < rules.end:
+		c.successors = max(c.successors, r.successor+1)
+	default:
+		c.purged = max(c.purged, r.offset+1)
+	}
+	r.status = removed
+}
+
+// misleads says how the bounds after a piece would mislead a backup, or returns "".
+func (c *cleanLog) misleads(b *api.LogBounds) string {
+	switch {
+	case b.Clean != max(b.Start, int64(c.point)):
+		return fmt.Sprintf("tells backups that the log is clean below offset %d, although pieces reach %d", b.Clean, c.point)
+	case b.Purged < int64(c.purged):
+		return fmt.Sprintf("tells backups that tombstones are gone only below offset %d, although the one at %d is", b.Purged, c.purged-1)
+	case b.Successors < int64(c.successors):
+		return fmt.Sprintf("tells backups that removed records have successors below offset %d, although one is at %d", b.Successors, c.successors-1)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -15,7 +16,8 @@ import (
 const (
 	// WrongPass: a compaction pass covers records that it must leave alone.
 	WrongPass Name = "wrong-pass"
-	// WrongPiece: a piece lacks or changes a record that must stay, or has one that must go.
+	// WrongPiece: a piece lacks or changes a record that must stay, has one that must go, or hides a
+	// removal from backups.
 	WrongPiece Name = "wrong-piece"
 )
 
@@ -139,7 +141,7 @@ func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (w
 			why, live.end = r.whyNotKept(now.Record, rules), offset+1
 		} else {
 			verb, why = "lacks", r.whyNotRemoved(offset, rules)
-			r.status = removed
+			c.remove(r, rules)
 		}
 		if why != "" && wrong == "" {
 			wrong = fmt.Sprintf("%s the record at offset %d, although %s", verb, offset, why)
@@ -149,7 +151,7 @@ func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (w
 	}
 	g.pass.Cursor = piece.To
 	c.replace(piece.From, piece.To, live)
-	return wrong
+	return cmp.Or(wrong, c.misleads(g.machine.partition().Bounds()))
 }
 
 // lacks describes what a replica lacks if its files begin with a state frame, or returns "".
