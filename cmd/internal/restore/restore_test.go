@@ -94,6 +94,19 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	check(t, l.compare(t.Context(), x.Client, "a", 0))
 }
 
+func TestRestoreIntoTheSource(t *testing.T) {
+	x, m := newTarget(t), twoTopics()
+	check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: 1}))
+	x.produce("b", 0)
+	source, err := x.Metadata(t.Context(), "b")
+	check(t, err)
+	m.Cluster, m.Topics[1].ID = source.ClusterId, api.TopicID(source.Topics[0].Id)
+	b := save(t, t.TempDir(), m, drawLog(t, prng.New(1), 5))
+	x.refuses(b, quiet(), "check --bootstrap")
+	check(t, x.DeleteTopic(t.Context(), "b"))
+	x.restores(b, quiet())
+}
+
 func TestProducerDuringTheRestore(t *testing.T) {
 	x, o := newTarget(t), quiet()
 	b := save(t, t.TempDir(), twoTopics(), drawLog(t, prng.New(2), 1000))

@@ -64,7 +64,12 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 		if err := r.askLogs(ctx, t); err != nil {
 			return err
 		}
-		if what := t.conflict(); what != "" {
+		switch what := t.conflict(); {
+		case what == "":
+		case cluster.ClusterId == r.backup.Cluster && api.TopicID(t.existing.Id) == t.ID:
+			// The advice to delete it would cost all records since the backup.
+			return fmt.Errorf("the backup was taken from this cluster, which still has topic %q; check --bootstrap, or name deleted topics with --topic", t.Name)
+		default:
 			conflicts = append(conflicts, fmt.Errorf("topic %q exists, and %s; delete it first, or choose other topics with --topic", t.Name, what))
 		}
 	}
