@@ -17,13 +17,14 @@ type Batches struct {
 	// Data has whole batches of committed records, in the format of package batch. They are not
 	// checked. The first may begin below the offset that was asked for.
 	Data []byte
-	// Next is where to go on if a gap follows the batches, and otherwise 0.
+	// Next is the offset for the next fetch. It is past the batches, and may be past a gap after them.
 	Next Offset
 	// Bounds are from after the batches were read.
 	Bounds *LogBounds
 }
 
-// Bounds returns the bounds of a partition. The read is linearizable, and needs cluster level 7.
+// Bounds returns the bounds of a partition. The read is linearizable. If p has an ID, a later topic of the
+// same name is ErrUnknownTopic. The nodes' release must know cluster level 7.
 func (c *Client) Bounds(ctx context.Context, p TopicPartition) (*LogBounds, error) {
 	r, err := c.do(ctx, request{
 		op:    fmt.Sprintf("list the offsets of %s partition %d", p.Topic, p.Partition),
@@ -33,7 +34,7 @@ func (c *Client) Bounds(ctx context.Context, p TopicPartition) (*LogBounds, erro
 }
 
 // FetchBatches is Fetch for programs that copy a log. It neither decompresses records nor waits for
-// them. It needs cluster level 7.
+// them. maxBytes is that of FetchOptions. What Bounds says of p and of releases applies here too.
 func (c *Client) FetchBatches(ctx context.Context, p TopicPartition, from Offset, maxBytes int32) (Batches, error) {
 	r, err := c.do(ctx, request{
 		op: fetchOp(p.Topic, int32(p.Partition), int64(from)),
@@ -42,5 +43,5 @@ func (c *Client) FetchBatches(ctx context.Context, p TopicPartition, from Offset
 		},
 	})
 	body := r.Response.GetFetch()
-	return Batches{Data: body.GetBatches(), Next: Offset(body.GetNextOffset()), Bounds: body.GetBounds()}, err
+	return Batches{Data: body.GetBatches(), Next: r.Next, Bounds: body.GetBounds()}, err
 }

@@ -17,8 +17,15 @@ func (c *Client) Bounds(p TopicPartition, timeout env.Time, done func(Result)) {
 
 // FetchBatches is Fetch without Result.Records. Response has the batches and the log's bounds.
 func (c *Client) FetchBatches(p TopicPartition, from api.Offset, options FetchOptions, done func(Result)) {
-	options.Topic, options.FollowsNext, options.WithBounds = p.ID, true, true
-	c.fetchBatches(p.Topic, p.Partition, from, options, requireBounds(done))
+	options.Topic, options.FollowsNext, options.withBounds = p.ID, true, true
+	c.fetchBatches(p.Topic, p.Partition, from, options, requireBounds(func(r Result) {
+		end, err := endOf(r.Response.GetFetch().GetBatches())
+		if err != nil {
+			r.Err, r.Response = unreadableBatch(from), nil
+		}
+		r.Next = max(from, end, api.Offset(r.Response.GetFetch().GetNextOffset()))
+		done(r)
+	}))
 }
 
 // requireBounds fails the answer of a release that ignores the request for bounds.

@@ -32,8 +32,8 @@ type FetchOptions struct {
 	Timeout env.Time
 	// FollowsNext: the caller goes on at Result.Next, so the node does not wait after a gap.
 	FollowsNext bool
-	// WithBounds asks for the api.LogBounds of the partition, in Result.Response.
-	WithBounds bool
+	// withBounds asks for the api.LogBounds of the partition, in Result.Response.
+	withBounds bool
 }
 
 const (
@@ -83,7 +83,7 @@ func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, op
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
 		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(),
-		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.WithBounds,
+		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds,
 	}
 	c.start(&operation{
 		request: api.NewRequest(request),

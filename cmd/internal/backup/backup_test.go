@@ -125,6 +125,13 @@ func TestTombstoneExpiresDuringARun(t *testing.T) {
 	f.wantRun(2, "t[0,3) 2:b=1")
 }
 
+func TestTombstoneExpiresDuringTheFirstRead(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "a", "b=1")
+	f.duringRead = func() { f.must(f.compact("0", "2:b=1")) }
+	f.wantRun(1, "t[0,3) 2:b=1")
+}
+
 func TestKeyIsReplacedBeyondTheCut(t *testing.T) {
 	f := newFixture(t)
 	f.produce("a=1", "b=1")

@@ -110,19 +110,21 @@ func (c *copier) skipDeleted(ctx context.Context, refusal error) error {
 	return nil
 }
 
-// missesTombstones reports whether the copy may have a value whose tombstone it can no longer get.
+// missesTombstones reports whether the copy or the last answer may have a value whose tombstone is gone.
 // Tombstones below copied.Clean do not matter, because their values were gone before the copy began.
 func (c *copier) missesTombstones(b *api.LogBounds) bool {
-	return !c.isEmpty() && api.Offset(b.Purged) > max(c.copied.End, c.copied.Clean)
+	return api.Offset(b.Purged) > max(c.copied.End, c.copied.Clean)
 }
 
 func (c *copier) restart(b *api.LogBounds) error {
 	if c.restarts++; c.restarts > maxRestarts {
 		return fmt.Errorf("%v loses its tombstones faster than it is copied; raise the topic's delete.retention.ms", c.source)
 	}
-	c.run.note("%v is copied anew, because compaction may have removed tombstones that the backup lacks", c.source)
-	c.discard()
-	c.copied, c.anew = backupdir.Partition{End: api.Offset(b.Start)}, true
+	if !c.isEmpty() {
+		c.run.note("%v is copied anew, because compaction may have removed tombstones that the backup lacks", c.source)
+		c.discard()
+		c.copied, c.anew = backupdir.Partition{End: api.Offset(b.Start)}, true
+	}
 	c.startAt(b)
 	return nil
 }
@@ -142,9 +144,6 @@ func (c *copier) take(got client.Batches) error {
 		if err != nil {
 			return fmt.Errorf("copy %v at offset %d: %w", c.source, p.End, err)
 		}
-	}
-	if len(got.Data) == 0 && got.Next <= from {
-		got.Next = api.Offset(got.Bounds.Stable) // only markers and aborted records are left
 	}
 	if p.End = max(p.End, min(got.Next, c.end)); p.End == from {
 		return fmt.Errorf("%v has nothing at offset %d, although it ended at %d", c.source, from, c.end)
@@ -212,7 +211,11 @@ func (c *copier) openFile() (err error) {
 		return nil
 	}
 	c.copied.Files = slices.Clip(files[:n])
-	return c.run.folder.Read(backupdir.Partition{Files: files[n:]}, c.copied.Start, c.file.Add)
+	err = c.run.folder.Read(backupdir.Partition{Files: files[n:]}, c.copied.Start, c.file.Add)
+	if errors.Is(err, backupdir.ErrDamaged) {
+		return fmt.Errorf("%w; a run without --quick copies the partition anew", err)
+	}
+	return err
 }
 
 // save hands the progress and the open file to the saver.

@@ -27,6 +27,8 @@ type fixture struct {
 	notes string
 	// before has what to do, once, before a fetch from an offset.
 	before map[api.Offset]func() error
+	// duringRead is called once, as if the node were reading its disk for a fetch.
+	duringRead func()
 	// afterBounds is called after each look at the bounds.
 	afterBounds func()
 }
@@ -54,7 +56,17 @@ func (f *fixture) FetchBatches(ctx context.Context, p client.TopicPartition, fro
 			return client.Batches{}, err
 		}
 	}
-	return f.Client.FetchBatches(ctx, p, from, 1)
+	got, err := f.Client.FetchBatches(ctx, p, from, 1)
+	if act := f.duringRead; act != nil && err == nil {
+		f.duringRead = nil
+		act()
+		// A node skips the gap after the batches, and takes the bounds, when its disk has answered.
+		after, err := f.Client.FetchBatches(ctx, p, got.Next, 1)
+		f.must(err)
+		got.Next, _ = batch.Position(after.Data)
+		got.Bounds = after.Bounds
+	}
+	return got, err
 }
 
 func (f *fixture) must(err error) {
