@@ -73,7 +73,7 @@ dist:
 
 # The concurrent shells under the race detector. The client's core has no goroutines.
 race:
-	$(call TEST,.) $(CROWD) -race ./broker/rpc/... ./broker/internal/kafkaserver ./broker/internal/session ./broker/osenv/... ./broker/client ./broker/client/clientprom ./broker/server/... ./broker/embed/... ./sim/simtest ./sim/simtest/internal/...
+	$(call TEST,.) $(CROWD) -race ./broker/rpc/... ./broker/internal/kafkaserver ./broker/internal/session ./broker/osenv/... ./broker/client ./broker/client/clientprom ./broker/server/... ./broker/embed/... ./sim/simtest ./sim/simtest/internal/... ./cmd/internal/backup
 
 # Go's own checks and the rules of the house, cmd/detvet.
 lint:
