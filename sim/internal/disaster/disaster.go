@@ -50,9 +50,9 @@ type Disaster struct {
 	remains *oracle.Remains
 	preview *recovery.Plan
 	// commits says of each transaction that the recovery ends whether it commits.
-	commits map[oracle.Transaction]bool
-	fence   fence
-	heir    *heir
+	commits  map[oracle.Transaction]bool
+	fence    fence
+	verifier *verifier
 }
 
 // stage says what runs on the survivors' machines.
@@ -116,8 +116,8 @@ func (d *Disaster) Reopen() {
 			joiners[i].TakeAddress(&d.wrecks[i])
 		}
 	}
-	d.heir = newHeir(d)
-	d.heir.takeOver()
+	d.verifier = newVerifier(d)
+	d.verifier.takeOver()
 	for _, n := range joiners {
 		d.run.After(d.Fault, 1, 1, n.Boot)
 	}
@@ -125,7 +125,7 @@ func (d *Disaster) Reopen() {
 
 // CheckEnd reads the inherited topics again, and counts their replicas. The cluster must be at rest.
 func (d *Disaster) CheckEnd() {
-	d.heir.checkEnd()
+	d.verifier.checkEnd()
 	d.checkReplicas()
 }
 

@@ -11,19 +11,19 @@ import (
 )
 
 // readOffsets reads and judges the offsets of all consumer groups that the survivors had.
-func (h *heir) readOffsets() {
+func (v *verifier) readOffsets() {
 	var asked []*api.GroupPartition
-	for _, e := range h.estates {
+	for _, e := range v.expectations {
 		asked = append(asked, &api.GroupPartition{TopicId: uint64(e.Topic.ID), Partition: int32(e.Number)})
 	}
-	for _, p := range h.partitions() {
-		log := h.remains.Logs[p.Group]
+	for _, p := range v.partitions() {
+		log := v.remains.Logs[p.Group]
 		if log == nil || log.Shard == nil {
 			continue
 		}
 		for _, g := range log.Shard.Groups() {
-			h.insist(p, func(done func(core.Result)) { h.client.FetchOffsets(g.Name, asked, heirTimeout, done) }, func(r core.Result) {
-				h.checkOffsets(log.Shard, g.Name, r.Response.GetFetchOffsets().GetOffsets())
+			v.insist(p, func(done func(core.Result)) { v.client.FetchOffsets(g.Name, asked, verifierTimeout, done) }, func(r core.Result) {
+				v.checkOffsets(log.Shard, g.Name, r.Response.GetFetchOffsets().GetOffsets())
 			})
 		}
 	}
@@ -31,8 +31,8 @@ func (h *heir) readOffsets() {
 
 // checkOffsets compares a group's offsets with those in the survivor's shard. An offset stays, unless
 // it lies beyond the end of its partition, or the recovery commits a transaction that has staged another.
-func (h *heir) checkOffsets(shard *consumergroup.State, group string, offsets []*api.GroupOffset) {
-	for _, e := range h.estates {
+func (v *verifier) checkOffsets(shard *consumergroup.State, group string, offsets []*api.GroupOffset) {
+	for _, e := range v.expectations {
 		key, got, want := consumergroup.Partition{Topic: e.Topic.ID, Number: e.Number}, histories.NoOffset, histories.NoOffset
 		for _, o := range offsets {
 			if p := o.GetPartition(); api.TopicID(p.GetTopicId()) == key.Topic && api.Partition(p.GetPartition()) == key.Number {
@@ -43,9 +43,9 @@ func (h *heir) checkOffsets(shard *consumergroup.State, group string, offsets []
 			want = min(was.Offset, e.end)
 		}
 		_, stagers := shard.Staged(group, []consumergroup.Partition{key})
-		replaced := slices.ContainsFunc(h.preview.Transactions, func(t recovery.Transaction) bool { return t.Commit && slices.Contains(stagers, t.Producer) })
+		replaced := slices.ContainsFunc(v.preview.Transactions, func(t recovery.Transaction) bool { return t.Commit && slices.Contains(stagers, t.Producer) })
 		if got > e.end || got != want && !replaced {
-			h.fail(NotRecovered, e.Group, "group %q has offset %d in %s, which ends at %d; by the survivors' logs it must have %d", group, got, e, e.end, want)
+			v.fail(NotRecovered, e.Group, "group %q has offset %d in %s, which ends at %d; by the survivors' logs it must have %d", group, got, e, e.end, want)
 		}
 	}
 }

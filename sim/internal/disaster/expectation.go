@@ -1,0 +1,99 @@
+package disaster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
+)
+
+// expectation is a recovered partition, with what a reader must find in it.
+type expectation struct {
+	*meta.Partition
+	// records has the records of the most up-to-date survivor's log, except those of aborted
+	// transactions. The verifier adds those that are acknowledged to it.
+	records map[api.Offset]histories.Record
+	// end is where the preview said that the partition would end.
+	end api.Offset
+	// extended: the verifier has begun to write to the partition.
+	extended bool
+}
+
+func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
+	e := &expectation{Partition: p, records: make(map[api.Offset]histories.Record), end: d.previewOf(p.Group).End}
+	log := cmp.Or(d.remains.Logs[p.Group], &oracle.Remnant{})
+	for _, b := range log.Batches {
+		commit, ended := log.Ended[b.Transaction]
+		if b.Transaction == (oracle.Transaction{}) || commit || !ended && d.commits[b.Transaction] {
+			records, _ := batch.Records(b.Data, d.run.Oracle.Codecs) // a leader has checked the batch
+			for i, r := range records {
+				e.expect(b.Base+api.Offset(i), r)
+			}
+		}
+	}
+	return e
+}
+
+func (e *expectation) expect(at api.Offset, r batch.Record) {
+	e.records[at] = workloads.ParseRecord(at, r)
+}
+
+// read reads a partition from an offset to its end. Records may be gone by retention and compaction,
+// which the oracle judges.
+func (v *verifier) read(e *expectation, from api.Offset) {
+	v.insist(e.Partition, func(done func(core.Result)) {
+		from = max(from, v.run.Oracle.LogStart(e.Group))
+		v.client.Fetch(e.Topic.Name, e.Number, from, core.FetchOptions{Timeout: verifierTimeout, FollowsNext: true}, done)
+	}, func(r core.Result) {
+		v.checkRecords(e, from, r)
+		switch stable, end := api.Offset(r.Response.GetFetch().GetHighWatermark()), v.run.Oracle.LogEnd(e.Group); {
+		case r.Next < stable:
+			v.read(e, r.Next)
+		case e.extended && stable < end:
+			v.awaitTransaction(e, r.Next)
+		case stable < end:
+			v.fail(NotRecovered, e.Group, "the recovery has left a transaction open in %s: the stable offset is %d, and the log ends at %d", e, stable, end)
+		case !e.extended && end != e.end:
+			v.fail(FalsePreview, e.Group, "%s ends at offset %d after the recovery, but the preview said %d", e, end, e.end)
+		case len(e.records) > 0 && slices.Max(slices.Sorted(maps.Keys(e.records))) >= end:
+			v.fail(NotRecovered, e.Group, "%s ends at offset %d, and had records beyond that", e, end)
+		}
+	})
+}
+
+// awaitTransaction reads on later, because a transaction of the verifier has to time out.
+func (v *verifier) awaitTransaction(e *expectation, at api.Offset) {
+	v.pending++
+	v.lastFailure = testbed.NotYet(oracle.About().In(e.Group), "a transaction hangs in %s at offset %d", e, at)
+	v.client.After(verifierPause, func() {
+		v.pending--
+		v.read(e, at)
+	})
+}
+
+// checkRecords judges the answer to a fetch from an offset.
+func (v *verifier) checkRecords(e *expectation, from api.Offset, r core.Result) {
+	read := make(map[api.Offset]histories.Record)
+	for _, record := range r.Records {
+		read[record.Offset] = workloads.ParseRecord(record.Offset, record.Record)
+	}
+	for at := from; at < r.Next; at++ {
+		want, due := e.records[at]
+		switch got, found := read[at]; {
+		case due && found && got != want:
+			v.fail(NotRecovered, e.Group, "offset %d of %s has value %d, and had value %d before", at, e, got.Value, want.Value)
+		case due && !found && at >= v.run.Oracle.LogStart(e.Group) && !v.run.Oracle.Cleaned(e.Group, at):
+			v.fail(NotRecovered, e.Group, "offset %d of %s has no record, and had value %d before", at, e, want.Value)
+		case !due && found && got.Value < verifierValues:
+			v.fail(NotRecovered, e.Group, "offset %d of %s has value %d, which is aborted or was not in the most up-to-date log", at, e, got.Value)
+		}
+	}
+}
