@@ -71,9 +71,13 @@ func (g Group) Improve(sources, targets []*Node) (from, to *Node, found bool) {
 	if from = slices.MaxFunc(sources, g.Compare); g.Sharing(from) == 0 {
 		return nil, nil, false
 	}
+	alone := false // to shares no rack with a member, so only a lower load can beat it
 	for _, n := range targets {
-		if !slices.Contains(g, n) && (to == nil || g.Compare(n, to) < 0) {
-			to = n
+		if alone && n.Load >= to.Load || slices.Contains(g, n) {
+			continue
+		}
+		if to == nil || g.Compare(n, to) < 0 {
+			to, alone = n, g.Sharing(n) == 0
 		}
 	}
 	return from, to, to != nil && g.Gain(from, to) > 0

@@ -53,16 +53,17 @@ func (p *Partition) Moves() (moves []Move) {
 //
 // For a given number of nodes, the time is about linear in the number of replicas.
 func Rebalance(nodes []*Node, partitions []*Partition) {
-	for b := spreadAll(nodes, partitions); b.improve(); {
+	for b := spreadAll(nodes, partitions); b.improve(sampleSize); {
 	}
 }
 
 // Review begins like Rebalance, and reports whether the loads could be more even. It is faster, because
-// it stops at the first improvement. The planned groups are spread over the racks as well as at the end.
+// it stops at the first improvement, and does not care which partitions move. The planned groups are
+// spread over the racks as well as at the end.
 func Review(nodes []*Node, partitions []*Partition) (uneven bool) {
 	before := sumOfSquares(nodes)
 	for b := spreadAll(nodes, partitions); sumOfSquares(nodes) >= before; {
-		if !b.improve() {
+		if !b.improve(0) {
 			return false
 		}
 	}
@@ -77,21 +78,18 @@ func sumOfSquares(nodes []*Node) (sum int64) {
 	return sum
 }
 
-// balancer evens out loads in rounds.
+// balancer evens out loads.
 type balancer struct {
-	nodes  []*Node
 	stocks map[*Node]*stock
-	// open has the nodes whose load may still change in this round.
+	// open has the nodes whose load may still change.
 	open []*Node
-	// blocked has the moves that no partition allowed at some time in this round.
-	blocked map[Move]bool
 }
 
 // spreadAll spreads the partitions over the racks, and returns a balancer for the result.
 func spreadAll(nodes []*Node, partitions []*Partition) *balancer {
-	b := &balancer{nodes: nodes, stocks: make(map[*Node]*stock)}
+	b := &balancer{open: slices.Clone(nodes), stocks: make(map[*Node]*stock)}
 	for _, n := range nodes {
-		b.stocks[n] = &stock{topics: make(map[api.TopicID]int)}
+		b.stocks[n] = newStock()
 	}
 	for _, p := range partitions {
 		b.spread(p)
@@ -101,8 +99,17 @@ func spreadAll(nodes []*Node, partitions []*Partition) *balancer {
 		for _, n := range b.movable(p.Planned) {
 			b.stocks[n].addAnywhere(p, random)
 		}
+		b.countObstacles(p, +1)
 	}
 	return b
+}
+
+func (b *balancer) countObstacles(p *Partition, delta int) {
+	for _, n := range p.Planned {
+		if s := b.stocks[n]; s != nil {
+			s.countObstacles(n, p.Planned, delta)
+		}
+	}
 }
 
 func (b *balancer) movable(g Group) []*Node {
@@ -117,7 +124,7 @@ func (b *balancer) spread(p *Partition) {
 		if p.Elected != nil && Group(sources).Sharing(p.Elected) > 0 {
 			sources = without(sources, Group{p.Elected})
 		}
-		from, to, found := p.Planned.Improve(sources, b.nodes)
+		from, to, found := p.Planned.Improve(sources, b.open)
 		if !found {
 			return
 		}
@@ -132,22 +139,14 @@ func (p *Partition) plan(m Move) {
 	m.To.Load++
 }
 
-// improve makes the loads one step more even, and reports whether that was possible. Only a new round
-// can tell that it is not, because moves may have unblocked others.
-func (b *balancer) improve() bool {
-	if b.continueRound() {
-		return true
-	}
-	b.open, b.blocked = slices.Clone(b.nodes), make(map[Move]bool)
-	return b.continueRound()
-}
-
-func (b *balancer) continueRound() (improved bool) {
+// improve makes the loads one step more even, and reports whether that was possible. For each move it
+// compares a sample of partitions.
+func (b *balancer) improve(sample int) bool {
 	for len(b.open) > 0 {
 		slices.SortStableFunc(b.open, func(a, b *Node) int { return a.Load - b.Load })
 		if path, unreached := b.findPath(b.open); path == nil {
 			b.open = unreached // the others are even among themselves, and can give nothing away
-		} else if b.shift(path) {
+		} else if b.shift(path, sample) {
 			return true
 		}
 	}
@@ -182,32 +181,25 @@ func (b *balancer) findPath(nodes []*Node) (path []Move, unreached []*Node) {
 
 // findMove returns the first move from a source to a target that some partition allows.
 func (b *balancer) findMove(sources, targets []*Node) (m Move, found bool) {
-	for _, m.From = range sources {
-		for _, m.To = range targets {
-			if b.isOpen(m) {
-				return m, true
-			}
+	for _, from := range sources {
+		if i := slices.IndexFunc(targets, b.stocks[from].canGive); i >= 0 {
+			return Move{from, targets[i]}, true
 		}
 	}
 	return Move{}, false
 }
 
-func (b *balancer) isOpen(m Move) bool {
-	if b.blocked[m] {
-		return false
-	}
-	b.blocked[m] = !b.stocks[m.From].seek(m)
-	return !b.blocked[m]
-}
-
 // shift plans the moves of a path. It returns false if one of them has blocked the next. The loads are
 // then no less even than before.
-func (b *balancer) shift(path []Move) bool {
+func (b *balancer) shift(path []Move, sample int) bool {
 	for _, m := range path {
-		if !b.isOpen(m) {
+		if !b.stocks[m.From].canGive(m.To) {
 			return false
 		}
-		b.stocks[m.From].give(m, b.stocks[m.To]).plan(m)
+		p := b.stocks[m.From].give(m, b.stocks[m.To], sample)
+		b.countObstacles(p, -1)
+		p.plan(m)
+		b.countObstacles(p, +1)
 	}
 	return true
 }

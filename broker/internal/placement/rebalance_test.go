@@ -21,6 +21,14 @@ func drawNodes(t *rapid.T) (nodes []*Node) {
 	return nodes
 }
 
+func drawPartitions(t *rapid.T, nodes []*Node) (partitions []*Partition) {
+	for i := range rapid.IntRange(0, 6).Draw(t, "partitions") {
+		p := partitionOn(i%2, rapid.Permutation(nodes).Draw(t, "holders")[:rapid.IntRange(1, len(nodes)).Draw(t, "replicas")]...)
+		partitions = append(partitions, p)
+	}
+	return partitions
+}
+
 // nodesIn returns a node for each letter, which is its rack. A dot is no rack.
 func nodesIn(racks string) (nodes []*Node) {
 	for i, rack := range racks {
@@ -134,11 +142,7 @@ func TestRebalanceAgainstOptimum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawNodes(t)
 		open := nodes[rapid.IntRange(0, min(2, len(nodes))).Draw(t, "excluded"):]
-		var partitions []*Partition
-		for i := range rapid.IntRange(0, 6).Draw(t, "partitions") {
-			p := partitionOn(i%2, rapid.Permutation(nodes).Draw(t, "holders")[:rapid.IntRange(1, len(nodes)).Draw(t, "replicas")]...)
-			partitions = append(partitions, p)
-		}
+		partitions := drawPartitions(t, nodes)
 		want := optimum(partitions, nodes, open)
 		Rebalance(open, partitions)
 		var got loads
@@ -156,6 +160,22 @@ func TestRebalanceAgainstOptimum(t *testing.T) {
 		}
 		if Rebalance(open, partitions); carryOut(t, partitions) > 0 {
 			t.Fatal("a second run moves replicas")
+		}
+	})
+}
+
+func TestStocksKnowWhatTheyCanGive(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := drawNodes(t)
+		b := spreadAll(nodes, drawPartitions(t, nodes))
+		for more := true; more; more = b.improve(0) {
+			for i := range len(nodes) * len(nodes) {
+				from, to := nodes[i/len(nodes)], nodes[i%len(nodes)]
+				want := slices.ContainsFunc(b.stocks[from].ring, func(p *Partition) bool { return p.Planned.Allows(from, to) })
+				if from != to && b.stocks[from].canGive(to) != want {
+					t.Fatalf("canGive from %v to %v is not %t", from, to, want)
+				}
+			}
 		}
 	})
 }
