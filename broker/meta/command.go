@@ -51,8 +51,8 @@ const (
 	// kindRenewLost requires api.CompactionLevel.
 	kindRenewLost = 150
 	// These commands name a rack, and require api.OperationsLevel.
-	kindJoinInRack   = 210
-	kindUpdateInRack = 211
+	kindJoinInRack   = 160
+	kindUpdateInRack = 161
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.

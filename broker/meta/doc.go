@@ -57,8 +57,8 @@
 //
 // and for a node that has a rack, from cluster level 7 on
 //
-//	210 join           as 81; rack
-//	211 update node    as 82, which leaves the node without a rack; rack
+//	160 join           as 81; rack
+//	161 update node    as 82, which leaves the node without a rack; rack
 //
 // and for users, from cluster level 4 on
 //
