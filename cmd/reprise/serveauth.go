@@ -45,7 +45,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 			return auth, nil, err
 		}
 		if !rpc.ValidPeerSecret(auth.PeerSecret) {
-			return auth, nil, cli.Usagef("--peer-secret-file: the first line of %s has characters that no password may have; create it with 'openssl rand -hex 32'", f.peerSecretFile)
+			return auth, nil, fmt.Errorf("--peer-secret-file: the first line of %s has characters that no password may have; create it with 'openssl rand -hex 32'", f.peerSecretFile)
 		}
 	}
 	if f.auth && auth.PeerSecret == "" {

@@ -75,7 +75,7 @@ func TestCheckFindsMistakes(t *testing.T) {
 		{"--monitor 203.0.113.77:1", cli.Failed, "an address of this machine"},
 		{"--tls-cert node.pem --tls-key server.key", cli.Failed, "does not match"},
 		{"--tls-cert expired.pem --tls-key expired.key", cli.Failed, "has expired"},
-		{"--peer-secret-file binary", cli.Usage, "--peer-secret-file"},
+		{"--peer-secret-file binary", cli.Failed, "--peer-secret-file"},
 		{"--first-user a --first-password-file binary", cli.Usage, "--first-user"},
 		{"--config check.yaml", cli.Usage, "cannot be set in a file"},
 		{"--tls-cert node.pem --tls-key node.key --advertise other:1", 0, "advertises other"},
