@@ -126,9 +126,7 @@ func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next
 			return nil
 		}
 		for _, move := range step.begin {
-			// If another change of the partition came first, a later step sees its result.
-			err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To)
-			if err != nil && !errors.Is(err, &Error{Code: CodeMoveInProgress}) && !errors.Is(err, ErrUnknownTopic) {
+			if err := c.MoveReplica(ctx, move.Topic, move.Partition, move.From, move.To); err != nil && !isOvertaken(err) {
 				return err
 			}
 		}
@@ -138,4 +136,10 @@ func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next
 			return fmt.Errorf("%s: %w", step.state, ctx.Err())
 		}
 	}
+}
+
+// isOvertaken reports whether a move was refused because another change of its partition came first.
+// A later step sees the result of that change.
+func isOvertaken(err error) bool {
+	return errors.Is(err, &Error{Code: CodeMoveInProgress}) || errors.Is(err, &Error{Code: CodeNodeIsReplica}) || errors.Is(err, ErrUnknownTopic)
 }

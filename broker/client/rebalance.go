@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,6 +26,9 @@ type ReplicaRebalance struct {
 	Progress func(left int)
 }
 
+// spacePause is the time between two checks of the nodes' disk space during a rebalance.
+const spacePause = 5 * time.Second
+
 // PlanRebalance returns the moves that Rebalance would begin.
 func (c *Client) PlanRebalance(ctx context.Context, r ReplicaRebalance) ([]Move, error) {
 	m, err := c.Metadata(ctx)
@@ -34,26 +38,50 @@ func (c *Client) PlanRebalance(ctx context.Context, r ReplicaRebalance) ([]Move,
 	if m, err = c.probeNodes(ctx, m, func(*NodeInfo) bool { return true }); err != nil {
 		return nil, err
 	}
-	return (&core.Rebalancer{Exclude: r.Exclude}).Plan(m)
+	return (&core.Rebalancer{Exclude: r.Exclude, Full: c.fullNodes(ctx, m)}).Plan(m)
 }
 
 // Rebalance spreads each partition over the racks, and evens out the nodes' numbers of replicas as far
-// as racks allow. It returns when all moves are complete. If ctx ends first or a node fails, moves
-// that have begun continue. Call Rebalance again to do the rest.
+// as racks allow. It returns when all moves are complete. If ctx ends first, or a node fails or has no
+// space for its share, moves that have begun continue. Call Rebalance again to do the rest.
 func (c *Client) Rebalance(ctx context.Context, r ReplicaRebalance) error {
 	if r.Parallel < 0 {
 		return fmt.Errorf("rebalance: Parallel is %d; at least 1 replica moves at a time", r.Parallel)
 	}
 	steps, first := core.Rebalancer{Exclude: r.Exclude, Parallel: cmp.Or(r.Parallel, defaultParallel)}, true
+	var spaceChecked time.Time
 	return c.moveReplicas(ctx, r.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
 		m, err = c.probeNodes(ctx, m, func(n *NodeInfo) bool { return first || n.GetDown() && !slices.Contains(r.Exclude, n.GetId()) })
 		if first = false; err != nil {
 			return s, err
 		}
+		if time.Since(spaceChecked) >= spacePause {
+			steps.Full, spaceChecked = c.fullNodes(ctx, m), time.Now()
+		}
 		s.begin, s.left, err = steps.Next(m)
 		s.state = fmt.Sprintf("rebalance: %d moves are left; those under way go on", s.left)
 		return s, err
 	})
+}
+
+// fullNodes returns the nodes that say that they are low on disk space.
+func (c *Client) fullNodes(ctx context.Context, m *api.MetadataResponse) []uint64 {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	full := make([]uint64, len(m.GetNodes()))
+	var probes sync.WaitGroup
+	for i, n := range m.GetNodes() {
+		if n.GetDown() {
+			continue
+		}
+		probes.Go(func() {
+			if node, err := c.DescribeNode(ctx, n.GetAddress()); err == nil && node.GetLowSpace() {
+				full[i] = n.GetId()
+			}
+		})
+	}
+	probes.Wait()
+	return slices.DeleteFunc(full, func(id uint64) bool { return id == 0 })
 }
 
 // probeNodes returns the topics and nodes of m. The chosen nodes are down if they do not answer

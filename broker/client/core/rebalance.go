@@ -19,24 +19,30 @@ type Rebalancer struct {
 	Exclude []uint64
 	// Parallel limits the partitions whose replicas change at a time, whoever has begun the change.
 	Parallel int
+	// Full lists the nodes that are low on disk space. They can lose replicas, but a move to them waits.
+	Full []uint64
 
 	pending []Move
 	plans   int
 }
 
 // Plan returns all moves. It fails if a node that is not excluded is down, because its return would
-// call for other moves.
+// call for other moves. It also fails if a full node would get a replica.
 func (r *Rebalancer) Plan(m *api.MetadataResponse) ([]Move, error) {
 	if err := r.check(m); err != nil {
 		return nil, err
 	}
-	return r.plan(m), nil
+	moves := r.plan(m)
+	if err := r.checkSpace(m, moves); err != nil {
+		return nil, err
+	}
+	return moves, nil
 }
 
 // plan puts the moves of partitions that share a rack first, because they are the urgent ones.
 func (r *Rebalancer) plan(m *api.MetadataResponse) []Move {
 	l := layoutOf(m)
-	partitions, names := l.countAll(m, downNodes(m))
+	partitions, names := l.countAll(m, r.unavailable(m))
 	placement.Rebalance(l.where(m, r.includes), partitions)
 	var urgent, others []Move
 	for i, p := range partitions {
@@ -74,18 +80,52 @@ func (r *Rebalancer) check(m *api.MetadataResponse) error {
 	return nil
 }
 
+// checkSpace fails if one of the moves, or one under way, goes to a full node that is not excluded.
+func (r *Rebalancer) checkSpace(m *api.MetadataResponse, moves []Move) error {
+	for _, id := range r.Full {
+		planned := slices.ContainsFunc(moves, func(move Move) bool { return move.To == id })
+		if planned || !slices.Contains(r.Exclude, id) && isReceiving(m, id) {
+			return fmt.Errorf("rebalance: node %d is to get replicas, but its disk is nearly full; free some space there, drain it, or exclude it", id)
+		}
+	}
+	return nil
+}
+
+func isReceiving(m *api.MetadataResponse, node uint64) bool {
+	for _, t := range m.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			if r := replicaOn(p, node); r.GetAdding() && !r.GetRemoving() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// unavailable returns the nodes that the rebalance does not wait for: those that are down, or full and excluded.
+func (r *Rebalancer) unavailable(m *api.MetadataResponse) map[uint64]bool {
+	nodes := downNodes(m)
+	for _, id := range r.Full {
+		nodes[id] = nodes[id] || slices.Contains(r.Exclude, id)
+	}
+	return nodes
+}
+
 // Next returns the moves to begin now. m must show the moves that were begun before. left counts the
 // moves that are not complete; the rebalance is over when it is 0.
 func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err error) {
 	if err := r.check(m); err != nil {
 		return nil, 0, err
 	}
-	resting, moving := restingPartitions(m)
+	resting, moving := restingPartitions(m, r.unavailable(m))
 	if r.plans == 0 || len(r.pending)+len(moving) == 0 {
 		r.pending = r.plan(m)
 		if r.plans++; r.plans > maxPlans && len(r.pending) > 0 {
 			return nil, 0, fmt.Errorf("rebalance: replicas are still uneven after %d plans; wait until other changes, such as a drain, are over", maxPlans)
 		}
+	}
+	if err := r.checkSpace(m, r.pending); err != nil {
+		return nil, 0, err
 	}
 	left = len(r.pending) + len(moving)
 	l := layoutOf(m)
@@ -105,9 +145,8 @@ func (r *Rebalancer) Next(m *api.MetadataResponse) (begin []Move, left int, err 
 }
 
 // restingPartitions sorts the partitions by whether their replicas are changing. Stuck ones are in neither map.
-func restingPartitions(m *api.MetadataResponse) (resting map[partitionName]*api.PartitionInfo, moving map[partitionName]bool) {
+func restingPartitions(m *api.MetadataResponse, down map[uint64]bool) (resting map[partitionName]*api.PartitionInfo, moving map[partitionName]bool) {
 	resting, moving = make(map[partitionName]*api.PartitionInfo), make(map[partitionName]bool)
-	down := downNodes(m)
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
 			switch name := (partitionName{t.GetName(), p.GetPartition()}); {

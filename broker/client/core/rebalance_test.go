@@ -53,6 +53,27 @@ func TestFirstStepOfRebalance(t *testing.T) {
 	}
 }
 
+func TestRebalanceWithAFullNode(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		m       *api.MetadataResponse
+		exclude []uint64
+		left    int
+		fails   bool
+	}{
+		{"it gives", inRacks("aa", "2", "2"), nil, 1, false},
+		{"it would get", inRacks("aa", "1", "1"), nil, 0, true},
+		{"it is getting", inRacks("aa", "1", "-1 +2"), nil, 0, true},
+		{"it is excluded", inRacks("aa", "1", "-1 +2"), []uint64{2}, 0, false},
+	} {
+		r := core.Rebalancer{Exclude: test.exclude, Parallel: 2, Full: []uint64{2}}
+		_, planErr := r.Plan(test.m)
+		if _, left, err := r.Next(test.m); left != test.left || (err != nil) != test.fails || (planErr != nil) != test.fails {
+			t.Errorf("%s: %d moves are left, %v; the plan: %v", test.name, left, err, planErr)
+		}
+	}
+}
+
 func TestRebalanceDropsOutdatedMoves(t *testing.T) {
 	r := core.Rebalancer{Parallel: 1}
 	for i, want := range []int{1, 0} {
