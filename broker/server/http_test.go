@@ -91,6 +91,7 @@ func (w *monitoredProcess) use(records int) {
 	if _, err := c.Produce(w.t.Context(), "none", 0, client.Record{}); err == nil {
 		w.t.Error("a topic that is not there takes a record")
 	}
+	w.awaitReadiness(http.StatusOK) // partition 0 may not exist yet
 }
 
 // The metrics report the node's activity and state.
@@ -166,6 +167,20 @@ func (w *monitoredProcess) cluster() string {
 	return name
 }
 
+// awaitReadiness waits until /readyz has a status. A node is not ready while it creates its first replicas.
+func (w *monitoredProcess) awaitReadiness(want int) {
+	w.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		status, body := w.get("/readyz")
+		if status == want {
+			return
+		}
+		if time.Now().After(deadline) {
+			w.t.Fatalf("/readyz is %d %s, want %d", status, body, want)
+		}
+	}
+}
+
 // A serving node is healthy and ready. A stopped node is neither, and its endpoints say so.
 func TestHealth(t *testing.T) {
 	w := watch(t, 0)
@@ -219,21 +234,9 @@ func TestNotReadyAlone(t *testing.T) {
 	}
 	t.Cleanup(second.Kill)
 	other := &monitoredProcess{t: t, s: second}
-	await := func(of *monitoredProcess, want int) {
-		t.Helper()
-		for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-			status, body := of.get("/readyz")
-			if status == want {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("/readyz is %d %s, want %d", status, body, want)
-			}
-		}
-	}
-	await(other, http.StatusOK)
+	other.awaitReadiness(http.StatusOK)
 	w.s.Kill()
-	await(other, http.StatusServiceUnavailable)
+	other.awaitReadiness(http.StatusServiceUnavailable)
 	if status, _ := other.get("/healthz"); status != http.StatusOK {
 		t.Errorf("/healthz of a node that is alone is %d", status)
 	}
