@@ -27,8 +27,10 @@ type Drain struct {
 type Move = core.Move
 
 const (
-	// drainPause is the time between two checks of the moving replicas.
+	// drainPause is the time between two checks of the moving replicas. It grows up to maxDrainPause
+	// with the time that a check takes, so that large metadata does not keep a node busy.
 	drainPause      = 50 * time.Millisecond
+	maxDrainPause   = time.Second
 	defaultParallel = 2
 )
 
@@ -111,10 +113,12 @@ type moveStep struct {
 // moveReplicas shows next the latest metadata and begins the moves that it returns, until none is left.
 func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next func(*api.MetadataResponse) (moveStep, error)) error {
 	for before := -1; ; {
+		asked := time.Now()
 		m, err := c.Metadata(ctx)
 		if err != nil {
 			return err
 		}
+		pause := min(max(drainPause, 4*time.Since(asked)), maxDrainPause)
 		step, err := next(m)
 		if err != nil {
 			return err
@@ -131,7 +135,7 @@ func (c *Client) moveReplicas(ctx context.Context, progress func(left int), next
 			}
 		}
 		select {
-		case <-time.After(drainPause):
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return fmt.Errorf("%s: %w", step.state, ctx.Err())
 		}
