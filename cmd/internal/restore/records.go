@@ -15,10 +15,10 @@ import (
 const (
 	// maxStreams is how many partitions are read at a time. Each holds a file and a batch.
 	maxStreams = 4
-	// maxPartitionRequests is small because after a fault, ranges are refused until they arrive in order.
-	maxPartitionRequests = 5
-	maxRequests          = 128
-	maxBytes             = 16 << 20
+	// roundRanges is small because after a fault, ranges are refused until they arrive in order.
+	roundRanges = 5
+	maxRequests = 128
+	maxBytes    = 16 << 20
 )
 
 // answer waits for the answer to a request.
@@ -41,8 +41,11 @@ type stream struct {
 	next   func() (offsetRange, bool)
 	stop   func()
 	// err is why next has ended early.
-	err     error
-	flights int
+	err error
+	// sent and answered count the ranges of the current round. The next round begins when all are
+	// answered. With a sliding window, each new range would overtake one that waits for its retry, and
+	// be refused in turn.
+	sent, answered int
 }
 
 type flight struct {
@@ -97,7 +100,7 @@ func (p *pipeline) close() {
 // runWhile sends whenever the bounds allow it, and otherwise waits for an answer.
 func (p *pipeline) runWhile(ctx context.Context, busy func() bool) (err error) {
 	for err == nil && busy() {
-		i := slices.IndexFunc(p.streams, func(s *stream) bool { return s.flights < maxPartitionRequests })
+		i := slices.IndexFunc(p.streams, func(s *stream) bool { return s.sent < roundRanges })
 		if i >= 0 && len(p.flights) < maxRequests && p.bytes < maxBytes {
 			err = p.send(ctx, i)
 		} else {
@@ -119,7 +122,7 @@ func (p *pipeline) send(ctx context.Context, i int) error {
 	q.From, q.To, q.Batches = int64(next.from), int64(next.to), next.batches
 	p.flights = append(p.flights, flight{next, s, p.client.RestoreRecords(ctx, q)})
 	p.bytes += len(next.batches)
-	s.flights++
+	s.sent++
 	return nil
 }
 
@@ -127,7 +130,9 @@ func (p *pipeline) receive() (err error) {
 	f, s := p.flights[0], p.flights[0].stream
 	p.flights = slices.Delete(p.flights, 0, 1)
 	p.bytes -= len(f.batches)
-	s.flights--
+	if s.answered++; s.answered == s.sent {
+		s.sent, s.answered = 0, 0
+	}
 	if s.topic.logs[s.number], err = f.answer(); err != nil {
 		return err
 	}
