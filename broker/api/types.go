@@ -95,6 +95,8 @@ const (
 	// OperationsLevel is the cluster level from which logs may hold racks, restored records and
 	// the commands of a recovery.
 	OperationsLevel Level = 7
+	// IntegrityLevel is the cluster level of format 9; docs/compatibility.md lists what it adds.
+	IntegrityLevel Level = 8
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.
