@@ -379,6 +379,9 @@ const (
 	OffsetSpec_AT_TIME OffsetSpec = 2
 	// Like AT_TIME, for the highest timestamp of the log.
 	OffsetSpec_HIGHEST_TIME OffsetSpec = 100
+	// The first offset with a batch of a later term than the given one, or else the end of the log. The
+	// isolation does not matter.
+	OffsetSpec_END_OF_TERM OffsetSpec = 260
 )
 
 // Enum value maps for OffsetSpec.
@@ -388,12 +391,14 @@ var (
 		1:   "EARLIEST",
 		2:   "AT_TIME",
 		100: "HIGHEST_TIME",
+		260: "END_OF_TERM",
 	}
 	OffsetSpec_value = map[string]int32{
 		"LATEST":       0,
 		"EARLIEST":     1,
 		"AT_TIME":      2,
 		"HIGHEST_TIME": 100,
+		"END_OF_TERM":  260,
 	}
 )
 
@@ -4596,11 +4601,13 @@ type ListOffsetsRequest struct {
 	Spec      OffsetSpec             `protobuf:"varint,3,opt,name=spec,proto3,enum=reprise.api.v1.OffsetSpec" json:"spec,omitempty"`
 	// With AT_TIME: milliseconds since 1970.
 	Time int64 `protobuf:"varint,60,opt,name=time,proto3" json:"time,omitempty"`
-	// The answer has the leader's term.
+	// The answer has the leader's term, and that of the offset.
 	WithTerm  bool      `protobuf:"varint,100,opt,name=with_term,json=withTerm,proto3" json:"with_term,omitempty"`
 	Isolation Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
 	// With LATEST or EARLIEST: the answer has the log's bounds.
-	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
+	WithBounds bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
+	// With END_OF_TERM.
+	Term          uint64 `protobuf:"varint,260,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4684,6 +4691,13 @@ func (x *ListOffsetsRequest) GetWithBounds() bool {
 	return false
 }
 
+func (x *ListOffsetsRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 type ListOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With AT_TIME and no such record: the end of the log, before which there is none.
@@ -4696,7 +4710,10 @@ type ListOffsetsResponse struct {
 	// If with_term was asked for.
 	LeaderTerm uint64 `protobuf:"varint,100,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	// If with_bounds was asked for.
-	Bounds        *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	Bounds *LogBounds `protobuf:"bytes,240,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	// If with_term was asked for: the term of the first batch from the offset on, or at the end of the
+	// log the leader's. It is 0 if that batch cannot be read, and with END_OF_TERM.
+	OffsetTerm    uint64 `protobuf:"varint,260,opt,name=offset_term,json=offsetTerm,proto3" json:"offset_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4771,6 +4788,13 @@ func (x *ListOffsetsResponse) GetBounds() *LogBounds {
 		return x.Bounds
 	}
 	return nil
+}
+
+func (x *ListOffsetsResponse) GetOffsetTerm() uint64 {
+	if x != nil {
+		return x.OffsetTerm
+	}
+	return 0
 }
 
 type DeleteRecordsRequest struct {
@@ -12520,7 +12544,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1b\n" +
 	"\tlog_start\x18\x03 \x01(\x03R\blogStart\x12)\n" +
 	"\rstable_offset\x18\xaa\x01 \x01(\x03H\x00R\fstableOffset\x88\x01\x01B\x10\n" +
-	"\x0e_stable_offset\"\x9f\x02\n" +
+	"\x0e_stable_offset\"\xb4\x02\n" +
 	"\x12ListOffsetsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12.\n" +
@@ -12529,7 +12553,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\twith_term\x18d \x01(\bR\bwithTerm\x128\n" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
-	"withBounds\"\xc9\x01\n" +
+	"withBounds\x12\x13\n" +
+	"\x04term\x18\x84\x02 \x01(\x04R\x04term\"\xeb\x01\n" +
 	"\x13ListOffsetsResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x14\n" +
 	"\x05found\x18< \x01(\bR\x05found\x12\x12\n" +
@@ -12537,7 +12562,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tlog_start\x18> \x01(\x03R\blogStart\x12\x1f\n" +
 	"\vleader_term\x18d \x01(\x04R\n" +
 	"leaderTerm\x122\n" +
-	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06bounds\"|\n" +
+	"\x06bounds\x18\xf0\x01 \x01(\v2\x19.reprise.api.v1.LogBoundsR\x06bounds\x12 \n" +
+	"\voffset_term\x18\x84\x02 \x01(\x04R\n" +
+	"offsetTerm\"|\n" +
 	"\x14DeleteRecordsRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -13215,14 +13242,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tIsolation\x12\x15\n" +
 	"\x11COMMITTED_RECORDS\x10\x00\x12\x12\n" +
 	"\x0eREAD_COMMITTED\x10\x01\x12\x14\n" +
-	"\x10READ_UNCOMMITTED\x10\x02*E\n" +
+	"\x10READ_UNCOMMITTED\x10\x02*W\n" +
 	"\n" +
 	"OffsetSpec\x12\n" +
 	"\n" +
 	"\x06LATEST\x10\x00\x12\f\n" +
 	"\bEARLIEST\x10\x01\x12\v\n" +
 	"\aAT_TIME\x10\x02\x12\x10\n" +
-	"\fHIGHEST_TIME\x10d*2\n" +
+	"\fHIGHEST_TIME\x10d\x12\x10\n" +
+	"\vEND_OF_TERM\x10\x84\x02*2\n" +
 	"\bAssignor\x12\n" +
 	"\n" +
 	"\x06STICKY\x10\x00\x12\t\n" +

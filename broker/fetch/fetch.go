@@ -50,6 +50,8 @@ type Partition struct {
 	// gaps are those that fetches have read through. A fetch that is repeated after a timeout goes
 	// on where the first one has got to.
 	gaps partition.Gaps
+	// startTerm is the last term that was read for the log start, which monitors ask for all the time.
+	startTerm termAt
 }
 
 // Appended tells the partition that a command with records was applied.
@@ -334,7 +336,15 @@ func (f *fetch) succeed(out *api.FetchResponse, end api.Offset) {
 	f.finish(api.NewResponse(out))
 }
 
-func (f *fetch) refuse(e *api.Error) { f.finish(&api.Response{Error: e}) }
+func (f *fetch) refuse(e *api.Error) {
+	r := &api.Response{}
+	if f.withTerms && e.GetCode() == api.Code_OFFSET_OUT_OF_RANGE {
+		// The term tells the reader whether a recovery may have truncated the log.
+		r = api.NewResponse(&api.FetchResponse{LeaderTerm: uint64(f.partition.Term())})
+	}
+	r.Error = e
+	f.finish(r)
+}
 
 // finish answers the fetch if it has no answer yet. For example, a fetch has its answer already if
 // the node lost its leadership while the records were being read.

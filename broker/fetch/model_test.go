@@ -51,7 +51,7 @@ func (m *modelLog) Lost(*segment.Store) *api.Error { return nil }
 func TestCompactedLogAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModelLog(t, rapid.Uint64().Draw(t, "seed"))
-		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.seekHighest, m.disturb, m.drop, m.work}
+		steps := []func(){m.produce, m.transact, m.clean, m.clean, m.fetch, m.seek, m.seekHighest, m.endOfTerm, m.termOfOffset, m.disturb, m.drop, m.work}
 		for range 300 {
 			steps[m.draw(len(steps))]()
 		}

@@ -11,17 +11,17 @@ import (
 // CheckSpec returns an error for an unknown kind of offset or isolation.
 func CheckSpec(q *api.ListOffsetsRequest) *api.Error {
 	switch q.GetSpec() {
-	case api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME, api.OffsetSpec_HIGHEST_TIME:
+	case api.OffsetSpec_LATEST, api.OffsetSpec_EARLIEST, api.OffsetSpec_AT_TIME, api.OffsetSpec_HIGHEST_TIME, api.OffsetSpec_END_OF_TERM:
 		return checkIsolation(q.GetIsolation())
 	}
-	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1), AT_TIME (2) or HIGHEST_TIME (100)", q.GetSpec())
+	return api.Errorf(api.Code_INVALID_REQUEST, "list offsets of spec %d: ask for LATEST (0), EARLIEST (1), AT_TIME (2), HIGHEST_TIME (100) or END_OF_TERM (260)", q.GetSpec())
 }
 
-// ListOffsets answers with the start of the log, its end, or the first offset whose time stamp is
-// at or after a given time. It answers after a quorum has confirmed that this node still leads.
+// ListOffsets answers with the start of the log, its end, the end of a term, or the first offset from
+// a given time on. It answers after a quorum has confirmed that this node still leads.
 func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Response)) {
 	if q.GetWithTerm() {
-		answer = p.withTerm(answer)
+		answer = p.withTerms(q.GetSpec(), answer)
 	}
 	p.Confirm(func(e *api.Error) {
 		if e != nil {
@@ -36,6 +36,9 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		case api.OffsetSpec_HIGHEST_TIME:
 			p.seekHighest(q.GetIsolation(), answer)
 			return
+		case api.OffsetSpec_END_OF_TERM:
+			p.findEndOfTerm(api.Term(q.GetTerm()), answer)
+			return
 		case api.OffsetSpec_EARLIEST:
 			offset = p.State().LogStart()
 		}
@@ -45,17 +48,6 @@ func (p *Partition) ListOffsets(q *api.ListOffsetsRequest, answer func(*api.Resp
 		}
 		answer(api.NewResponse(out))
 	})
-}
-
-// withTerm wraps a function that answers ListOffsets, so that the answer has the leader's term.
-func (p *Partition) withTerm(answer func(*api.Response)) func(*api.Response) {
-	term := p.Term()
-	return func(r *api.Response) {
-		if out := r.GetListOffsets(); out != nil {
-			out.LeaderTerm = uint64(term)
-		}
-		answer(r)
-	}
 }
 
 // seek searches a partition for the first record whose time stamp is at or after a given time. The

@@ -30,6 +30,9 @@ type Reader struct {
 	queue []*fetch
 	// seeks is the number of running searches by time.
 	seeks int
+	// probes counts the running reads for terms, at most Limits.Seeks. queuedProbes start the others.
+	probes       int
+	queuedProbes []func()
 	// joined is the memory in which the batches of an answer are put together.
 	joined []byte
 	// outcomes has the results of the latest lookups, oldest first.

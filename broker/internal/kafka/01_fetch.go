@@ -214,10 +214,11 @@ func (f *fetcher) keep(c *cursor, batches []byte) {
 }
 
 // readCode returns the error of a read. The client takes epoch for the leader's term, unless that is
-// negative.
+// negative. A wrong epoch comes before an offset out of range, so that the client looks for a
+// truncation and does not reset its position. term is 0 if an error has left it unknown.
 func readCode(e *api.Error, epoch int32, term uint64) int16 {
 	switch {
-	case e != nil:
+	case e != nil && (term == 0 || epoch < 0 || uint64(epoch) == term):
 		return errorCodeOr(e, codeNotLeaderOrFollower)
 	case epoch < 0 || uint64(epoch) == term:
 		return codeNone

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -76,7 +77,7 @@ func (x *exchange) listOffset(topic string, isolation int8, p *kmsg.ListOffsetsR
 			return
 		}
 		if bound || got.GetFound() {
-			out.Offset, out.LeaderEpoch = got.GetOffset(), int32(got.GetLeaderTerm())
+			out.Offset, out.LeaderEpoch = got.GetOffset(), cmp.Or(int32(got.GetOffsetTerm()), -1)
 		}
 		if got.GetFound() {
 			out.Timestamp = got.GetTime()

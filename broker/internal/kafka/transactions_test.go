@@ -124,7 +124,8 @@ func TestLeaderEpochEndsAfterMarkersAndOpenTransactions(t *testing.T) {
 	k, h := c.createTopic("orders", 1), c.beginTransaction()
 	roundTrip[*kmsg.ProduceResponse](k, h.produce())
 	roundTrip[*kmsg.ProduceResponse](k, c.beginTransaction().produce())
-	p := kmsg.OffsetForLeaderEpochRequestTopicPartition{CurrentLeaderEpoch: -1, LeaderEpoch: 1}
+	term := k.askNode(&api.ListOffsetsRequest{Topic: topicRef("orders"), WithTerm: true}).GetListOffsets().GetLeaderTerm()
+	p := kmsg.OffsetForLeaderEpochRequestTopicPartition{CurrentLeaderEpoch: -1, LeaderEpoch: int32(term)}
 	topics := []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
 	r := roundTrip[*kmsg.OffsetForLeaderEpochResponse](k, &kmsg.OffsetForLeaderEpochRequest{Version: 4, Topics: topics})
 	if got := r.Topics[0].Partitions[0]; got.EndOffset != 3 {
