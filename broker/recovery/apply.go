@@ -22,7 +22,7 @@ const noIdentity = "being recovered: run 'reprise recover' on this folder again\
 //
 //  1. Store the surveys, from which a later run gets the same plan.
 //  2. Void the identity. From here on the folder is Interrupted.
-//  3. Write the new logs beside the old ones, and cut damage off.
+//  3. Replace a damaged journal, write the new logs, and cut damage off.
 //  4. Change all raft groups, in one batch of the journal.
 //  5. Write the new identity.
 //
@@ -46,19 +46,27 @@ func (a *applier) resume(f *Folder) {
 		f.Survey = &Survey{Cluster: a.identity.Cluster, Node: meta.Survivor{ID: a.identity.Node, Token: a.identity.Token}, Journal: a.fingerprint()}
 	}
 	a.self = f.Survey.Node
-	image := a.journal.Image(api.MetaGroup)
 	switch err := f.checkAmong(a.plan.surveys); {
 	case err != nil:
 		a.end(err)
 	case f.Stage == Untouched:
 		a.storeSurveys()
-	case image != nil && image.Base.Term == a.plan.Term:
+	case a.committed():
 		a.writeIdentity()
-	case a.fingerprint() != f.Survey.Journal:
+	case !f.Survey.LostJournal() && a.fingerprint() != f.Survey.Journal:
 		a.end(ErrStale)
 	default:
 		a.rewrite()
 	}
+}
+
+// committed reports whether an earlier run has completed step 4.
+func (a *applier) committed() bool {
+	if a.journal == nil {
+		return false
+	}
+	image := a.journal.Image(api.MetaGroup)
+	return image != nil && image.Base.Term == a.plan.Term
 }
 
 func (a *applier) storeSurveys() {
@@ -71,6 +79,10 @@ func (a *applier) storeSurveys() {
 }
 
 func (a *applier) rewrite() {
+	a.write(bootstrap.IdentityFile, []byte(noIdentity), func() { a.ensureJournal(a.rewriteLogs) })
+}
+
+func (a *applier) rewriteLogs() {
 	mine := []Partition{{Group: api.MetaGroup, replica: api.ReplicaID(a.self.ID), fresh: &a.plan.metadata}}
 	continued := make(map[api.GroupID]bool)
 	for _, part := range a.plan.Partitions {
@@ -83,7 +95,7 @@ func (a *applier) rewrite() {
 			a.updates = append(a.updates, journal.Update{Group: group, Forget: true})
 		}
 	}
-	a.write(bootstrap.IdentityFile, []byte(noIdentity), func() { inTurn(mine, a.prepare, a.commit) })
+	inTurn(mine, a.prepare, a.commit)
 }
 
 func (a *applier) prepare(part Partition, next func()) {
@@ -115,11 +127,15 @@ func (a *applier) beginLog(part Partition, next func()) {
 // continueLog appends the plan's entries, and commits the whole log. The node applies it when it starts.
 func (a *applier) continueLog(part Partition, next func()) {
 	old, image := part.Log, a.journal.Image(part.Group)
+	lostJournal := image == nil
+	if lostJournal {
+		image = &journal.Image{Replica: old.Replica, Folder: old.Folder}
+	}
 	update := journal.Update{
 		Group: part.Group, Entries: part.entries,
 		Hard: &journal.HardState{Term: a.plan.Term, Vote: part.replica, Commit: old.Last + api.Index(len(part.entries))},
 	}
-	if at := image.Checkpoint; old.LostTail && (old.Last < at.Index || old.Cut.Segment < at.Segment) {
+	if at := image.Checkpoint; lostJournal || old.LostTail && (old.Last < at.Index || old.Cut.Segment < at.Segment) {
 		update.Install = &journal.Install{Replica: image.Replica, Folder: image.Folder, Index: old.Last, Term: old.LastTerm}
 		update.Checkpoint = &journal.Checkpoint{Index: old.Last, Segment: old.Cut.Segment, Length: old.Cut.Length}
 	}

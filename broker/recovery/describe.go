@@ -46,11 +46,12 @@ func (p *Plan) Describe(w io.Writer) error {
 		fmt.Fprintf(out, "- %s\n", note)
 	}
 	for _, part := range p.Partitions {
-		if l := part.Log; l != nil && (l.LostHead || l.LostTail) {
+		if l := part.Log; l != nil && (l.LostHead || l.LostTail && !surveyOf(p.surveys, part.Node).LostJournal()) {
 			fmt.Fprintf(out, "- %s is DAMAGED. The recovery deletes the part of its log that the damage cuts off.\n", part.Name)
 		}
 		if l := part.Log; l != nil && l.DamagedBelow > 0 {
-			fmt.Fprintf(out, "- %s is DAMAGED. It gets no further replica until you delete its records before offset %d.\n", part.Name, l.DamagedBelow)
+			fmt.Fprintf(out, "- %s is DAMAGED. It gets no further replica while it has records before offset %d.\n"+
+				"  Those outside the damaged offsets are intact: copy them with 'reprise consume' before you delete any.\n", part.Name, l.DamagedBelow)
 		}
 	}
 	return out.Flush()
@@ -85,12 +86,15 @@ func (p *Plan) describePartitions(out io.Writer) {
 	}
 }
 
+// MayLackEnd reports whether writes may have been acknowledged after the last one that is kept.
+func (p *Partition) MayLackEnd() bool { return !p.complete || p.Log.LostTail }
+
 // risk says what a partition with a surviving log may lose.
 func (p *Partition) risk() string {
 	l := p.Log
 	text := fmt.Sprintf("offsets from %d", l.End)
 	switch {
-	case p.complete && !l.LostTail:
+	case !p.MayLackEnd():
 		text = "no later writes: a majority survives"
 	case p.shard:
 		text = "later commits"
@@ -101,8 +105,8 @@ func (p *Partition) risk() string {
 	if l.LostHead {
 		text += fmt.Sprintf("; all offsets before %d (damaged)", l.Start)
 	}
-	if l.DamagedBelow > 0 {
-		text += fmt.Sprintf("; some offsets before %d (damaged)", l.DamagedBelow)
+	for _, d := range l.Damaged {
+		text += fmt.Sprintf("; some of offsets %d-%d (damaged)", d.From, d.To-1)
 	}
 	return text
 }

@@ -72,11 +72,14 @@ func (in *inspector) takeSurvey(then func()) {
 			s.Node.Address, s.Node.Revision = string(address), revision
 		}
 		in.openJournal(func() {
+			if s.Journal = in.fingerprint(); s.LostJournal() {
+				in.surveyFolders(then)
+				return
+			}
 			if image := in.journal.Image(api.MetaGroup); image != nil && image.Replica != who.Replica {
 				in.end(broker.ErrMixed)
 				return
 			}
-			s.Journal = in.fingerprint()
 			inTurn(in.journal.Groups(), in.surveyLog, then)
 		})
 	})

@@ -137,25 +137,35 @@ func (j *job) readStage(then func(*Folder)) {
 	})
 }
 
+// openJournal leaves j.journal nil if the journal is damaged or missing.
 func (j *job) openJournal(then func()) {
-	journal.Open(j.Files, journal.Options{
-		Folder: bootstrap.JournalFolder, MustExist: true, FileBytes: j.Node.JournalFileBytes, Files: j.Node.JournalFiles,
-		ReadBytes: int64(j.world.Limits.OrDefault().RecoveryBytes), Limits: j.world.Limits,
-		HasSpace: func(int64) bool { return false }, Salt: j.world.Random.Uint64, Fail: j.end, Trace: func(trace.Event) {},
-	}, func(opened *journal.Journal, err error) {
+	j.startJournal(true, func(err error) {
 		if errors.Is(err, journal.ErrDamaged) {
-			err = ErrJournal
+			err = nil
 		}
-		j.journal = opened
 		j.ifOK(then)(err)
 	})
 }
 
-// ErrJournal: the folder's journal is damaged, so nobody knows which logs it has and where they end.
-var ErrJournal = errors.New("the journal is damaged; check that the folder is complete, or recover from other survivors, or restore a backup")
+func (j *job) startJournal(mustExist bool, done func(error)) {
+	journal.Open(j.Files, journal.Options{
+		Folder: bootstrap.JournalFolder, MustExist: mustExist, FileBytes: j.Node.JournalFileBytes, Files: j.Node.JournalFiles,
+		ReadBytes: int64(j.world.Limits.OrDefault().RecoveryBytes), Limits: j.world.Limits,
+		HasSpace: func(int64) bool { return false }, Salt: j.world.Random.Uint64, Fail: j.end, Trace: func(trace.Event) {},
+	}, func(opened *journal.Journal, err error) {
+		j.journal = opened
+		done(err)
+	})
+}
+
+// ErrJournal: the journal opens, but a log has entries beyond it.
+var ErrJournal = errors.New("the journal is older than the segments; check that the folder is complete, or move the folder journal out of it and recover from the segments with --force")
 
 // fingerprint sums up where each log ends. By raft's log matching, that fixes all entries.
 func (j *job) fingerprint() string {
+	if j.journal == nil {
+		return damagedJournal
+	}
 	var b []byte
 	for _, group := range j.journal.Groups() {
 		i := j.journal.Image(group)

@@ -122,7 +122,7 @@ func (p *planner) chooseMetadata() error {
 	if p.Needless {
 		p.note("The survivors are a majority of the metadata's voters. Without a recovery they serve each partition whose majority survives.")
 	}
-	if p.source.LostTail {
+	if p.source.LostTail && !surveyOf(p.surveys, p.source.node).LostJournal() {
 		p.note("The metadata of node %d is DAMAGED after entry %d. Later changes of topics, users and ACLs are lost.", p.source.node, p.source.Last)
 	}
 	err := p.state.Restore(p.source.State)
@@ -167,6 +167,9 @@ func (p *planner) choosePartitions() error {
 		}
 	}
 	for _, s := range p.surveys {
+		if s.LostJournal() {
+			p.note("The journal of node %d is DAMAGED or missing, and is replaced. Entries that its segments lack are lost.", s.Node.ID)
+		}
 		for _, group := range s.Unreadable {
 			if part := p.state.PartitionOf(group); part != nil {
 				p.note("The log of %s on node %d is DAMAGED or missing, and is removed.", part, s.Node.ID)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
@@ -53,6 +54,8 @@ type Log struct {
 	State     []byte   `json:",omitempty"`
 	Decisions outcomes `json:",omitempty"`
 
+	// Folder is the number of the log's folder, if no journal has it.
+	Folder uint64 `json:",omitempty"`
 	// First names the oldest segment that stays. LostHead is set if records before Start are lost with
 	// a damaged or missing file.
 	First    api.Index
@@ -60,8 +63,9 @@ type Log struct {
 	// LostTail is set if the entry after Last is damaged. The files then have to end at Cut.
 	LostTail bool         `json:",omitempty"`
 	Cut      segment.File `json:",omitzero"`
-	// DamagedBelow is the offset after the last damaged segment that stays, or 0.
-	DamagedBelow api.Offset `json:",omitempty"`
+	// Damaged has the offsets in the damaged segments that stay, ascending. DamagedBelow is their end, or 0.
+	Damaged      []partition.Gap `json:",omitempty"`
+	DamagedBelow api.Offset      `json:",omitempty"`
 }
 
 // MaxSurveyBytes limits a survey file, and all surveys of a recovery together.

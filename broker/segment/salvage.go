@@ -15,8 +15,15 @@ type Salvaged struct {
 	// End is the end of Store. Short is set if that is before the synced position.
 	End   Position
 	Short bool
-	// DamagedBelow is the first offset after the last damaged segment that Store still has, or 0.
-	DamagedBelow api.Offset
+	// Damaged are the damaged segments that Store still has, oldest first.
+	Damaged []Contents
+}
+
+// Contents says that a segment has the entries above After up to Last, and that they have appended the
+// offsets from Base up to Next.
+type Contents struct {
+	After, Last api.Index
+	Base, Next  api.Offset
 }
 
 // Salvage is Open for a log that cannot be repaired. It gives up as little as it must.
@@ -49,9 +56,10 @@ type salvager struct {
 	// anchor is the end of the newest synced state frame that can be read. trusted is the position up
 	// to which the log must be valid: Synced, or anchor.
 	anchor, trusted Position
-	// replayFrom is the first segment to replay. damaged is the last one that could not be replayed.
-	replayFrom, damaged api.Index
-	done                func(Salvaged, error)
+	// replayFrom is the first segment to replay. damaged are those that could not be replayed.
+	replayFrom api.Index
+	damaged    []api.Index
+	done       func(Salvaged, error)
 }
 
 // findAnchor searches backwards from the file found[n].
@@ -101,7 +109,7 @@ func (v *salvager) open() {
 func (v *salvager) avoid(n int, inEntries bool) bool {
 	switch segment := v.found[n].Segment; {
 	case segment < v.anchor.Segment && segment >= v.replayFrom:
-		v.damaged, v.replayFrom = segment, v.found[n+1].Segment
+		v.damaged, v.replayFrom = append(v.damaged, segment), v.found[n+1].Segment
 	case inEntries && v.trusted != v.anchor:
 		v.trusted = v.anchor
 	case n > 0: // the file may be intact, and its predecessor missing
@@ -117,8 +125,11 @@ func (v *salvager) avoid(n int, inEntries bool) bool {
 func (v *salvager) result(s *Store) Salvaged {
 	out := Salvaged{Store: s, End: Position{s.last, s.active().index, s.active().length}}
 	out.Short = v.Synced.newer(out.End)
-	if i, held := s.find(v.damaged); held {
-		out.DamagedBelow = s.segments[i+1].base
+	for _, index := range v.damaged {
+		if i, held := s.find(index); held {
+			g, next := s.segments[i], s.segments[i+1]
+			out.Damaged = append(out.Damaged, Contents{g.index, next.index, g.base, next.base})
+		}
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,9 +19,9 @@ import (
 )
 
 type recoverFlags struct {
-	data, surveys              []string
-	writeSurvey                string
-	yes, dryRun, verify, force bool
+	data, surveys                      []string
+	writeSurvey                        string
+	yes, dryRun, verify, force, asJSON bool
 }
 
 func newRecover() *cobra.Command {
@@ -47,10 +48,11 @@ recover each folder with the same surveys.`,
 	flags.StringArrayVar(&f.data, "data", nil, "data `DIR` of a stopped survivor; repeat it for each survivor on this machine")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
-	flags.BoolVar(&f.verify, "verify", false, "read every segment to find damage, not only the end of each log (default: with several survivors)")
-	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition")
+	flags.BoolVar(&f.verify, "verify", true, "read every segment to find damage; with --verify=false, only the end of each log")
+	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, or a journal is damaged")
 	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
+	registerJSON(cmd, &f.asJSON)
 	return cmd
 }
 
@@ -58,7 +60,7 @@ func (f *recoverFlags) check() (err error) {
 	switch {
 	case len(f.data) == 0 || slices.Contains(f.data, ""):
 		return cli.Usagef("recover needs --data: the data folder of a stopped survivor")
-	case f.writeSurvey != "" && (len(f.data) > 1 || len(f.surveys) > 0 || f.yes || f.dryRun || f.force):
+	case f.writeSurvey != "" && (len(f.data) > 1 || len(f.surveys) > 0 || f.yes || f.dryRun || f.force || f.asJSON):
 		return cli.Usagef("--write-survey describes one folder; give one --data, and no other flag but --verify")
 	case f.verify && len(f.surveys) > 0:
 		return cli.Usagef("--verify has no effect with --surveys, because the plan comes from them; it is --write-survey that verifies")
@@ -74,12 +76,11 @@ func (f *recoverFlags) check() (err error) {
 }
 
 func (f *recoverFlags) run(cmd *cobra.Command) error {
+	if len(f.surveys) > 0 && !cmd.Flags().Changed("verify") {
+		f.verify = false // --write-survey has verified
+	}
 	if err := f.check(); err != nil {
 		return err
-	}
-	if !cmd.Flags().Changed("verify") {
-		// Only one copy of each log stays, so unnoticed damage in it would destroy the intact copies.
-		f.verify = f.writeSurvey != "" || len(f.data) > 1 && len(f.surveys) == 0
 	}
 	var exchanged []*recovery.Survey
 	for _, path := range f.surveys {
@@ -113,24 +114,39 @@ func (f *recoverFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if proceed, err := f.review(cmd, plan, folders); !proceed {
+	proceed, err := f.review(cmd, plan, folders)
+	if proceed {
+		err = f.apply(cmd, plan, nodes)
+	}
+	if err != nil || !f.asJSON {
 		return err
 	}
-	return applyRecovery(cmd, plan, nodes)
+	return json.NewEncoder(cmd.OutOrStdout()).Encode(newRecoveryView(plan, proceed || allAtStage(folders, recovery.Finished)))
+}
+
+// prose is where the text for the operator goes.
+func (f *recoverFlags) prose(cmd *cobra.Command) io.Writer {
+	if f.asJSON {
+		return cmd.ErrOrStderr()
+	}
+	return cmd.OutOrStdout()
+}
+
+func allAtStage(folders []*recovery.Folder, stage recovery.Stage) bool {
+	return !slices.ContainsFunc(folders, func(f *recovery.Folder) bool { return f.Stage != stage })
 }
 
 // review shows a plan, and reports whether to carry it out.
 func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders []*recovery.Folder) (bool, error) {
-	out := cmd.OutOrStdout()
-	allAre := func(stage recovery.Stage) bool {
-		return !slices.ContainsFunc(folders, func(f *recovery.Folder) bool { return f.Stage != stage })
-	}
+	out := f.prose(cmd)
 	switch {
-	case allAre(recovery.Finished):
+	case allAtStage(folders, recovery.Finished):
 		fmt.Fprintf(out, "Already recovered, as cluster %s. Nothing was changed.\n%s", plan.Cluster, afterRecovery)
 		return false, nil
-	case !allAre(recovery.Untouched):
+	case !allAtStage(folders, recovery.Untouched):
 		fmt.Fprint(out, "This recovery was interrupted, and goes on with the same plan.\n\n")
+	case plan.Needless && !f.force && slices.ContainsFunc(folders, losesJournal):
+		return false, errors.New("nothing was changed: a journal is damaged or missing, but the other survivors have a majority everywhere; start them, and replace the node that does not start")
 	case plan.Needless && !f.force:
 		fmt.Fprintf(out, "No recovery is needed: the survivors have a majority in the metadata and in every partition of cluster %s.\n"+
 			"Start them with 'reprise serve'. Nothing was changed; --force recovers them anyway.\n", plan.Former)
@@ -139,13 +155,15 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 	if err := plan.Describe(out); err != nil {
 		return false, err
 	}
-	if !f.verify && len(f.surveys) == 0 && allAre(recovery.Untouched) {
+	if !f.verify && len(f.surveys) == 0 && allAtStage(folders, recovery.Untouched) {
 		fmt.Fprint(out, "- Only the end of each log was read. --verify also finds damage in older segments.\n")
 	}
 	switch {
 	case f.dryRun:
 		fmt.Fprint(out, "\nDry run: nothing was changed.\n")
 		return false, nil
+	case !f.force && slices.ContainsFunc(folders, losesJournal):
+		return false, errors.New("nothing was changed: a journal is damaged or missing; check that the folder is complete and its disks are mounted, or recover from the segments alone with --force")
 	case f.yes:
 		return true, nil
 	case !cli.IsTerminal(cmd.InOrStdin()):
@@ -159,15 +177,19 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 	return true, nil
 }
 
+func losesJournal(f *recovery.Folder) bool {
+	return f.Stage == recovery.Untouched && f.Survey.LostJournal()
+}
+
 const afterRecovery = "Start each survivor with 'reprise serve'. Then add new nodes on empty folders, with --join naming only survivors.\n"
 
-func applyRecovery(cmd *cobra.Command, plan *recovery.Plan, nodes []*server.Stopped) error {
+func (f *recoverFlags) apply(cmd *cobra.Command, plan *recovery.Plan, nodes []*server.Stopped) error {
 	for _, node := range nodes {
 		if err := node.Apply(cmd.Context(), plan); err != nil {
 			return fmt.Errorf("%w; run the same command again to finish the recovery", err)
 		}
 	}
-	out := cmd.OutOrStdout()
+	out := f.prose(cmd)
 	fmt.Fprintf(out, "\nRecovered as cluster %s.\n", plan.Cluster)
 	if len(nodes) < len(plan.Survivors) {
 		fmt.Fprint(out, "Start no node until every other survivor is recovered, and has printed the same id.\n")

@@ -1,0 +1,115 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// damagedJournal is the fingerprint of a journal that does not open. No node starts with one, so its
+// logs cannot change.
+const damagedJournal = "damaged"
+
+// LostJournal reports whether the survivor's journal is damaged or missing. Its logs then end with their
+// segments, which have the entries that the node had applied.
+func (s *Survey) LostJournal() bool { return s.Journal == damagedJournal }
+
+func (j *job) list(folder string, then func([]env.FileInfo)) {
+	j.List(folder, func(entries []env.FileInfo, err error) { j.ifOK(func() { then(entries) })(err) })
+}
+
+// surveyFolders finds the logs by the names of their folders.
+func (in *inspector) surveyFolders(then func()) {
+	parent := path.Join(broker.GroupFolder(api.MetaGroup), "..") + "/"
+	in.list(parent, func(entries []env.FileInfo) {
+		var groups []api.GroupID
+		for _, e := range entries {
+			var group api.GroupID
+			if _, err := fmt.Sscanf(e.Name, parent+"%d/", &group); err == nil && e.Name == broker.GroupFolder(group) {
+				groups = append(groups, group)
+			}
+		}
+		slices.Sort(groups)
+		inTurn(groups, in.surveyGroup, then)
+	})
+}
+
+// surveyGroup takes the best of a group's logs. There are two while one is copied from a leader.
+func (in *inspector) surveyGroup(group api.GroupID, then func()) {
+	var logs candidates
+	survey := func(e env.FileInfo, next func()) {
+		r := &replay{Log: Log{Group: group}, markers: in.survey.Markers}
+		_, err := fmt.Sscanf(e.Name, broker.GroupFolder(group)+"%d-%d/", &r.Replica, &r.Folder)
+		if err != nil || r.Replica == 0 || r.Folder == 0 {
+			next()
+			return
+		}
+		in.surveySegments(r, func(log *Log) {
+			if log != nil {
+				logs = append(logs, candidate{Log: log})
+				in.survey.Term = max(in.survey.Term, log.LastTerm)
+			}
+			next()
+		})
+	}
+	in.list(broker.GroupFolder(group), func(entries []env.FileInfo) {
+		inTurn(entries, survey, func() {
+			if len(logs) == 0 {
+				in.survey.Unreadable = append(in.survey.Unreadable, group)
+			} else {
+				in.survey.Logs = append(in.survey.Logs, *logs.best(nil).Log)
+			}
+			then()
+		})
+	})
+}
+
+// surveySegments reads a log to its last valid frame, and passes nil if no part of it opens. It syncs
+// the files, because only the journal knew which of them are durable.
+func (in *inspector) surveySegments(r *replay, then func(*Log)) {
+	log := in.logOf(r.Group, r.Replica, r.Folder)
+	salvage := segment.Salvage{Log: log, Synced: segment.Position{Segment: math.MaxUint64}, HistoryBytes: math.MaxInt64, Replayer: r}
+	salvage.Run(func(files segment.Salvaged, err error) {
+		switch {
+		case errors.Is(err, segment.ErrDamaged):
+			then(nil)
+		case err != nil:
+			in.end(fmt.Errorf("read %s: %w", log.Folder, err))
+		default:
+			r.Committed, r.LostTail, r.Cut = r.End, true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
+			in.syncFolder(log.Folder, func() { then(new(r.result(files))) })
+		}
+	})
+}
+
+func (j *job) syncFolder(folder string, then func()) {
+	j.list(folder, func(entries []env.FileInfo) {
+		inTurn(append(entries, env.FileInfo{Name: folder}), func(e env.FileInfo, next func()) { j.Sync(e.Name, j.ifOK(next)) }, then)
+	})
+}
+
+// ensureJournal replaces a lost journal by an empty one. A repeated run does so again.
+func (a *applier) ensureJournal(then func()) {
+	if !surveyOf(a.plan.surveys, a.self.ID).LostJournal() {
+		then()
+		return
+	}
+	// The folder stays, because it may be a mount point. The new journal syncs it.
+	a.list(bootstrap.JournalFolder, func(entries []env.FileInfo) {
+		for _, e := range entries {
+			if !strings.HasSuffix(e.Name, "/") {
+				a.Remove(e.Name)
+			}
+		}
+		a.startJournal(false, a.ifOK(then))
+	})
+}
