@@ -24,14 +24,22 @@ func (l cleanerLog) Plan() (cleaner.Plan, bool) {
 	due := begun
 	if !begun {
 		pass.End, due = l.state.PassDue(l.age())
+		due = due && !l.wouldPileUp(pass.End)
 	}
 	pass.Cursor = max(pass.Cursor, l.state.LogStart())
-	return cleaner.Plan{Pass: pass, Begun: begun, Dirty: l.state.CleanPoint()}, due
+	return cleaner.Plan{Pass: pass, Begun: begun, Dirty: l.state.CleanPoint(), Level: l.state.Level()}, due
+}
+
+// wouldPileUp reports whether a pass would add a copy of the survivors to files that have more than a
+// segment of dead data, and cannot go yet.
+func (l cleanerLog) wouldPileUp(end api.Offset) bool {
+	clean, dirty := l.state.Sizes()
+	return l.state.EndsEarly(end) && l.group.replica.Store().Bytes()-clean-dirty > int64(l.SegmentBytes())
 }
 
 // Obstacle implements cleaner.Log.
-func (l cleanerLog) Obstacle() error {
-	if l.group.host.space.checkRoom(l.group) != nil {
+func (l cleanerLog) Obstacle(bytes int) error {
+	if space := l.group.host.space; space.checkRoom(l.group) != nil && !space.canClean(l.group, int64(bytes), l.state.BytesAhead()) {
 		// The advice for producers includes deleting records, which here would lose keys.
 		return errors.New("the disk of the leader or of too many replicas is nearly full, and a pass writes before it frees; free some space, or lower --reserve-bytes")
 	}

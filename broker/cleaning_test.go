@@ -141,7 +141,7 @@ func TestFullDisksStallThePass(t *testing.T) {
 			c.Hosts[name].Disk.LimitFree(free)
 		}
 	}
-	leave(broker.DefaultConfig().ReserveBytes * 3 / 4)
+	leave(broker.DefaultConfig().ReserveBytes * 9 / 16)
 	c.waitFor("stall", func() bool { return strings.Contains(c.status(leader).GetStalled(), "nearly full") })
 	c.Run(10 * env.Second)
 	leave(1 << 40)

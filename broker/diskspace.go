@@ -11,10 +11,11 @@ import (
 )
 
 // diskSpace keeps a reserve on this node's disk, because committed entries must be applied and need
-// room. It also knows which other nodes are short of room. Free space has two limits:
+// room. It also knows which other nodes are short of room. Free space has three limits:
 //
 //	below ReserveBytes       low: as a leader, the node refuses new records and hands leadership over.
 //	                         It still finishes requests under way, and takes entries as a follower.
+//	below 5/8 of it          compaction waits, too, so that it never makes a disk critical.
 //	below half of it         critical: the node also drops new entries of partitions, and creates no
 //	                         replicas. What is left is for meta, and for entries already accepted.
 type diskSpace struct {
@@ -26,14 +27,17 @@ type diskSpace struct {
 	low, critical bool
 	// others is the set of other nodes that have reported being low on disk space.
 	others map[api.NodeID]bool
+	// spares has the spareBytes of those nodes.
+	spares map[api.NodeID]int64
 }
 
 // heard notes what another node says of its disk.
-func (s *diskSpace) heard(from api.NodeID, low bool) {
+func (s *diskSpace) heard(from api.NodeID, low bool, spare int64) {
 	if low {
-		s.others[from] = true
+		s.others[from], s.spares[from] = true, spare
 	} else {
 		delete(s.others, from)
+		delete(s.spares, from)
 	}
 }
 
@@ -91,20 +95,49 @@ func (s *diskSpace) checkRoom(g *group) *api.Error {
 	if len(s.others) == 0 {
 		return nil
 	}
+	if low, voters := lackingMajority(g, func(id api.ReplicaID) bool { return s.hasRoom(g.id, id) }); low > 0 {
+		return api.Errorf(api.Code_STORAGE_FULL,
+			"the disks of %d of %d replicas are nearly full; free some space, delete records or move replicas away, then retry", low, voters)
+	}
+	return nil
+}
+
+// lackingMajority counts the voters without free space, if the others are no majority. Otherwise it
+// returns zeros.
+func lackingMajority(g *group, hasRoom func(api.ReplicaID) bool) (low, voters int) {
 	conf, _ := g.replica.Conf()
 	for _, half := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
 		low := 0
 		for _, id := range half {
-			if !s.hasRoom(g.id, api.ReplicaID(id)) {
+			if !hasRoom(api.ReplicaID(id)) {
 				low++
 			}
 		}
 		if len(half) > 0 && len(half)-low <= len(half)/2 {
-			return api.Errorf(api.Code_STORAGE_FULL,
-				"the disks of %d of %d replicas are nearly full; free some space, delete records or move replicas away, then retry", low, len(half))
+			return low, len(half)
 		}
 	}
-	return nil
+	return 0, 0
+}
+
+// spareBytes returns how much of the reserve compaction may still use. It is 0 unless space is low.
+func (s *diskSpace) spareBytes() int64 {
+	if !s.low {
+		return 0
+	}
+	return max(s.disk.Free()-s.cfg.ReserveBytes/8*5, 0)
+}
+
+// canClean reports whether this node and a majority have space for a piece, in the journal and in a
+// segment. Its pass may have to write so many bytes ahead before it frees any. If those do not fit, it
+// leaves an eighth of the reserve to smaller partitions.
+func (s *diskSpace) canClean(g *group, piece, ahead int64) bool {
+	need := 2*piece + min(ahead, s.cfg.ReserveBytes/8)
+	low, _ := lackingMajority(g, func(id api.ReplicaID) bool {
+		node, _ := s.directory.nodeOf(g.id, id)
+		return !s.others[node] || s.spares[node] > need
+	})
+	return low == 0 && (!s.low || s.spareBytes() > need)
 }
 
 // rejects reports whether the node must drop a raft message, because it has no room for the entries

@@ -77,7 +77,7 @@ func assemble(me *self, world World) *Node {
 	me.trace = directory.namingSink(world.Trace)
 	n.shutdown = &shutdown{self: me, local: local}
 	n.stall = &diskStall{self: me, local: local}
-	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, others: make(map[api.NodeID]bool)}
+	n.space = &diskSpace{self: me, disk: world.Disk, directory: directory, local: local, meta: meta, spares: make(map[api.NodeID]int64), others: make(map[api.NodeID]bool)}
 	n.outbox = &outbox{self: me, network: world.Network, directory: directory, meta: meta, space: n.space}
 	n.roster = &roster{self: me, directory: directory, meta: meta, outbox: n.outbox, extra: make(map[api.NodeID][]string)}
 	n.outbox.roster = n.roster

@@ -37,6 +37,7 @@ func (o *outbox) batchFor(to api.NodeID) *outgoingBatch {
 		out.begun = true
 		out.batch.ClusterId, out.batch.From, out.batch.To = o.identity.Cluster, uint64(o.identity.Node), uint64(to)
 		out.batch.LowSpace, out.batch.Level = o.space.low, uint64(o.cfg.Level)
+		out.batch.SpareBytes = o.space.spareBytes()
 		o.roster.tell(&out.batch)
 	}
 	return out

@@ -31,7 +31,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		return
 	}
 	n.directory.noteSighting(sender, from, api.Level(in.GetLevel()))
-	n.space.heard(sender, in.GetLowSpace())
+	n.space.heard(sender, in.GetLowSpace(), in.GetSpareBytes())
 	n.announcer.checkSender(sender, from)
 	if !n.serving {
 		return

@@ -4121,6 +4121,9 @@ type FetchRequest struct {
 	Isolation Isolation `protobuf:"varint,170,opt,name=isolation,proto3,enum=reprise.api.v1.Isolation" json:"isolation,omitempty"`
 	// The reader goes on at the answer's next_offset, so an answer without records may move it.
 	FollowsNext bool `protobuf:"varint,171,opt,name=follows_next,json=followsNext,proto3" json:"follows_next,omitempty"`
+	// The client reads sparse batches, in which compaction has left offsets without a record. Otherwise
+	// each run of consecutive records is sent as a batch of its own, without compression.
+	ReadsSparse bool `protobuf:"varint,280,opt,name=reads_sparse,json=readsSparse,proto3" json:"reads_sparse,omitempty"`
 	// The answer has the log's bounds.
 	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4223,6 +4226,13 @@ func (x *FetchRequest) GetIsolation() Isolation {
 func (x *FetchRequest) GetFollowsNext() bool {
 	if x != nil {
 		return x.FollowsNext
+	}
+	return false
+}
+
+func (x *FetchRequest) GetReadsSparse() bool {
+	if x != nil {
+		return x.ReadsSparse
 	}
 	return false
 }
@@ -11683,6 +11693,8 @@ type PeerBatch struct {
 	// not lead where records are added, and counts for none of those who can take
 	// them.
 	LowSpace bool `protobuf:"varint,6,opt,name=low_space,json=lowSpace,proto3" json:"low_space,omitempty"`
+	// With low_space: how much compaction may still write to that disk.
+	SpareBytes int64 `protobuf:"varint,280,opt,name=spare_bytes,json=spareBytes,proto3" json:"spare_bytes,omitempty"`
 	// The heartbeats of groups, and the answers to them. Nodes with many idle groups
 	// send little else, so each is a few numbers here and not a message in raft:
 	//
@@ -11780,6 +11792,13 @@ func (x *PeerBatch) GetLowSpace() bool {
 		return x.LowSpace
 	}
 	return false
+}
+
+func (x *PeerBatch) GetSpareBytes() int64 {
+	if x != nil {
+		return x.SpareBytes
+	}
+	return 0
 }
 
 func (x *PeerBatch) GetHeartbeats() []uint64 {
@@ -12486,7 +12505,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\x86\x03\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xaa\x03\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -12498,7 +12517,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"with_terms\x18d \x01(\bR\twithTerms\x128\n" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12\"\n" +
-	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\x12 \n" +
+	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\x12\"\n" +
+	"\freads_sparse\x18\x98\x02 \x01(\bR\vreadsSparse\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
 	"withBounds\"\xe0\x02\n" +
 	"\rFetchResponse\x12\x18\n" +
@@ -13140,7 +13160,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xac\x03\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xce\x03\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -13148,7 +13168,9 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12/\n" +
 	"\x04raft\x18\x04 \x03(\v2\x1b.reprise.api.v1.RaftMessageR\x04raft\x124\n" +
 	"\aleaders\x18\x05 \x03(\v2\x1a.reprise.api.v1.LeaderHintR\aleaders\x12\x1b\n" +
-	"\tlow_space\x18\x06 \x01(\bR\blowSpace\x12\x1e\n" +
+	"\tlow_space\x18\x06 \x01(\bR\blowSpace\x12 \n" +
+	"\vspare_bytes\x18\x98\x02 \x01(\x03R\n" +
+	"spareBytes\x12\x1e\n" +
 	"\n" +
 	"heartbeats\x18\a \x03(\x04R\n" +
 	"heartbeats\x12+\n" +

@@ -11,7 +11,7 @@
 //	16  magic                   1   2
 //	17  crc                     4   CRC-32C of all that follows this field
 //	21  attributes              2   bits 0-2 compression, 4 transactional, 5 control; no others
-//	23  last offset delta       4   count - 1
+//	23  last offset delta       4   count - 1, or more in a sparse batch
 //	27  base timestamp          8   milliseconds; record timestamps are deltas to it
 //	35  max timestamp           8
 //	43  producer id             8   -1 is none
@@ -25,6 +25,9 @@
 //	length | attributes (1 byte, 0) | timestamp delta | offset delta |
 //	key length, key | value length, value |
 //	number of headers, then each: key length, key | value length, value
+//
+// A sparse batch has offsets without a record, though not its first or last. Only compaction makes
+// one, from cluster level 8 on.
 //
 // A control batch is the marker that ends a transaction. Its base sequence is -1. It has one record:
 //
@@ -80,7 +83,8 @@ var NoProducer = Producer{}
 
 // Info is what the header of a batch says.
 type Info struct {
-	// BaseOffset is the offset of the first record; record i has BaseOffset + i.
+	// BaseOffset is the offset of the first record; record i has BaseOffset + i, unless the batch is
+	// sparse.
 	BaseOffset api.Offset
 	// Length of the whole batch in bytes.
 	Length      int
@@ -142,11 +146,11 @@ func Next(data []byte) (first, rest []byte, err error) {
 }
 
 // Parse reads the header of exactly one batch, and checks its length, CRC and count. It does not
-// look at the records.
-func Parse(data []byte) (Info, error) { return parse(data, checksum) }
+// look at the records. It refuses a sparse batch; see ParseStored.
+func Parse(data []byte) (Info, error) { return parse(data, checksum, false) }
 
 // parse is Parse with a function that finds the CRC which the batch should have.
-func parse(data []byte, checksum func([]byte) uint32) (Info, error) {
+func parse(data []byte, checksum func([]byte) uint32, maybeSparse bool) (Info, error) {
 	if len(data) > MaxBytes {
 		return Info{}, ErrTooLarge
 	}
@@ -171,7 +175,7 @@ func parse(data []byte, checksum func([]byte) uint32) (Info, error) {
 		BaseTimestamp: api.Milliseconds(order.Uint64(data[atBaseTimestamp:])),
 		MaxTimestamp:  api.Milliseconds(order.Uint64(data[atMaxTimestamp:])),
 	}
-	if err := info.checkCount(int32(order.Uint32(data[atLastDelta:]))); err != nil {
+	if err := info.checkCount(lastDelta(data), maybeSparse); err != nil {
 		return Info{}, err
 	}
 	if err := info.readProducer(data); err != nil {
@@ -194,7 +198,7 @@ func SetLeaderEpoch(data []byte, term api.Term) { order.PutUint32(data[atLeaderE
 
 // ClearProducer removes the producer and the leader epoch from a plain batch that Parse accepted.
 func ClearProducer(data []byte) {
-	writeHeader(data, int(order.Uint32(data[atCount:])), NoProducer, uint16(CompressionOf(data)))
+	writeSparseHeader(data, Count(data), lastDelta(data), NoProducer, uint16(CompressionOf(data)))
 }
 
 // Position returns what SetBaseOffset and SetLeaderEpoch have written.
@@ -202,13 +206,13 @@ func Position(data []byte) (api.Offset, api.Term) {
 	return api.Offset(order.Uint64(data)), api.Term(order.Uint32(data[atLeaderEpoch:]))
 }
 
-func (info *Info) checkCount(lastDelta int32) error {
+func (info *Info) checkCount(lastDelta int32, maybeSparse bool) error {
 	switch {
 	case info.Count < 1:
 		return invalidError("no records")
-	case lastDelta != info.Count-1:
+	case lastDelta < info.Count-1 || lastDelta >= info.Count && (!maybeSparse || info.Count == 1 || lastDelta >= MaxBytes):
 		return invalidError("count and last offset delta disagree")
-	case info.BaseOffset < 0 || info.BaseOffset > math.MaxInt64-api.Offset(info.Count):
+	case info.BaseOffset < 0 || info.BaseOffset > math.MaxInt64-1-api.Offset(lastDelta):
 		return invalidError("base offset out of range")
 	case info.Compression == None && int(info.Count) > (info.Length-headerSize)/minRecordSize:
 		return invalidError("more records than bytes can hold")

@@ -37,10 +37,19 @@ type Checker struct {
 // searches by time rely: some clients leave it out, or give that of the last record. The other is a
 // needlessly large zstd window.
 func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
+	return c.check(data, maxBytes, Parse)
+}
+
+// CheckStored is Check for a batch of a log, which may be sparse.
+func (c *Checker) CheckStored(data []byte, maxBytes int) (Info, error) {
+	return c.check(data, maxBytes, ParseStored)
+}
+
+func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, error)) (Info, error) {
 	if len(data) > maxBytes {
 		return Info{}, ErrTooLarge
 	}
-	info, err := Parse(data)
+	info, err := parse(data)
 	if err != nil {
 		return Info{}, err
 	}
@@ -51,7 +60,7 @@ func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	most, keyless, err := checkRecords(plain, info)
+	most, keyless, err := checkRecords(plain, info, deltasOf(data))
 	if err != nil {
 		return Info{}, err
 	}
@@ -159,7 +168,7 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	switch most, _, err := checkRecords(plain, info); {
+	switch most, _, err := checkRecords(plain, info, deltas{}); {
 	case err != nil:
 		return Info{}, err
 	case most != info.MaxTimestamp:
@@ -170,11 +179,11 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 
 // checkRecords checks that plain has exactly the records that a header counts. It returns their
 // highest timestamp, and whether one has a null key.
-func checkRecords(plain []byte, info Info) (most api.Milliseconds, keyless bool, err error) {
+func checkRecords(plain []byte, info Info, at deltas) (most api.Milliseconds, keyless bool, err error) {
 	c := cursor{data: plain}
 	most = math.MinInt64
 	for i := range info.Count {
-		most = max(most, info.BaseTimestamp+c.open(i))
+		most = max(most, info.BaseTimestamp+c.open(at.next))
 		keyless = c.field() == nil || keyless
 		c.field() // the value
 		for range c.number() {
@@ -183,6 +192,7 @@ func checkRecords(plain []byte, info Info) (most api.Milliseconds, keyless bool,
 		if !c.close() {
 			return 0, false, invalidError("malformed record")
 		}
+		at.advance(&c, info.Count-i-1)
 	}
 	if c.left() > 0 {
 		return 0, false, invalidError("bytes after the last record")

@@ -2,8 +2,8 @@ package batch
 
 import "github.com/reprise-mq/reprise/broker/api"
 
-// Records returns the records of exactly one batch. Record i has the offset Info.BaseOffset + i.
-// Keys and values alias data unless the batch is compressed.
+// Records returns the records of exactly one batch. Record i has the offset Info.BaseOffset + i,
+// unless the batch is sparse. Keys and values alias data unless the batch is compressed.
 func Records(data []byte, codecs Codecs) ([]Record, error) {
 	records := make([]Record, 0, EstimateCount(data))
 	if err := Visit(data, codecs, func(_ api.Offset, r Record) { records = append(records, r) }); err != nil {
@@ -31,7 +31,7 @@ func EstimateCount(data []byte) int {
 // End returns the offset after the last record of a batch that Next has split off. It trusts the
 // header, which Parse checks.
 func End(data []byte) api.Offset {
-	return api.Offset(order.Uint64(data)) + api.Offset(order.Uint32(data[atCount:]))
+	return api.Offset(order.Uint64(data)) + api.Offset(lastDelta(data)) + 1
 }
 
 // CompressionOf returns the compression that a batch's header names, and None if data is too short
@@ -79,11 +79,12 @@ type Decoder struct {
 	headers headerReader
 	// decoded counts the records that Decode has returned.
 	decoded int32
+	deltas  deltas
 }
 
-// NewDecoder checks exactly one batch as Parse does, and decompresses its records.
+// NewDecoder checks exactly one batch as ParseStored does, and decompresses its records.
 func NewDecoder(data []byte, codecs Codecs) (Decoder, error) {
-	info, err := Parse(data)
+	info, err := ParseStored(data)
 	if err != nil {
 		return Decoder{}, err
 	}
@@ -91,14 +92,23 @@ func NewDecoder(data []byte, codecs Codecs) (Decoder, error) {
 	if err != nil {
 		return Decoder{}, err
 	}
-	return Decoder{info: info, cursor: cursor{data: plain}}, nil
+	return Decoder{info: info, cursor: cursor{data: plain}, deltas: deltasOf(data)}, nil
+}
+
+// NewUnpackedDecoder is NewDecoder for a caller that has decompressed the batch's records.
+func NewUnpackedDecoder(data, plain []byte) (Decoder, error) {
+	info, err := ParseStored(data)
+	if err != nil {
+		return Decoder{}, err
+	}
+	return Decoder{info: info, cursor: cursor{data: plain}, deltas: deltasOf(data)}, nil
 }
 
 // More reports whether a record is left.
 func (d *Decoder) More() bool { return d.decoded < d.info.Count }
 
 // Offset returns the offset of the next record.
-func (d *Decoder) Offset() api.Offset { return d.info.BaseOffset + api.Offset(d.decoded) }
+func (d *Decoder) Offset() api.Offset { return d.info.BaseOffset + api.Offset(d.deltas.next) }
 
 // Decompressed returns the bytes that decompression has allocated: 0 for a batch without
 // compression.
@@ -113,7 +123,7 @@ func (d *Decoder) Decompressed() int {
 // compressed. The only error is ErrCorrupt.
 func (d *Decoder) Decode(r *Record) error {
 	c := &d.cursor
-	r.Timestamp = d.info.BaseTimestamp + c.open(d.decoded)
+	r.Timestamp = d.info.BaseTimestamp + c.open(d.deltas.next)
 	r.Key, r.Value, r.Headers = c.field(), c.field(), nil
 	if count := c.number(); count > 0 {
 		r.Headers = d.headers.read(c, count, int(d.info.Count-d.decoded))
@@ -123,6 +133,7 @@ func (d *Decoder) Decode(r *Record) error {
 
 func (d *Decoder) endRecord() error {
 	d.decoded++
+	d.deltas.advance(&d.cursor, d.info.Count-d.decoded)
 	switch c := &d.cursor; {
 	case !c.close():
 		return invalidError("malformed record")

@@ -78,6 +78,10 @@ func EncodeInto(buffer []byte, records []Record, producer Producer, codec Codec)
 
 // writeHeader fills in the rest of the header, when the timestamps and records are in place.
 func writeHeader(data []byte, count int, producer Producer, attributes uint16) {
+	writeSparseHeader(data, count, int32(count-1), producer, attributes)
+}
+
+func writeSparseHeader(data []byte, count int, lastDelta int32, producer Producer, attributes uint16) {
 	if producer.Transactional {
 		attributes |= transactionalBit
 	}
@@ -89,7 +93,7 @@ func writeHeader(data []byte, count int, producer Producer, attributes uint16) {
 	order.PutUint32(data[atLeaderEpoch:], math.MaxUint32)
 	data[atMagic] = magic
 	order.PutUint16(data[atAttributes:], attributes)
-	order.PutUint32(data[atLastDelta:], uint32(count-1))
+	order.PutUint32(data[atLastDelta:], uint32(lastDelta))
 	order.PutUint64(data[atProducerID:], uint64(id))
 	order.PutUint16(data[atProducerEpoch:], uint16(epoch))
 	order.PutUint32(data[atSequence:], uint32(sequence))

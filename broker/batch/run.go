@@ -14,7 +14,8 @@ type Raw struct {
 	// Tombstone: the value is null.
 	Tombstone bool
 
-	timestamp api.Milliseconds
+	// baseTimestamp is that of the record's batch.
+	timestamp, baseTimestamp api.Milliseconds
 	// fields has the key, the value and the headers.
 	fields []byte
 }
@@ -25,7 +26,7 @@ func (r Raw) Size() int { return len(r.fields) }
 // DecodeRaw reads the next record without allocating. The only error is ErrCorrupt.
 func (d *Decoder) DecodeRaw() (Raw, error) {
 	c := &d.cursor
-	r := Raw{Offset: d.Offset(), timestamp: d.info.BaseTimestamp + c.open(d.decoded)}
+	r := Raw{Offset: d.Offset(), timestamp: d.info.BaseTimestamp + c.open(d.deltas.next), baseTimestamp: d.info.BaseTimestamp}
 	from := c.at
 	r.Key, r.Tombstone = c.field(), c.field() == nil
 	for range c.number() {
@@ -35,28 +36,37 @@ func (d *Decoder) DecodeRaw() (Raw, error) {
 	return r, d.endRecord()
 }
 
-// Run gathers records with consecutive offsets into a batch without a producer. The zero Run is
-// empty.
+// Run gathers records into a batch without a producer, which is sparse unless their offsets are
+// consecutive. The zero Run is empty.
 type Run struct {
 	records     []byte
 	count       int
-	base        api.Offset
+	base, last  api.Offset
 	first, most api.Milliseconds
 }
 
 // Size returns the bytes of the gathered records.
 func (r *Run) Size() int { return len(r.records) }
 
-// Add copies a record, which must have the offset after that of the last one.
+// Base returns the offset of the first gathered record.
+func (r *Run) Base() api.Offset { return r.base }
+
+// Count returns the number of gathered records.
+func (r *Run) Count() int { return r.count }
+
+// Records returns the gathered records as they are encoded. They are valid until the run changes.
+func (r *Run) Records() []byte { return r.records }
+
+// Add copies a record, which must follow the last one: at the next offset, or later in the same batch.
 func (r *Run) Add(record Raw) {
 	if r.count == 0 {
-		r.base, r.first, r.most = record.Offset, record.timestamp, record.timestamp
+		r.base, r.first, r.most = record.Offset, record.baseTimestamp, record.timestamp
 	}
 	time, offset := int64(record.timestamp-r.first), int64(record.Offset-r.base)
 	b := binary.AppendVarint(r.records, int64(1+varintSize(time)+varintSize(offset)+len(record.fields)))
 	b = binary.AppendVarint(append(b, 0), time)
 	r.records = append(binary.AppendVarint(b, offset), record.fields...)
-	r.count, r.most = r.count+1, max(r.most, record.timestamp)
+	r.count, r.last, r.most = r.count+1, record.Offset, max(r.most, record.timestamp)
 }
 
 // Flush appends the batch to dst, and empties the run. It uses the codec only if that saves bytes.
@@ -65,16 +75,21 @@ func (r *Run) Flush(dst []byte, term api.Term, codec Codec) []byte {
 	if r.count == 0 {
 		return dst
 	}
-	start, id := len(dst), codec.ID()
-	dst = codec.Compress(append(dst, make([]byte, headerSize)...), r.records)
-	if len(dst)-start-headerSize > len(r.records) {
-		dst, id = append(dst[:start+headerSize], r.records...), None
+	return r.FlushPacked(dst, term, codec.ID(), codec.Compress(nil, r.records))
+}
+
+// FlushPacked is Flush for a caller that has compressed Records. The run must not be empty.
+func (r *Run) FlushPacked(dst []byte, term api.Term, id Compression, packed []byte) []byte {
+	if len(packed) > len(r.records) {
+		packed, id = r.records, None
 	}
+	start := len(dst)
+	dst = append(append(dst, make([]byte, headerSize)...), packed...)
 	data := dst[start:]
 	SetBaseOffset(data, r.base)
 	order.PutUint64(data[atBaseTimestamp:], uint64(r.first))
 	order.PutUint64(data[atMaxTimestamp:], uint64(r.most))
-	writeHeader(data, r.count, NoProducer, uint16(id))
+	writeSparseHeader(data, r.count, int32(r.last-r.base), NoProducer, uint16(id))
 	SetLeaderEpoch(data, term)
 	*r = Run{records: r.records[:0]}
 	return dst

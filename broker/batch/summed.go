@@ -22,7 +22,7 @@ func ParseSummed(whole []byte, start int, sum uint32) (Info, error) {
 	return parse(whole[start:], func([]byte) uint32 {
 		head := whole[:start+atAttributes]
 		return sum ^ shift(Sum(head), len(whole)-len(head))
-	})
+	}, false)
 }
 
 // A CRC is a polynomial over the bits, modulo the generator. Its highest bit stands for x^0.

@@ -25,8 +25,8 @@ type ReadOptions struct {
 	Last int64
 	// Partitions to read. Without any, Read reads all, including those that are added later.
 	Partitions []int32
-	// UntilEnd ends the loop after the records that exist when the loop begins. Compaction may remove
-	// some of them meanwhile, in favor of newer ones that the loop does not reach.
+	// UntilEnd ends the loop after the records that exist when the loop begins. If compaction removes
+	// some of them meanwhile, the loop goes on to the newer ones, so that it misses no key.
 	UntilEnd bool
 }
 

@@ -142,7 +142,7 @@ func (s *seek) searchBatches(at api.Offset, frames []segment.Frame, next api.Off
 	for i := range frames {
 		frame := &frames[i]
 		data := frame.Data
-		info, err := batch.Parse(data)
+		info, err := batch.ParseStored(data)
 		if err == nil && info.MaxTimestamp < s.time {
 			s.nextLower = max(s.nextLower, info.MaxTimestamp)
 			continue

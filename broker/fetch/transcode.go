@@ -7,7 +7,8 @@ import (
 
 // Transcode returns the answer to a fetch in a form that its client can read. Batches whose codec
 // the fetch has not announced lose their compression; compressing them again would cost the node
-// several times as much. The answer keeps its first batch, and as many others as still fit.
+// several times as much. Sparse batches are split, unless the client reads them. The answer keeps its
+// first batch, and as many others as still fit.
 func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Response {
 	answer := response.GetFetch()
 	if readsAll(q, answer.GetBatches()) {
@@ -16,12 +17,8 @@ func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Res
 	limit := bound(int(q.GetMaxBytes()), r.Limits.FetchBytes)
 	out := make([]byte, 0, len(answer.Batches))
 	for data, rest := cutBatch(answer.Batches); data != nil; data, rest = cutBatch(rest) {
-		room := batch.MaxBytes
-		if len(out) > 0 {
-			room = limit - len(out)
-		}
 		var err error
-		if out, err = r.appendReadable(out, q, data, room); err != nil && len(out) == 0 {
+		if out, err = r.appendReadable(out, q, data, limit); err != nil && len(out) == 0 {
 			return &api.Response{Error: api.Errorf(api.Code_UNSUPPORTED_COMPRESSION, "the batch at offset %d cannot be read: %v", q.GetOffset(), err)}
 		} else if err != nil {
 			answer.NextOffset = 0 // it is beyond the batches that are left out
@@ -32,13 +29,19 @@ func (r *Reader) Transcode(q *api.FetchRequest, response *api.Response) *api.Res
 	return response
 }
 
-// appendReadable appends a batch in a form that the client reads, if that takes at most room bytes.
-func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, room int) ([]byte, error) {
+// appendReadable appends a batch in a form that the client reads, as far as out stays within the limit.
+func (r *Reader) appendReadable(out []byte, q *api.FetchRequest, data []byte, limit int) ([]byte, error) {
+	room := batch.MaxBytes
+	if len(out) > 0 {
+		room = limit - len(out)
+	}
 	switch {
 	case len(data) > room:
 		return out, batch.ErrTooLarge
 	case reads(q, data):
 		return append(out, data...), nil
+	case batch.IsSparse(data):
+		return batch.AppendDense(out, data, r.Codecs, api.Offset(q.GetOffset()), limit)
 	}
 	return batch.AppendPlain(out, data, r.Codecs, room-batch.Overhead)
 }
@@ -55,7 +58,7 @@ func readsAll(q *api.FetchRequest, batches []byte) bool {
 // reads reports whether a client reads a batch. All clients know the codecs of the first release.
 func reads(q *api.FetchRequest, data []byte) bool {
 	c := batch.CompressionOf(data)
-	return c.Level() == 0 || q.GetCodecs()&(1<<c) != 0
+	return (c.Level() == 0 || q.GetCodecs()&(1<<c) != 0) && (q.GetReadsSparse() || !batch.IsSparse(data))
 }
 
 // cutBatch splits off the first batch of an answer. It returns nil at the end.

@@ -36,6 +36,14 @@ func (s *State) PassDue(age api.Milliseconds) (end api.Offset, due bool) {
 	return end, end > s.CleanPoint() && s.dirtyDue(end, age) || s.tombstonesDue(age)
 }
 
+// EndsEarly reports whether a pass would leave records for later that were there when the last pass
+// began, because they are too young or a transaction is open. Only the oldest files can be dropped, so
+// such a record keeps the pieces of all passes since then on disk.
+func (s *State) EndsEarly(end api.Offset) bool {
+	sealed := s.cleaning.sealed
+	return end < min(sealed, s.CommittedEnd()) || s.Stable() < sealed
+}
+
 // cleanable returns the highest end of a pass. What follows the last committed record is never
 // cleaned, because Kafka's clients reach the end of the log only by its batches.
 func (s *State) cleanable(age api.Milliseconds) api.Offset {
@@ -52,8 +60,8 @@ func (s *State) dirtyDue(end api.Offset, age api.Milliseconds) bool {
 	for _, bytes := range s.spans.within(s.CleanPoint(), end) {
 		dirty += bytes
 	}
-	// A pass splits batches. Their many headers must not make room for as much more dirty data. But
-	// half of the bytes count in any case, which bounds the cost of passes.
+	// Survivors often have a batch each. The headers must not make room for as much more dirty
+	// data. But half of the bytes count in any case, which bounds the cost of passes.
 	p := &s.cleaning.pieces
 	clean := max(p.bytes-p.batches*batch.Overhead, p.bytes/2)
 	t, waited := &s.settings.Compaction, age-s.dirtySpans()[0].first

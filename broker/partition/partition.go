@@ -33,7 +33,7 @@
 //	8 pass      uvarint  age of the log, end of the pass (2 numbers); the active segment ends here
 //	9 piece     uvarint  age of the log, number of the pass, from, to (4 numbers)
 //	            uvarint  offset of its first tombstone + 1; 0: none
-//	            bytes    record batches, with their base offsets and leader epochs
+//	            bytes    record batches, with their base offsets and leader epochs; sparse from level 8 on
 //	10 stamp    uvarint  age of the log, offset below which it is clean (2 numbers)
 //	11 range    of a restore, from cluster level 7 on
 //	            uvarint  age of the log, source, from, to, log start (5 numbers)

@@ -99,7 +99,7 @@ func (s *State) takePiece(index api.Index, p *Piece, out *Outcome) {
 		out.refuse(api.Code_OFFSET_OUT_OF_RANGE, "the piece from offset %d to %d is not the next one of a running pass", p.From, p.To)
 		return
 	}
-	live, ok := p.describe(index)
+	live, ok := p.describe(index, s.level)
 	if !ok {
 		out.refuse(api.Code_CORRUPT_BATCH, "the piece from offset %d to %d is malformed", p.From, p.To)
 		return

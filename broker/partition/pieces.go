@@ -40,22 +40,30 @@ func (s *size) add(n size)      { *s = size{s.batches + n.batches, s.bytes + n.b
 func (s *size) subtract(n size) { *s = size{s.batches - n.batches, s.bytes - n.bytes} }
 
 // describe checks the batches of a piece, and sums them up.
-func (p *Piece) describe(index api.Index) (livePiece, bool) {
+func (p *Piece) describe(index api.Index, level api.Level) (livePiece, bool) {
 	l := livePiece{to: p.From, index: index}
 	for rest := p.Batches; len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // after an error, Parse refuses the empty data
-		info, err := batch.Parse(data)
+		info, err := parseAt(level, data)
 		if err != nil || info.Transactional || info.BaseOffset < l.to {
 			return l, false
 		}
 		if l.bytes == 0 {
 			l.from, l.latest = info.BaseOffset, info.MaxTimestamp
 		}
-		l.to, l.latest = info.BaseOffset+api.Offset(info.Count), max(l.latest, info.MaxTimestamp)
+		l.to, l.latest = batch.End(data), max(l.latest, info.MaxTimestamp)
 		l.add(size{1, int64(info.Length)})
 	}
 	return l, l.to <= p.To && (p.FirstTombstone == NoOffset || p.From <= p.FirstTombstone && p.FirstTombstone < l.to)
+}
+
+// parseAt parses a batch of a piece or of a restored range, as a log of some cluster level does.
+func parseAt(level api.Level, data []byte) (batch.Info, error) {
+	if level < api.IntegrityLevel {
+		return batch.Parse(data)
+	}
+	return batch.ParseStored(data)
 }
 
 // pieces lists the live pieces by offset. The list is split at the cursor of the running pass, so
@@ -125,6 +133,14 @@ func (s *State) OldestPiece() api.Index {
 		return p.behind[0].index
 	}
 	return 0
+}
+
+// BytesAhead returns the size of the pieces that the running or the next pass has yet to replace.
+func (s *State) BytesAhead() (sum int64) {
+	for _, l := range s.cleaning.pieces.ahead {
+		sum += l.bytes
+	}
+	return sum
 }
 
 // NewestPiece returns the raft index of the last piece, even if its records are deleted, or 0.

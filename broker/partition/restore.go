@@ -63,12 +63,12 @@ func (r *Range) leaps() bool { return r.To-r.From >= segment.LeapOffsets }
 
 // Check returns an error if the range is malformed. It does not look at the records of its batches.
 func (r *Range) Check() error {
-	_, err := r.describe()
+	_, err := r.describe(api.IntegrityLevel)
 	return err
 }
 
 // describe checks a range, and sums up its batches in Length, MaxTimestamp and Control.
-func (r *Range) describe() (batch.Info, error) {
+func (r *Range) describe(level api.Level) (batch.Info, error) {
 	all, at := batch.Info{Length: len(r.Batches), MaxTimestamp: math.MinInt64}, r.From
 	if r.From < 0 || r.To <= r.From || r.To > maxRestoredEnd || r.LogStart < 0 {
 		return all, fmt.Errorf("offsets must ascend, from 0 to at most %d", api.Offset(maxRestoredEnd))
@@ -76,7 +76,7 @@ func (r *Range) describe() (batch.Info, error) {
 	for rest := r.Batches; len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // after an error, Parse refuses the empty data
-		info, err := batch.Parse(data)
+		info, err := parseAt(level, data)
 		if err != nil {
 			return all, err
 		}
@@ -127,7 +127,7 @@ func (s *State) hasPassed(r *Range, out *Outcome) bool {
 
 // takeRange appends a range if it is the next one.
 func (s *State) takeRange(r *Range, out *Outcome) {
-	switch all, err := r.describe(); {
+	switch all, err := r.describe(s.level); {
 	case err != nil:
 		out.refuse(api.Code_CORRUPT_BATCH, "the range from offset %d to %d is malformed: %v", r.From, r.To, err)
 	case s.hasPassed(r, out):

@@ -24,6 +24,10 @@ type cleanLog struct {
 	successors, purged api.Offset
 	// pieces are those with a record that no later piece covers, oldest first.
 	pieces []livePiece
+	// copies has what each pass has written, until its files can be dropped.
+	copies []tableCopy
+	// segmentBytes is the largest segment.bytes that a pass has begun with.
+	segmentBytes uint64
 }
 
 type cleanRecord struct {
@@ -34,6 +38,7 @@ type cleanRecord struct {
 	successor api.Offset
 	// bytes is the record's share of the batch that holds it now.
 	bytes int64
+	home  storedBatch
 	// passed is when a piece first covered the record, or 0. passedAge is the log's age then.
 	passed    env.Time
 	passedAge api.Milliseconds
@@ -203,23 +208,34 @@ func decodeBatches(data []byte, codecs batch.Codecs) (map[api.Offset]cleanRecord
 	all, next := make(map[api.Offset]cleanRecord), api.Offset(0)
 	for len(data) > 0 {
 		first, rest, _ := batch.Next(data) // after an error, Parse fails too
-		info, err := batch.Parse(first)
+		info, err := batch.ParseStored(first)
 		if err != nil {
 			return nil, err
 		}
 		if info.Transactional || info.BaseOffset < next {
 			return nil, fmt.Errorf("the batch at offset %d is transactional or out of order", info.BaseOffset)
 		}
-		records, err := batch.Records(first, codecs)
+		records, err := decodeBatch(first, info.BaseOffset, codecs)
 		if err != nil {
 			return nil, err
 		}
-		for i, r := range records {
-			all[info.BaseOffset+api.Offset(i)] = cleanRecord{Record: r, bytes: share(len(first), i, len(records))}
+		for _, r := range records {
+			all[r.offset] = r
 		}
-		data, next = rest, info.BaseOffset+api.Offset(info.Count)
+		data, next = rest, batch.End(first)
 	}
 	return all, nil
+}
+
+// decodeBatch returns the records of a batch that the log has at an offset.
+func decodeBatch(data []byte, base api.Offset, codecs batch.Codecs) (records []cleanRecord, err error) {
+	written, _ := batch.Position(data)
+	err = batch.Visit(data, codecs, func(offset api.Offset, r batch.Record) {
+		records = append(records, cleanRecord{
+			Record: r, offset: offset - written + base, bytes: share(len(data), len(records), batch.Count(data)), home: storedBatch{base, len(data)},
+		})
+	})
+	return records, err
 }
 
 // share returns the i-th of n nearly equal parts of a size.

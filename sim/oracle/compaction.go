@@ -38,10 +38,13 @@ func (l *logs) checkCompaction(g *group, f *segment.Frame, e effect, start api.O
 	}
 	about := About(Compaction).In(g.id).At(f.Index)
 	if piece := e.piece; piece != nil {
+		l.checkGrowth(g, piece, about)
 		if what := l.applyPiece(g, piece, start); what != "" {
 			l.fail(WrongPiece, about, "entry %d of group %d is the piece of pass %d for offsets %d to %d. It %s", f.Index, g.id, piece.Pass, piece.From, piece.To-1, what)
 		}
+		g.noteCopy(piece)
 	} else if pass, runs := p.Pass(); runs && pass.Number != g.pass.Number {
+		l.checkCopies(g, pass, about)
 		g.pass = pass
 		if what := l.beginPass(g); what != "" {
 			l.fail(WrongPass, about, "entry %d of group %d begins pass %d over the offsets below %d, although %s", f.Index, g.id, pass.Number, pass.End, what)
@@ -100,13 +103,14 @@ func (l *logs) beginPass(g *group) (wrong string) {
 		if b.base >= g.pass.End {
 			break
 		}
-		data, status := b.batch, g.statusOf(b)
-		records, err := batch.Records(data, l.Codecs)
+		status := g.statusOf(b)
+		records, err := decodeBatch(b.batch, b.base, l.Codecs)
 		if err != nil {
-			records = make([]batch.Record, b.count) // no piece can equal these, or leave them out
+			records = []cleanRecord{{offset: b.end() - 1}} // no piece can equal this, or leave it out
 		}
-		for i, r := range records {
-			g.clean.add(cleanRecord{Record: r, offset: b.base + api.Offset(i), status: status, bytes: share(len(data), i, len(records))})
+		for _, r := range records {
+			r.status = status
+			g.clean.add(r)
 		}
 		switch {
 		case wrong != "" || b.end() <= p.LogStart():
@@ -147,7 +151,7 @@ func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (w
 			wrong = fmt.Sprintf("%s the record at offset %d, although %s", verb, offset, why)
 		}
 		g.kept.resize(offset, now.bytes-r.bytes)
-		r.bytes = now.bytes
+		r.bytes, r.home = now.bytes, now.home
 	}
 	g.pass.Cursor = piece.To
 	c.replace(piece.From, piece.To, live)

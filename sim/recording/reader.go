@@ -328,6 +328,12 @@ func (r *reader) runs(batches []byte) []Part {
 		if err != nil {
 			break
 		}
+		if batch.IsSparse(first) {
+			if dense, err := batch.AppendDense(nil, first, r.codecs, 0, batch.MaxBytes); err == nil {
+				batches = append(dense, rest...)
+				continue
+			}
+		}
 		base := api.Offset(binary.BigEndian.Uint64(first))
 		switch p, values := &parts[len(parts)-1], slices.Clone(r.values(first)); {
 		case len(p.Values) == 0:

@@ -10,6 +10,7 @@ import (
 )
 
 // Readers of "abcd" fix their start and end. Before their first fetch, a pass removes any subset of it.
+// Then they must read on, to the new records of those keys.
 func TestReadersBeginAndEndInCleanedGaps(t *testing.T) {
 	for subset := range 1 << 4 {
 		l := newLab(t)
@@ -35,9 +36,11 @@ func TestReadersBeginAndEndInCleanedGaps(t *testing.T) {
 		l.writeKeys("e" + replaced[0] + replaced[1])
 		l.cluster.Run(5 * env.Second)
 		l.loses = nil
-		l.wantRead(all, kept[0]+kept[1])
+		newer := "e" + replaced[0] + replaced[1]
+		// The header of "a.cd" does not say where its gap is, so the readers from "c" go on as well.
+		l.wantRead(all, kept[0]+kept[1]+map[bool]string{true: newer}[subset != 0])
 		for _, reader := range fromC {
-			l.wantRead(reader, kept[1])
+			l.wantRead(reader, kept[1]+map[bool]string{true: newer}[replaced[1] != "" || kept[0] == "a"])
 		}
 		l.wantRead(l.readOutput(sinceC), kept[1]+"e"+replaced[0]+replaced[1])
 	}

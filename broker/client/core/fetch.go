@@ -32,6 +32,8 @@ type FetchOptions struct {
 	Timeout env.Time
 	// FollowsNext: the caller goes on at Result.Next, so the node does not wait after a gap.
 	FollowsNext bool
+	// Sparse: the caller of FetchBatches reads sparse batches; see package batch.
+	Sparse bool
 	// withBounds asks for the api.LogBounds of the partition, in Result.Response.
 	withBounds bool
 }
@@ -48,6 +50,7 @@ const (
 // Fetch reads records from an offset on. An empty result without an error means that the partition
 // had no record there at some moment during the operation.
 func (c *Client) Fetch(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
+	options.Sparse = true
 	limit := int64(cmp.Or(options.MaxBytes, defaultFetchBytes))
 	if known := c.cluster.topics[topic].partition(p); known != nil && known.expansion > 100 && limit > 0 {
 		// Batches beyond the limit would cross the network only to be dropped.
@@ -82,7 +85,7 @@ func nextOffset(from api.Offset, r Result) api.Offset {
 func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
-		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(),
+		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), ReadsSparse: options.Sparse,
 		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds,
 	}
 	c.start(&operation{

@@ -29,6 +29,17 @@ func endOf(batches []byte) (end api.Offset, err error) {
 	return end, nil
 }
 
+// denseUntil returns an offset up to which the batches have every record from another one on.
+func denseUntil(from api.Offset, batches []byte) api.Offset {
+	for data, rest, err := batch.Next(batches); err == nil; data, rest, err = batch.Next(rest) {
+		if base, _ := batch.Position(data); base > from || batch.IsSparse(data) {
+			break
+		}
+		from = batch.End(data)
+	}
+	return from
+}
+
 // add appends an answer in which endOf has found records.
 func (b *fetchBuffer) add(batches []byte) {
 	b.answers = append(b.answers, batches)

@@ -290,7 +290,7 @@ func (p *ownedPartition) displace(to api.Offset) {
 // fetch requests the next records.
 func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 	from := p.fetchFrom
-	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait, FollowsNext: true}
+	options := FetchOptions{MaxBytes: int32(maxBytes), MaxWait: p.options.FetchWait, FollowsNext: true, Sparse: true, withBounds: p.isBounded}
 	p.request(func(done func(Result)) {
 		p.fetchBatches(p.key, from, options, done)
 	}, func(r Result) {
@@ -310,9 +310,11 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 			p.delayAfterError(unreadableBatch(from))
 		case end > from:
 			p.failures, p.fetchFrom = 0, next
+			p.extendEnd(from, r.Response.GetFetch())
 			p.fetched.add(batches)
 		case next > from:
 			p.failures, p.fetchFrom = 0, next
+			p.extendEnd(from, r.Response.GetFetch())
 			p.passGap()
 		case p.now() < now+p.options.FetchWait/2:
 			p.backOff() // avoid a busy loop if the leader returns empty answers early
@@ -320,4 +322,13 @@ func (p *ownedPartition) fetch(now env.Time, maxBytes int) {
 			p.failures = 0
 		}
 	})
+}
+
+// extendEnd moves the end past the records that may have replaced some which an answer lacks. Their
+// keys would otherwise be missing from the read.
+func (p *ownedPartition) extendEnd(from api.Offset, answer *api.FetchResponse) {
+	bounds := answer.GetBounds()
+	if p.isBounded && denseUntil(from, answer.GetBatches()) < min(p.fetchFrom, p.end, api.Offset(bounds.GetClean())) {
+		p.end = max(p.end, api.Offset(bounds.GetSuccessors()))
+	}
 }

@@ -45,7 +45,7 @@ type ReadRequest struct {
 	// Start is where to begin in each partition.
 	Start Start
 	// UntilEnd: the Reader stops after the last record that each partition has when the Reader
-	// begins.
+	// begins. If compaction removes some first, it goes on to the records that have replaced them.
 	UntilEnd bool
 	// BufferedBytes is as in ConsumerOptions (default 32 MiB).
 	BufferedBytes int

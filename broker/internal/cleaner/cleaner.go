@@ -23,14 +23,16 @@ type Plan struct {
 	Begun bool
 	// The records from Dirty on have not been through a pass.
 	Dirty api.Offset
+	// Level is the log's cluster level.
+	Level api.Level
 }
 
 // Log is a partition that this node leads. A method may call done before it returns.
 type Log interface {
 	// Plan returns the pass that has begun or is due, if there is one.
 	Plan() (Plan, bool)
-	// Obstacle returns why that pass has to wait, or nil.
-	Obstacle() error
+	// Obstacle returns why that pass has to wait, or nil. It is about to propose so many bytes.
+	Obstacle(bytes int) error
 	// Read gets about maxBytes of batches: the committed records from an offset to next. The first
 	// batch may begin earlier. The caller owns the memory.
 	Read(from api.Offset, maxBytes int, done func(batches []byte, next api.Offset, err error))
@@ -83,6 +85,10 @@ func (c *Cleaner) Tick() {
 	if c.running != nil {
 		c.running.watch()
 	}
+	c.startNext()
+}
+
+func (c *Cleaner) startNext() {
 	for c.running == nil && len(c.queue) > 0 {
 		next := c.queue[0]
 		c.queue = c.queue[1:]
@@ -99,7 +105,7 @@ func (p *Partition) Look() {
 		p.unstall()
 		return
 	}
-	switch c, err := p.cleaner, p.log.Obstacle(); {
+	switch c, err := p.cleaner, p.log.Obstacle(0); {
 	case err == nil:
 		p.admitted, p.blocked = true, false
 		c.queue = append(c.queue, p)

@@ -25,6 +25,11 @@ type placed struct {
 func recordsOf(t rapid.TB, l *memoryLog) (all []placed) {
 	for _, data := range l.batches {
 		_, invalid := batch.Validate(data, codecs, batch.MaxBytes)
+		if checked := slices.Clone(data); l.level != api.OperationsLevel {
+			if _, invalid = (&batch.Checker{Codecs: codecs}).CheckStored(checked, batch.MaxBytes); !slices.Equal(checked, data) {
+				t.Fatal("a header had to be corrected")
+			}
+		}
 		err := batch.Visit(data, codecs, func(at api.Offset, r batch.Record) { all = append(all, placed{at, r}) })
 		if invalid != nil || err != nil {
 			t.Fatal(invalid, err)
@@ -56,7 +61,7 @@ func drawRecord(t *rapid.T) batch.Record {
 // The limits, refused pieces and changes of the leader make no difference to what survives.
 func TestPassesKeepTheLastRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := &memoryLog{}
+		l := &memoryLog{level: rapid.SampledFrom([]api.Level{api.IntegrityLevel, api.OperationsLevel}).Draw(t, "level")}
 		n := newNode(l)
 		n.Limits.CleanKeys = rapid.IntRange(1, 8).Draw(t, "keys")
 		n.Limits.CleanStepBytes, n.Limits.CleanPieceBytes = rapid.IntRange(1, 999).Draw(t, "step"), rapid.IntRange(1, 999).Draw(t, "piece")
@@ -73,7 +78,7 @@ func TestPassesKeepTheLastRecords(t *testing.T) {
 			l.plan.Ripe = api.Offset(rapid.Int64Range(0, int64(l.end)).Draw(t, "ripe"))
 			for range rapid.IntRange(1, 4).Draw(t, "batches") {
 				l.end += api.Offset(rapid.SampledFrom([]int64{0, 0, 2, maxOffsets}).Draw(t, "gap"))
-				l.add(batch.Compression(rapid.IntRange(0, 3).Draw(t, "codec")), rapid.SliceOfN(rapid.Custom(drawRecord), 1, 8).Draw(t, "records")...)
+				l.add(batch.Compression(rapid.IntRange(0, 4).Draw(t, "codec")), rapid.SliceOfN(rapid.Custom(drawRecord), 1, 8).Draw(t, "records")...)
 			}
 			want := survivors(recordsOf(t, l), l.plan.Ripe)
 			if !n.runUntil(l.isClean) || n.running != nil || !reflect.DeepEqual(recordsOf(t, l), want) {
@@ -83,13 +88,13 @@ func TestPassesKeepTheLastRecords(t *testing.T) {
 	})
 }
 
-// Every other record of a small compressed batch survives, and each needs a header of its own.
+// Every other record of a small compressed batch survives, and below level 8 each needs a header of its own.
 func TestPiecesStaySmall(t *testing.T) {
 	var records []batch.Record
 	for i := range 5000 {
 		records = append(records, batch.Record{Key: []byte("hot")}, batch.Record{Key: fmt.Append(nil, i), Value: make([]byte, 1000)})
 	}
-	l, largest, total := &memoryLog{}, 0, 0
+	l, largest, total := &memoryLog{level: api.OperationsLevel}, 0, 0
 	l.add(batch.Snappy, records...)
 	l.onPiece = func(p partition.Piece) *api.Error {
 		largest, total = max(largest, len(p.Batches)), total+len(p.Batches)

@@ -79,10 +79,12 @@ func (m *keyMap) prefetch(records []record) {
 
 // home returns where the search for a key begins.
 func (m *keyMap) home(key digest) (*table, int) {
-	hash := binary.LittleEndian.Uint64(key[:]) * (m.salt | 1)
-	t := &m.tables[hash>>(64-tableBits)]
-	return t, int(hash>>32) & (len(t.slots) - 1)
+	t := &m.tables[m.tableOf(key)]
+	return t, int(m.hash(key)>>32) & (len(t.slots) - 1)
 }
+
+func (m *keyMap) tableOf(key digest) int { return int(m.hash(key) >> (64 - tableBits)) }
+func (m *keyMap) hash(key digest) uint64 { return binary.LittleEndian.Uint64(key[:]) * (m.salt | 1) }
 
 // find returns the slot of a key, or the free one that it would get. It returns nil if the key's
 // table has no slots.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/limits"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -14,15 +15,17 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-var codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4())
+var codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 
 // memoryLog is a Log whose pass is due while it has uncleaned records.
 type memoryLog struct {
 	batches [][]byte
 	// kept replaces the batches of the pass at its end.
-	kept [][]byte
-	plan Plan
-	end  api.Offset
+	kept   [][]byte
+	plan   Plan
+	end    api.Offset
+	level  api.Level
+	passes int
 
 	obstacle, readError error
 	hangs               bool
@@ -31,7 +34,11 @@ type memoryLog struct {
 }
 
 func (l *memoryLog) add(compression batch.Compression, records ...batch.Record) {
-	data, _ := batch.Encode(records, batch.NoProducer, codecs.Get(compression))
+	l.addWith(codecs.Get(compression), records)
+}
+
+func (l *memoryLog) addWith(codec batch.Codec, records []batch.Record) {
+	data, _ := batch.Encode(records, batch.NoProducer, codec)
 	batch.SetBaseOffset(data, l.end)
 	l.batches, l.end = append(l.batches, data), batch.End(data)
 }
@@ -44,11 +51,12 @@ func (l *memoryLog) isClean() bool { return l.plan.Dirty == l.end }
 
 func (l *memoryLog) Plan() (Plan, bool) {
 	plan := l.plan
+	plan.Level = cmp.Or(l.level, api.IntegrityLevel)
 	plan.End = cmp.Or(plan.End, l.end)
 	return plan, !l.isClean()
 }
 
-func (l *memoryLog) Obstacle() error { return l.obstacle }
+func (l *memoryLog) Obstacle(int) error { return l.obstacle }
 
 func (l *memoryLog) Read(from api.Offset, _ int, done func([]byte, api.Offset, error)) {
 	if data := l.from(from)[0]; !l.hangs {
@@ -58,6 +66,7 @@ func (l *memoryLog) Read(from api.Offset, _ int, done func([]byte, api.Offset, e
 
 func (l *memoryLog) Begin(end api.Offset, done func(*api.Response)) {
 	l.plan.Begun, l.plan.End = true, end
+	l.passes++
 	done(nil)
 }
 

@@ -36,8 +36,8 @@ func (p *Partition) start() {
 		c.Trace(trace.Event{Level: trace.Mark, Name: "compaction pass resumed", Group: p.group})
 	}
 	c.running = &pass{Partition: p, begun: plan.Begun, sieve: sieve{
-		codecs: c.Codecs, limits: c.Limits, keys: keyMap{base: plan.Dirty, salt: c.Salt},
-		at: plan.Dirty, end: plan.End, mayShorten: !plan.Begun,
+		limits: c.Limits, level: plan.Level, coder: coder{codecs: c.Codecs},
+		keys: rounds{keyMap: keyMap{base: plan.Dirty, salt: c.Salt}}, at: plan.Dirty, end: plan.End,
 	}}
 	c.running.step()
 }
@@ -72,12 +72,13 @@ func (p *pass) step() {
 	}
 	if !p.followPlan() {
 		p.stop()
+		p.cleaner.After(0, p.cleaner.startNext)
 		return
 	}
-	switch s, err := &p.sieve, p.log.Obstacle(); {
+	switch s, err := &p.sieve, p.log.Obstacle(len(p.sieve.kept.Batches)); {
 	case err != nil:
 		p.fail(err)
-	case s.done() && s.keeping:
+	case s.done() && s.phase == keeping:
 		p.proposePiece()
 	case s.done():
 		p.begin()
@@ -89,20 +90,15 @@ func (p *pass) step() {
 }
 
 // followPlan adapts the pass to the replicated state, and reports whether it can go on. Between two
-// steps the settings may change, the log start may rise, or an earlier turn's proposal may be applied.
+// steps the settings or the level may change, the log start may rise, or an earlier turn's proposal
+// may be applied.
 func (p *pass) followPlan() bool {
 	s := &p.sieve
 	plan, due := p.log.Plan()
-	if !due || plan.Begun != p.begun || plan.End < s.end || p.begun && plan.End > s.end || plan.Cursor >= s.end {
+	if !due || plan.Begun != p.begun || plan.Level != s.level || plan.End < s.end || p.begun && plan.End > s.end || plan.Cursor >= s.end {
 		return false
 	}
-	s.ripe, s.kept.Pass = plan.Ripe, plan.Number
-	if !s.keeping && s.at < plan.Dirty {
-		s.seek(plan.Dirty)
-	}
-	if mapped := p.begun && !s.keeping && s.done(); mapped || s.keeping && plan.Cursor != s.kept.From {
-		s.keepFrom(plan.Cursor)
-	}
+	s.follow(plan)
 	return true
 }
 
@@ -123,13 +119,13 @@ func (p *pass) read() {
 
 func (p *pass) compute() {
 	s := &p.sieve
-	end := s.end
+	end, postponed := s.end, s.keys.postponed
 	if err := s.step(); err != nil {
-		s.seek(s.at)
 		p.fail(fmt.Errorf("the batch at offset %d cannot be decoded: %w", s.at, err))
+		s.seek(s.settled())
 		return
 	}
-	if s.end < end {
+	if s.end < end || postponed == 0 && s.keys.postponed > 0 {
 		p.cleaner.Trace(trace.Event{Level: trace.Mark, Name: "compaction key map full", Group: p.group})
 	}
 	p.goOn(s.work)

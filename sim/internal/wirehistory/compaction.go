@@ -48,14 +48,16 @@ func (c *contents) describe(o *operation, data []byte) {
 	}
 }
 
-// sumsOf returns the checksums of a batch's records from an offset on.
-func (c *contents) sumsOf(data []byte, from api.Offset) (sums []uint32) {
-	_ = batch.Visit(data, c.codecs, func(offset api.Offset, r batch.Record) { // a record without a sum counts as corrupt
-		if offset >= from {
-			sums = append(sums, sumOf(r))
+// addSums adds the records of a batch to a fetch, with their checksums.
+func (c *contents) addSums(f *fetch, data []byte) {
+	err := batch.Visit(data, c.codecs, func(offset api.Offset, r batch.Record) {
+		if offset >= f.from {
+			f.records, f.sums = append(f.records, histories.Record{Offset: offset}), append(f.sums, sumOf(r))
 		}
 	})
-	return sums
+	if err != nil {
+		f.records = append(f.records, histories.Record{Offset: batch.End(data) - 1}) // without a sum it counts as corrupt
+	}
 }
 
 // learn keeps the values of a log, if it is compacted.

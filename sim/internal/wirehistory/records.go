@@ -115,7 +115,7 @@ func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []historie
 	f, filter := fetch{from: o.Offset, log: r.logs[o.partition()]}, abortFilter{answer.GetAborted(), map[api.ProducerID]bool{}}
 	for batches := answer.GetBatches(); len(batches) > 0; {
 		data, rest, _ := batch.Next(batches) // after an error, Parse fails too
-		info, err := batch.Parse(data)
+		info, err := batch.ParseStored(data)
 		if err != nil {
 			return []histories.Record{{Offset: o.Offset, Value: histories.Unreadable, Corrupt: true}}, 0
 		}
@@ -124,7 +124,8 @@ func (r *records) fetched(o *operation, answer *api.FetchResponse) (_ []historie
 			continue
 		}
 		if f.log != nil {
-			f.sums = append(f.sums, r.sumsOf(data, f.from)...)
+			r.addSums(&f, data)
+			continue
 		}
 		f.batches = append(f.batches, location{keyOf(o.partition(), info, data), info.BaseOffset})
 		for offset := max(info.BaseOffset, f.from); offset < info.BaseOffset+api.Offset(info.Count); offset++ {
