@@ -238,13 +238,12 @@ func (r *run) logs() *checker.Facts {
 func readBatch(base api.Offset, data []byte) []histories.Record {
 	data = slices.Clone(data)
 	batch.SetBaseOffset(data, base)
-	all, err := batch.Records(data, testbed.NewCodecs())
+	var records []histories.Record
+	err := batch.Visit(data, testbed.NewCodecs(), func(offset api.Offset, r batch.Record) {
+		records = append(records, workloads.ParseRecord(offset, r))
+	})
 	if err != nil {
 		return []histories.Record{{Offset: base, Value: histories.Unreadable, Corrupt: true}}
-	}
-	var records []histories.Record
-	for i := range all {
-		records = append(records, workloads.ParseRecord(base+api.Offset(i), all[i]))
 	}
 	return records
 }

@@ -19,6 +19,11 @@ func (g *generator) compaction() *Plan {
 		Steps: []Step{step}, Partitions: int(s.Between(1, 2)), Readers: readers, KafkaReaders: 1 - readers,
 		Bystander: s.Chance(5, 6), Compaction: drawCompaction(s),
 	}
+	if s := g.seed.Split("large table"); s.Chance(1, 4) {
+		// The table exceeds a segment, and many passes fit into its minimum lag.
+		c, lag := &p.Pipeline.Compaction, between(s, longLag, 2*longLag)
+		c.Keys, c.MinLag, c.MaxLag, p.Pipeline.Bystander = s.Between(100, 400), lag, lag, true
+	}
 	g.drawFamilies()
 	p.Families.Disk = p.Families.Disk || p.Families.Process && s.Chance(1, 2)
 	g.drawPipelineRun(s)
@@ -27,6 +32,9 @@ func (g *generator) compaction() *Plan {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}
+	if keys, c := p.Thresholds["node.CleanKeys"], &p.Pipeline.Compaction; keys > 0 && c.MinLag >= longLag {
+		p.Thresholds["node.CleanKeys"] = max(keys, c.Keys/8) // hundreds of rounds at a low rate would outlast the run
+	}
 	p.Config.SegmentBytes = 4 * kibi
 	if p.Families.Disk { // so that passes read synced files, and meet their damage
 		p.Config.CheckpointBytes, p.Thresholds["node.TailBytes"] = 4*kibi, 64
@@ -34,6 +42,9 @@ func (g *generator) compaction() *Plan {
 	g.finish(workloads.Generate(p.Seed, p.Workload))
 	return p
 }
+
+// longLag is the least minimum lag of a large table, in milliseconds.
+const longLag = 2_000
 
 func (t threshold) limitsPasses() bool { return strings.HasPrefix(t.name, "node.Clean") }
 
@@ -61,7 +72,9 @@ func (g *generator) addCompactionFaults() {
 	change(CleanupPolicy, drawPolicy)
 	change(DeleteRetention, orNone(deleteRetention))
 	change(MinLag, orNone(minLag))
-	change(MaxLag, orNone(maxLag))
+	if l.Compaction.MinLag < longLag { // the maximum must not be below the minimum
+		change(MaxLag, orNone(maxLag))
+	}
 	change(DirtyRatio, orNone(dirtyRatio))
 	if s.Chance(1, 3) {
 		change(RetainTime, retentionTime)
