@@ -133,3 +133,33 @@ func TestSparseBatchesGoOnlyToTheirReaders(t *testing.T) {
 		}
 	}
 }
+
+// A cluster that may still be rolled back gets no sparse batch, from a pass or from a restore.
+func TestSparseBatchesWaitForTheirLevel(t *testing.T) {
+	stored := func(c cleaningCluster) []byte {
+		q := fetch("t", 0)
+		q.ReadsSparse = true
+		return c.ok(func() *api.Request { return fetching(q) }, three...).GetFetch().GetBatches()
+	}
+	source := newCleaningCluster(t)
+	source.update("a=1 b=1 b=2 c=1 d=1")
+	source.setConfig("cleanup.policy", "compact")
+	source.Run(5 * env.Second)
+	c := cleaningCluster{newCluster(t, 1)}
+	for i, name := range three {
+		c.Start(name, func(cfg *broker.Config) { cfg.Init, cfg.Join, cfg.Level = i == 0, three[:i], api.OperationsLevel })
+	}
+	c.prepareTopic(three...)
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.RestoreRecordsRequest{Topic: topic("t"), To: 5, Batches: stored(source)})
+	}, three...)
+	c.update("c=2")
+	c.setConfig("max.compaction.lag.ms", "1000")
+	c.setConfig("cleanup.policy", "compact")
+	c.expectLog(5, "0:a=1 2:b=2 4:d=1 5:c=2")
+	for data, rest, err := batch.Next(stored(c)); err == nil; data, rest, err = batch.Next(rest) {
+		if batch.IsSparse(data) {
+			t.Errorf("the batch up to offset %d is sparse", batch.End(data))
+		}
+	}
+}

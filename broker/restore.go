@@ -49,7 +49,7 @@ func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Erro
 		done(api.Errorf(api.Code_OVERLOADED, "node %d has %v; retry after a pause", h.identity.Node, batch.ErrBusy))
 		return
 	}
-	if err := h.prepareRange(&r); err != nil {
+	if err := h.prepareRange(&r, g.machine.level()); err != nil {
 		done(api.Errorf(api.Code_INVALID_REQUEST, "restore of the offsets from %d to %d: %v", r.From, r.To, err))
 		return
 	}
@@ -68,7 +68,7 @@ func (h *handlers) proposeRange(g *group, r partition.Range, done func(*api.Erro
 
 // prepareRange checks a range, and gives it the batches that the log will have. The topic's rules for
 // new records do not apply, because the records may be older than the rules.
-func (h *handlers) prepareRange(r *partition.Range) error {
+func (h *handlers) prepareRange(r *partition.Range, level api.Level) error {
 	if len(r.Batches) == 0 && r.To > 0 {
 		r.Batches = partition.Filler(r.To)
 		return r.Check()
@@ -79,7 +79,7 @@ func (h *handlers) prepareRange(r *partition.Range) error {
 	for rest, before := r.Batches, h.checker.Unpacked(); len(rest) > 0; {
 		var data []byte
 		data, rest, _ = batch.Next(rest) // Check has parsed it
-		if _, err := h.checker.Check(data, batch.MaxUnpackedBytes); err != nil {
+		if _, err := h.checker.CheckStored(data, batch.MaxUnpackedBytes); err != nil {
 			return err
 		}
 		if max(len(r.Batches), h.checker.Unpacked()-before) > batch.MaxUnpackedBytes {
@@ -87,5 +87,22 @@ func (h *handlers) prepareRange(r *partition.Range) error {
 		}
 		batch.ClearProducer(data)
 	}
+	if level < api.IntegrityLevel {
+		return h.splitSparse(r)
+	}
+	return nil
+}
+
+// splitSparse adapts a checked range to a log that cannot have sparse batches yet.
+func (h *handlers) splitSparse(r *partition.Range) error {
+	var dense []byte
+	for data, rest, err := batch.Next(r.Batches); err == nil; data, rest, err = batch.Next(rest) {
+		if !batch.IsSparse(data) {
+			dense = append(dense, data...)
+		} else if dense, err = batch.AppendDense(dense, data, h.checker.Codecs, r.From, batch.MaxUnpackedBytes); err != nil {
+			return fmt.Errorf("its compacted batches need cluster level %d: %w", api.IntegrityLevel, err)
+		}
+	}
+	r.Batches = dense
 	return nil
 }

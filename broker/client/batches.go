@@ -39,7 +39,7 @@ func (c *Client) FetchBatches(ctx context.Context, p TopicPartition, from Offset
 	r, err := c.do(ctx, request{
 		op: fetchOp(p.Topic, int32(p.Partition), int64(from)),
 		start: func(timeout env.Time, done func(core.Result)) {
-			c.core.FetchBatches(p, from, core.FetchOptions{MaxBytes: maxBytes, Timeout: timeout}, done)
+			c.core.FetchBatches(p, from, core.FetchOptions{MaxBytes: maxBytes, Timeout: timeout, Sparse: c.config.SparseBatches}, done)
 		},
 	})
 	body := r.Response.GetFetch()

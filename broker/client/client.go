@@ -74,6 +74,9 @@ type Config struct {
 	// Hooks are functions that the client calls when something happens, for metrics (default none).
 	// Package clientprom has hooks for Prometheus.
 	Hooks Hooks
+	// SparseBatches lets FetchBatches return the sparse batches of a compacted topic as they are stored; see
+	// package batch. Otherwise the node splits them at each gap, which can make them much larger.
+	SparseBatches bool
 }
 
 const (

@@ -57,8 +57,11 @@ func readsAll(q *api.FetchRequest, batches []byte) bool {
 
 // reads reports whether a client reads a batch. All clients know the codecs of the first release.
 func reads(q *api.FetchRequest, data []byte) bool {
+	if batch.IsSparse(data) && !q.GetReadsSparse() {
+		return false
+	}
 	c := batch.CompressionOf(data)
-	return (c.Level() == 0 || q.GetCodecs()&(1<<c) != 0) && (q.GetReadsSparse() || !batch.IsSparse(data))
+	return c.Level() == 0 || q.GetCodecs()&(1<<c) != 0
 }
 
 // cutBatch splits off the first batch of an answer. It returns nil at the end.

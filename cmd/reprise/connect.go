@@ -154,6 +154,7 @@ func (c *connection) withClient(ctx context.Context, compression batch.Compressi
 	}
 	cl, err := client.New(client.Config{
 		Bootstrap: c.bootstrap, Timeout: cmp.Or(c.attempt, c.timeout), Compression: compression, Credentials: credentials,
+		SparseBatches: true,
 	})
 	if err != nil {
 		return err

@@ -79,7 +79,7 @@ A tombstone's value is null in JSON. In a text it is empty, unless --null is giv
 	flags.Int32Var(&f.partition, "partition", -1, "number of the partition (-1: all)")
 	flags.StringVar(&f.from, "from", "latest", "`WHERE` to begin: earliest, latest, an offset, or -N for the last N offsets of each partition")
 	flags.StringVar(&f.fromTime, "from-time", "", "begin at a `TIME`: 2026-01-31T15:04:05Z, milliseconds since 1970, or an age like 90m")
-	flags.BoolVar(&f.untilEnd, "until-end", false, "end after the last record that there is now")
+	flags.BoolVar(&f.untilEnd, "until-end", false, "end after the last record that there is now, or later if compaction replaces unread ones")
 	flags.Int64Var(&f.max, "max", 0, "stop after so many records (0: never)")
 	flags.StringVar(&f.format, "format", `%v\n`, "how to print a record, or json")
 	flags.StringVar(&f.null, "null", "", "print this `TEXT` as the value of a tombstone")

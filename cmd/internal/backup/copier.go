@@ -175,7 +175,7 @@ func (c *copier) add(data []byte) (err error) {
 		return err
 	}
 	c.copied.End = c.file.End
-	c.run.records.Add(int64(c.file.End - base))
+	c.run.records.Add(int64(batch.Count(data)))
 	c.run.bytes.Add(int64(len(data)))
 	return nil
 }

@@ -36,7 +36,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
 	node := embed.Run(t, embed.Config{Nodes: 1, Topics: map[string]int32{"t": 1}})
-	cl, err := client.New(client.Config{Bootstrap: node.Bootstrap(), Timeout: time.Minute})
+	cl, err := client.New(client.Config{Bootstrap: node.Bootstrap(), Timeout: time.Minute, SparseBatches: true})
 	f := &fixture{Client: cl, t: t, folder: t.TempDir(), before: map[api.Offset]func() error{}, afterBounds: func() {}}
 	f.must(err)
 	t.Cleanup(func() { f.must(cl.Close(context.Background())) })

@@ -173,7 +173,7 @@ func (s *scanner) next(r *bufio.Reader, left int64) error {
 
 // follow checks that a batch may come after an offset in a record file, and returns its end.
 func follow(data []byte, at api.Offset) (api.Offset, error) {
-	switch info, err := batch.Parse(data); {
+	switch info, err := batch.ParseStored(data); {
 	case err != nil:
 		return 0, err
 	case info.Transactional || info.Control:

@@ -63,10 +63,24 @@ func drawLog(t failer, s *prng.Stream, batches int) (l sourceLog) {
 		data, err := batch.Encode(records, batch.Producer{ID: 1, Epoch: 9, Sequence: 7}, codecs[s.Below(2)])
 		check(t, err)
 		batch.SetBaseOffset(data, l.end)
+		if len(records) == 4 && l.start <= l.end {
+			data, l.records = without(data, l.end+2), slices.Delete(l.records, len(l.records)-2, len(l.records)-1)
+		}
 		l.batches, l.end = append(l.batches, data), batch.End(data)+drawGap(s, 30)
 	}
 	l.end = max(l.start, l.end+drawGap(s, 3))
 	return l
+}
+
+// without returns the sparse batch that compaction leaves when it removes an offset.
+func without(data []byte, offset api.Offset) []byte {
+	var run batch.Run
+	for d, _ := batch.NewDecoder(data, batch.NewCodecs(batch.NewSnappy())); d.More(); {
+		if r, _ := d.DecodeRaw(); r.Offset != offset {
+			run.Add(r)
+		}
+	}
+	return run.Flush(nil, 0, batch.NewSnappy())
 }
 
 // save writes a backup in which each topic of m has the given logs.

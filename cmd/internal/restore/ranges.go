@@ -42,7 +42,7 @@ var errStopped = errors.New("no more ranges are wanted")
 func (c *cutter) add(data []byte) error {
 	base, _ := batch.Position(data)
 	c.checker.EndBurst()
-	if _, err := c.checker.Check(data, batch.MaxUnpackedBytes); err != nil {
+	if _, err := c.checker.CheckStored(data, batch.MaxUnpackedBytes); err != nil {
 		return fmt.Errorf("the batch at offset %d: %w", base, err)
 	}
 	unpacked := c.checker.Unpacked()
@@ -53,9 +53,22 @@ func (c *cutter) add(data []byte) error {
 		return errStopped
 	}
 	r.to, r.batches = end, append(r.batches, data...)
-	r.records += int64(end - max(base, c.logStart))
+	r.records += c.countLive(data)
 	r.unpacked += unpacked
 	return nil
+}
+
+// countLive returns how many records a checked batch has from the log start on.
+func (c *cutter) countLive(data []byte) (count int64) {
+	if base, _ := batch.Position(data); base >= c.logStart {
+		return int64(batch.Count(data))
+	}
+	_ = batch.Visit(data, c.checker.Codecs, func(offset api.Offset, _ batch.Record) {
+		if offset >= c.logStart {
+			count++
+		}
+	})
+	return count
 }
 
 // skipTo yields the open range, and then the gap up to an offset in at most two ranges.
