@@ -72,9 +72,7 @@ func (g *generator) addCompactionFaults() {
 	change(CleanupPolicy, drawPolicy)
 	change(DeleteRetention, orNone(deleteRetention))
 	change(MinLag, orNone(minLag))
-	if l.Compaction.MinLag < longLag { // the maximum must not be below the minimum
-		change(MaxLag, orNone(maxLag))
-	}
+	change(MaxLag, orNone(func(s *prng.Stream) int64 { return max(maxLag(s), int64(l.Compaction.MinLag)) }))
 	change(DirtyRatio, orNone(dirtyRatio))
 	if s.Chance(1, 3) {
 		change(RetainTime, retentionTime)

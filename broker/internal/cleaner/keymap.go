@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
-// maxOffsets limits the uncleaned offsets of a pass, because the map stores each in 32 bits.
+// maxOffsets is how far from the map's base the 32 bits of a slot reach.
 const maxOffsets = math.MaxUint32
 
 // digest stands for a key. With a full map, a record has the digest of another key with a
@@ -41,6 +41,8 @@ type table struct {
 	// slots are at most three quarters used. Their number is 0 or a power of two.
 	slots []slot
 	used  int
+	// far has the offsets of the slots whose end is maxOffsets. It takes long gaps to get there.
+	far map[digest]api.Offset
 }
 
 type slot struct {
@@ -59,12 +61,20 @@ func (m *keyMap) put(key digest, offset api.Offset) {
 		t.used++
 		m.count++
 	}
-	*s = slot{key, uint32(offset + 1 - m.base)}
+	if *s = (slot{key, uint32(min(offset+1-m.base, maxOffsets))}); s.end == maxOffsets {
+		if t.far == nil {
+			t.far = make(map[digest]api.Offset)
+		}
+		t.far[key] = offset
+	}
 }
 
 // hasLater reports whether the key has a record above the offset.
 func (m *keyMap) hasLater(key digest, offset api.Offset) bool {
 	s := m.find(key)
+	if s != nil && s.end == maxOffsets {
+		return m.tables[m.tableOf(key)].far[key] > offset
+	}
 	return s != nil && s.end != 0 && m.base+api.Offset(s.end) > offset+1
 }
 

@@ -158,15 +158,15 @@ func (s *sieve) nextBatch() error {
 		return err
 	}
 	s.batches, s.at = rest, min(max(s.at, info.BaseOffset), s.end)
-	if s.mayShorten && (!s.takesRounds() && s.keys.count >= s.limits.CleanKeys || batch.End(data)-s.keys.base > maxOffsets) {
+	if s.mayShorten && !s.takesRounds() && (s.keys.count >= s.limits.CleanKeys || batch.End(data)-s.keys.base > maxOffsets) {
 		s.end = s.at
 	}
 	s.decoder, err = s.coder.open(data)
 	return err
 }
 
-// takesRounds reports whether the pass may have more keys than the map holds. A leader of an earlier
-// release could not resume such a pass within its memory.
+// takesRounds reports whether the pass may have any number of keys and offsets. A leader of an earlier
+// release could not resume such a pass.
 func (s *sieve) takesRounds() bool { return s.level >= api.IntegrityLevel }
 
 func (s *sieve) unpack() error {
