@@ -35,6 +35,7 @@ type group struct {
 	// ledSince is the tick at which the replica last became leader.
 	ledSince   uint64
 	succession succession
+	resolution resolution
 	reconciliation
 	notices notices.Group
 }

@@ -56,6 +56,15 @@ func (h *handlers) withPartitionLeader(ref *api.TopicRef, partition int32, refus
 }
 
 func (h *handlers) withLeader(p *meta.Partition, refuse func(*api.Error), then func(*group)) {
+	if p.Recovery.Pending {
+		refuse(api.Errorf(api.Code_NOT_LEADER, "%s is being recovered; retry after a pause", p))
+		return
+	}
+	h.withOwnLeader(p, refuse, then)
+}
+
+// withOwnLeader is withLeader for the requests of nodes, which a recovery needs in order to end.
+func (h *handlers) withOwnLeader(p *meta.Partition, refuse func(*api.Error), then func(*group)) {
 	g := h.local.groups[p.Group]
 	if g == nil || g.replica == nil || !g.replica.Leads() || h.stall.frozen[g.id] {
 		refuse(h.directory.notLeaderError(p.Group))
@@ -130,7 +139,11 @@ func (h *handlers) handle(c caller, q *api.Request) {
 	case *api.Request_Metadata:
 		h.metadata(c, body.Metadata)
 	case *api.Request_DescribeNode:
-		h.describeNode(c)
+		h.describeNode(c, api.GroupID(body.DescribeNode.GetGroup()))
+	case *api.Request_RecoverPartition:
+		h.recoverPartition(c, q)
+	case *api.Request_Resolve:
+		h.resolve(c, body.Resolve)
 	case *api.Request_CopySegment:
 		h.copySegment(c, body.CopySegment)
 	case *api.Request_UpdateNode:

@@ -359,6 +359,9 @@ func (k *replicaKeeper) newGroup(id api.GroupID) *group {
 // founders returns the ids of a partition's first replicas. place is the index of the given replica
 // among them, or -1 if that replica was added later.
 func founders(p *meta.Partition, mine api.ReplicaID) (ids []api.ReplicaID, place int) {
+	if p.Recovery.Refounds(mine) {
+		return []api.ReplicaID{mine}, 0
+	}
 	for i := range p.Founders {
 		ids = append(ids, api.ReplicaID(i+1))
 	}

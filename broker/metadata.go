@@ -16,8 +16,8 @@ func (h *handlers) boundedResponse(r *api.Response) *api.Response {
 		"the answer has %d bytes, and %d is the most; name some of the partitions, or topics, at a time", size, most)}
 }
 
-// describeNode answers with the state of every replica on this node.
-func (h *handlers) describeNode(c caller) {
+// describeNode answers with the state of every replica on this node, or of only one unless that is 0.
+func (h *handlers) describeNode(c caller, only api.GroupID) {
 	out := &api.DescribeNodeResponse{
 		NodeId: uint64(h.identity.Node), ClusterId: h.identity.Cluster, Version: h.cfg.Version,
 		Level: uint64(h.meta.state.Level()), HighestLevel: uint64(h.cfg.Level), LowSpace: h.space.low,
@@ -29,6 +29,12 @@ func (h *handlers) describeNode(c caller) {
 		}
 	}
 	for _, g := range h.local.order {
+		if only != 0 && g.id != only {
+			continue
+		}
+		if g.restoring {
+			out.Unopened = append(out.Unopened, uint64(g.id))
+		}
 		if g.replica == nil {
 			continue
 		}
@@ -43,6 +49,11 @@ func (h *handlers) describeNode(c caller) {
 		if store := g.replica.Store(); store != nil {
 			status.FirstIndex = uint64(store.First()) + 1
 			status.LogBytes = store.Bytes()
+		}
+		last, lastTerm := g.replica.Last()
+		status.LastIndex, status.LastTerm = uint64(last), uint64(lastTerm)
+		if end, damaged := g.replica.DamagedBelow(); damaged {
+			status.DamagedBelow = new(int64(end))
 		}
 		status.CopiedBytes, status.CopyBytes = g.replica.Copying()
 		if g.id != api.MetaGroup {
@@ -114,7 +125,7 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 		Name: t.Name, Id: uint64(t.ID), SegmentBytes: uint64(segmentBytes), Configs: h.meta.state.Configs(t),
 	}
 	for _, p := range t.Partitions {
-		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group), LostReplicas: int32(p.LostReplicas())}
+		part := &api.PartitionInfo{Partition: int32(p.Number), Group: uint64(p.Group), LostReplicas: int32(p.LostReplicas()), Recovering: p.Recovery.Pending}
 		if leader, ok := h.directory.leaderOf(p.Group); ok {
 			part.Leader, part.LeaderTerm = uint64(leader), uint64(h.directory.leaderTerm(p.Group))
 		}

@@ -15,7 +15,12 @@ type participant interface {
 	openTransaction(api.ProducerID, api.Epoch) uint64
 	// writeMarker proposes a marker. Any response without an error means that it is applied.
 	writeMarker(q *api.WriteMarkerRequest, done func(*api.Response))
+	// unsettled returns an abort marker for each open transaction.
+	unsettled() []*api.WriteMarkerRequest
 }
+
+// participant returns the machine of a group other than meta.
+func (g *group) participant() participant { return g.machine.(participant) }
 
 // enlistment has the writes of one producer that wait for the coordinator, oldest first. A request
 // for the first one is under way.
@@ -175,7 +180,7 @@ func (h *handlers) writeMarker(c caller, q *api.WriteMarkerRequest) {
 		refuse(h.directory.notLeaderError(id))
 		return
 	}
-	h.withLeader(p, refuse, func(g *group) {
+	h.withOwnLeader(p, refuse, func(g *group) {
 		m, ok := g.machine.(participant)
 		if !ok || g.machine.level() < api.TransactionLevel {
 			g.refuseTransactions(refuse)

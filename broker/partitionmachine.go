@@ -124,6 +124,13 @@ func (m *partitionMachine) openTransaction(id api.ProducerID, epoch api.Epoch) u
 	return m.state.OpenTransaction(id, epoch)
 }
 
+func (m *partitionMachine) unsettled() (markers []*api.WriteMarkerRequest) {
+	m.state.Ledger().VisitOpen(func(id api.ProducerID, epoch api.Epoch, number uint64) {
+		markers = append(markers, &api.WriteMarkerRequest{ProducerId: int64(id), Epoch: int32(epoch), Number: number})
+	})
+	return markers
+}
+
 func (m *partitionMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
 	m.archiveAborted()
 	marker := batch.Marker{

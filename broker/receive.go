@@ -43,7 +43,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 	}
 	for id, m := range peerbatch.Messages(in) {
 		g := n.local.groups[id]
-		if g == nil || g.replica == nil || n.stall.frozen[id] {
+		if g == nil || g.replica == nil || n.stall.frozen[id] || g.excludes(api.ReplicaID(m.GetFrom())) {
 			continue
 		}
 		g.noteRoute(api.ReplicaID(m.GetFrom()), sender)

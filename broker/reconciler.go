@@ -95,12 +95,14 @@ func (r *reconciler) reconcile(g *group) {
 	if p == nil {
 		return
 	}
+	g.takeOver(p.Recovery)
 	g.prefer(preferredLeader(p))
 	g.changing = p.Changing() && g.replica.Serves()
 	if !g.replica.Serves() {
 		return
 	}
 	r.adoptLevel(g)
+	g.resolve(p)
 	g.machine.tick(r)
 	if (r.clock.ticks/reconcileEvery)%announceEvery == 0 {
 		r.outbox.announceLeader(g)

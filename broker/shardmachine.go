@@ -61,6 +61,8 @@ func (m *shardMachine) openTransaction(id api.ProducerID, epoch api.Epoch) uint6
 	return uint64(m.shard.State().OpenTransaction(transaction.Producer{ID: id, Epoch: epoch}))
 }
 
+func (m *shardMachine) unsettled() []*api.WriteMarkerRequest { return m.shard.State().Unsettled() }
+
 func (m *shardMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Response)) {
 	m.group.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 		return consumergroup.EncodeMarker(tag, now, q), nil

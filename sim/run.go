@@ -71,6 +71,8 @@ type run struct {
 	elected env.Endpoint
 	// program is nil unless a user's program takes the place of the workload.
 	program program.Program
+	// watching passes the events of the world on. losePartitions turns that off.
+	watching struct{ world.Watcher }
 	// producers and former matter only after a plan.LostMajority.
 	producers disaster.Producers
 	former    former
@@ -84,14 +86,15 @@ func Run(p *plan.Plan, o Options) *Result {
 	stopsBeforeReady := o.Until > 0 && !becomesReady(p, o.BlackBox)
 	d := tracehash.New(o.Text)
 	r := &run{asked: o}
-	w := world.New(p.Seed, p.Config.Network, d, watcher{r})
+	r.watching.Watcher = watcher{r}
+	w := world.New(p.Seed, p.Config.Network, d, &r.watching)
 	r.setUp(p, w, o)
 	if stopsBeforeReady {
 		r.stopAt(o.Until)
 	}
 	for _, phase := range []func(){
 		r.foundCluster, r.injectFaults, r.recoverCluster, r.heal, r.awaitBalance, r.awaitAlarmsEnd, r.endRetention,
-		r.blackout, r.readAll, r.readInherited, r.lastRestart,
+		r.blackout, r.readAll, r.readInherited, r.lastRestart, r.losePartitions,
 	} {
 		if phase(); r.Over() {
 			break

@@ -107,6 +107,16 @@ func (x *DescribeProducersResponse) inResponse() isResponse_Body {
 	return &Response_DescribeProducers{x}
 }
 
+func (x *DrainNodeRequest) inRequest() isRequest_Body        { return &Request_DrainNode{x} }
+func (x *RecoverPartitionRequest) inRequest() isRequest_Body { return &Request_RecoverPartition{x} }
+func (x *EndRecoveryRequest) inRequest() isRequest_Body      { return &Request_EndRecovery{x} }
+func (x *ResolveRequest) inRequest() isRequest_Body          { return &Request_Resolve{x} }
+
+func (x *DrainNodeResponse) inResponse() isResponse_Body        { return &Response_DrainNode{x} }
+func (x *RecoverPartitionResponse) inResponse() isResponse_Body { return &Response_RecoverPartition{x} }
+func (x *EndRecoveryResponse) inResponse() isResponse_Body      { return &Response_EndRecovery{x} }
+func (x *ResolveResponse) inResponse() isResponse_Body          { return &Response_Resolve{x} }
+
 func (x *InitTransactorRequest) inRequest() isRequest_Body   { return &Request_InitTransactor{x} }
 func (x *AddToTransactionRequest) inRequest() isRequest_Body { return &Request_AddToTransaction{x} }
 func (x *EndTransactionRequest) inRequest() isRequest_Body   { return &Request_EndTransaction{x} }

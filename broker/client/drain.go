@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // Drain configures how a node's replicas move to other nodes. If a field is zero, the default in
@@ -32,6 +33,8 @@ const (
 	drainPause      = 50 * time.Millisecond
 	maxDrainPause   = time.Second
 	defaultParallel = 2
+	// drainPatience lets a node restart during a drain.
+	drainPatience = 30 * time.Second
 )
 
 // PlanDrain returns where a node's replicas would go. Each goes to a node that lacks the partition,
@@ -40,6 +43,15 @@ const (
 func (c *Client) PlanDrain(ctx context.Context, node uint64, d Drain) ([]Move, error) {
 	m, err := c.Metadata(ctx)
 	if err != nil {
+		return nil, err
+	}
+	return c.checkedPlan(ctx, m, node, d)
+}
+
+// checkedPlan is like planDrain, but fails if a move would wait for a node that does not answer.
+func (c *Client) checkedPlan(ctx context.Context, m *api.MetadataResponse, node uint64, d Drain) ([]Move, error) {
+	probed, err := c.probeNodes(ctx, m, func(*NodeInfo) bool { return true })
+	if err = cmp.Or(err, core.DrainObstacle(probed, node)); err != nil {
 		return nil, err
 	}
 	return c.planDrain(ctx, m, node, d)
@@ -58,7 +70,7 @@ func (c *Client) planDrain(ctx context.Context, m *api.MetadataResponse, node ui
 	var there, silent []uint64
 	for _, n := range m.GetNodes() {
 		switch {
-		case n.GetId() == node:
+		case n.GetId() == node, n.GetDraining():
 		case c.answers(ctx, n.GetAddress()):
 			there = append(there, n.GetId())
 		default:
@@ -85,7 +97,16 @@ func (c *Client) answers(ctx context.Context, address string) bool {
 
 // Drain moves every replica of a node, dead or alive, to other nodes, and returns when none is
 // left. If ctx ends first, moves that have begun continue. Call Drain again to move the rest.
+// From cluster level 8 on, the node then gets no new replica until UndoDrain.
+//
+// Drain fails at once, and changes nothing, if a replica has nowhere to go or waits for a node that is
+// down. If such a node fails later, Drain waits 30 seconds for it.
 func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
+	marked, err := c.beginDrain(ctx, node, d)
+	if err != nil {
+		return err
+	}
+	unhindered := time.Now()
 	return c.moveReplicas(ctx, d.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
 		moves, err := core.PlanDrain(m, node, d.To)
 		if err != nil {
@@ -94,12 +115,50 @@ func (c *Client) Drain(ctx context.Context, node uint64, d Drain) error {
 		s.left = core.CountReplicas(m, node)
 		onTheirWay := s.left - len(moves)
 		s.state = fmt.Sprintf("drain node %d: %d replicas are left, %d of them on their way%s", node, s.left, onTheirWay, core.Moving(m, node))
+		switch obstacle := core.DrainObstacle(m, node); {
+		case marked && !core.IsDraining(m, node):
+			return s, fmt.Errorf("%s: the drain was undone", s.state)
+		case obstacle == nil:
+			unhindered = time.Now()
+		case time.Since(unhindered) > drainPatience:
+			return s, obstacle
+		default:
+			s.state = obstacle.Error()
+		}
 		if free := cmp.Or(d.Parallel, defaultParallel) - onTheirWay; free > 0 {
 			moves, err = c.planDrain(ctx, m, node, d)
 			s.begin = moves[:min(free, len(moves))]
 		}
 		return s, err
 	})
+}
+
+// beginDrain checks that a drain can succeed, and marks the node if the cluster's level allows that.
+func (c *Client) beginDrain(ctx context.Context, node uint64, d Drain) (marked bool, err error) {
+	m, err := c.Metadata(ctx)
+	if err != nil {
+		return false, err
+	}
+	if _, err := c.checkedPlan(ctx, m, node, d); err != nil || api.Level(m.GetLevel()) < api.IntegrityLevel {
+		return false, err
+	}
+	return true, c.markDraining(ctx, fmt.Sprintf("drain node %d", node), node, false)
+}
+
+// UndoDrain lets a node get replicas again, and ends a Drain that is running. It moves no replica back;
+// Rebalance does. It needs cluster level 8.
+func (c *Client) UndoDrain(ctx context.Context, node uint64) error {
+	return c.markDraining(ctx, fmt.Sprintf("undo the drain of node %d", node), node, true)
+}
+
+func (c *Client) markDraining(ctx context.Context, op string, node uint64, undo bool) error {
+	_, err := c.do(ctx, request{
+		op: op,
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.DrainNode(api.NodeID(node), undo, timeout, done)
+		},
+	})
+	return err
 }
 
 // moveStep is one step of a drain or a rebalance.

@@ -16,7 +16,7 @@ import (
 
 // ReplicaRebalance configures how replicas are spread over racks and nodes.
 type ReplicaRebalance struct {
-	// Exclude lists nodes that neither get nor lose replicas, such as a node that was drained. All
+	// Exclude lists nodes that neither get nor lose replicas, in addition to the drained ones. All
 	// other nodes must answer.
 	Exclude []uint64
 	// Parallel is how many replicas move at the same time (default 2). Each move copies the whole
@@ -51,7 +51,9 @@ func (c *Client) Rebalance(ctx context.Context, r ReplicaRebalance) error {
 	steps, first := core.Rebalancer{Exclude: r.Exclude, Parallel: cmp.Or(r.Parallel, defaultParallel)}, true
 	var spaceChecked time.Time
 	return c.moveReplicas(ctx, r.Progress, func(m *api.MetadataResponse) (s moveStep, err error) {
-		m, err = c.probeNodes(ctx, m, func(n *NodeInfo) bool { return first || n.GetDown() && !slices.Contains(r.Exclude, n.GetId()) })
+		m, err = c.probeNodes(ctx, m, func(n *NodeInfo) bool {
+			return first || n.GetDown() && !n.GetDraining() && !slices.Contains(r.Exclude, n.GetId())
+		})
 		if first = false; err != nil {
 			return s, err
 		}

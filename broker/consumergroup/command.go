@@ -33,6 +33,12 @@ const (
 	kindTransaction
 )
 
+// These kinds need api.IntegrityLevel.
+const (
+	kindTruncation = 30
+	kindReopen     = 31
+)
+
 // MemberID names a member of a group. A coordinator never uses an id for two members. 0 means no
 // member.
 type MemberID uint64
@@ -324,6 +330,8 @@ func (c *decoded) isValidAt(level api.Level) bool {
 	switch c.head.Kind {
 	case kindMarker, kindTransaction:
 		return c.group == "" && level >= api.TransactionLevel
+	case kindTruncation, kindReopen:
+		return c.group == "" && level >= api.IntegrityLevel
 	case kindStage:
 		return validName(c.group) && level >= api.TransactionLevel
 	case kindCatalogue:
@@ -367,6 +375,8 @@ func decode(data []byte) (decoded, bool) {
 			c.offsets = append(c.offsets, Offset{Partition: readPartition(r), Offset: api.Offset(r.Uvarint()) - 1})
 		}
 	case kindDelete:
+	case kindTruncation, kindReopen:
+		c.apply = decodeTakeover(r, head.Kind)
 	case kindStage, kindMarker, kindTransaction:
 		c.apply = decodeTransactional(r, head, c.group)
 	default:

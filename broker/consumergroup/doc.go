@@ -132,6 +132,11 @@
 //	18 marker       uvarint producer id, transaction number; byte 1 for a commit
 //	19 transaction  a command of package transaction
 //
+// and from cluster level 8 on, without a group's name
+//
+//	30 truncation   uvarint raft group; partition; uvarint end of its log
+//	31 reopen       uvarint floor of member ids, epochs and transaction numbers
+//
 // A list begins with its uvarint length. An int32 is the uvarint of its 32 bits. A sender is bytes
 // member id, bytes instance, int32 generation or epoch. A client is bytes id, host and rack.
 //

@@ -72,7 +72,7 @@ func (s *State) applyOnce(c decoded) *api.Response {
 // repeatable by themselves. Those of producers are so many that they would displace all others.
 func hasToken(request *api.Request) bool {
 	switch request.GetBody().(type) {
-	case *api.Request_InitProducer, *api.Request_Join, *api.Request_UpdateNode, *api.Request_ReplicaChanged:
+	case *api.Request_InitProducer, *api.Request_Join, *api.Request_UpdateNode, *api.Request_ReplicaChanged, *api.Request_EndRecovery:
 		return false
 	}
 	return len(request.GetIdempotencyToken()) > 0
@@ -138,6 +138,10 @@ func (r fields) result(request *api.Request) api.ResponseBody {
 		return &api.ElectLeaderResponse{}
 	case *api.Request_RemoveNode:
 		return &api.RemoveNodeResponse{}
+	case *api.Request_DrainNode:
+		return &api.DrainNodeResponse{}
+	case *api.Request_RecoverPartition:
+		return &api.RecoverPartitionResponse{}
 	case *api.Request_PutUser:
 		return &api.PutUserResponse{}
 	case *api.Request_AlterCredential:

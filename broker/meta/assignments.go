@@ -53,17 +53,21 @@ func (s *State) checkAssigned(list []*api.Assignment, partitions, replicas int) 
 			len(list), len(list[0].Nodes), partitions, replicas)
 	}
 	for _, a := range list {
-		if err := s.checkStaying(nodeIDs(a.Nodes)); err != nil {
+		if err := s.checkEligible(nodeIDs(a.Nodes), nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *State) checkStaying(nodes []api.NodeID) *api.Error {
+// checkEligible refuses nodes that cannot get a replica. The holders have one, and may keep it.
+func (s *State) checkEligible(nodes, holders []api.NodeID) *api.Error {
 	for _, id := range nodes {
-		if n := s.Node(id); n == nil || n.Removing {
+		switch n := s.Node(id); {
+		case n == nil || n.Removing:
 			return api.Errorf(api.Code_INVALID_REPLICA_ASSIGNMENT, "there is no node %d, or it is being removed; see cluster status", int64(id))
+		case n.Draining && !slices.Contains(holders, id):
+			return isDrained(api.Code_INVALID_REPLICA_ASSIGNMENT, id)
 		}
 	}
 	return nil
@@ -101,7 +105,7 @@ func (s *State) partitionToReassign(r *api.ReassignRequest) (*Partition, *api.Er
 	case listed > maxListed:
 		return nil, api.Errorf(api.Code_MOVE_IN_PROGRESS, "%s has too many replicas that are being removed; wait", p)
 	}
-	return p, cmp.Or(s.checkStaying(nodes), p.Topic.configs.checkInSync(len(nodes)))
+	return p, cmp.Or(s.checkEligible(nodes, nodesOf(p.Replicas)), p.Topic.configs.checkInSync(len(nodes)))
 }
 
 // nodesAfter returns the nodes of a target or, for nil, those to which a cancellation goes back.

@@ -53,6 +53,10 @@ const (
 	// These commands name a rack, and require api.OperationsLevel.
 	kindJoinInRack   = 160
 	kindUpdateInRack = 161
+	// These commands require api.IntegrityLevel.
+	kindDrainNode        = 180
+	kindRecoverPartition = 181
+	kindEndRecovery      = 182
 )
 
 // levelOf returns the lowest cluster level (log format version) that allows commands of a kind.
@@ -66,6 +70,8 @@ func levelOf(kind byte) api.Level {
 		return api.CompactionLevel
 	case kindJoinInRack, kindUpdateInRack:
 		return api.OperationsLevel
+	case kindDrainNode, kindRecoverPartition, kindEndRecovery:
+		return api.IntegrityLevel
 	case kindJoinAt, kindUpdateFor:
 		return 1
 	case kindSetFactor, kindReplicaChangedAt, kindGrowGroups:
@@ -158,6 +164,14 @@ func appendFields(b []byte, level api.Level, request *api.Request) (byte, []byte
 		return kindElectLeader, b
 	case *api.Request_RemoveNode:
 		return kindRemoveNode, codec.AppendUvarint(b, body.RemoveNode.GetNode())
+	case *api.Request_DrainNode:
+		return kindDrainNode, codec.AppendBool(appendNumbers(b, body.DrainNode.GetNode()), body.DrainNode.GetUndo())
+	case *api.Request_RecoverPartition:
+		r, plan := body.RecoverPartition, body.RecoverPartition.GetPlan()
+		b = appendNumbers(appendTopicRef(b, r.GetTopic()), uint64(r.GetPartition()))
+		return kindRecoverPartition, appendNumbers(b, plan.GetNode(), plan.GetReplica(), plan.GetTerm(), plan.GetRevision())
+	case *api.Request_EndRecovery:
+		return kindEndRecovery, appendNumbers(b, body.EndRecovery.GetGroup(), body.EndRecovery.GetTerm())
 	case *api.Request_ReplicaChanged:
 		r := body.ReplicaChanged
 		b = appendNumbers(b, r.GetGroup(), r.GetIndex())
@@ -282,6 +296,16 @@ func (r fields) request(kind byte) *api.Request {
 	case kindRemoveNode:
 		return api.NewRequest(&api.RemoveNodeRequest{
 			Node: r.Uvarint()})
+	case kindDrainNode:
+		return api.NewRequest(&api.DrainNodeRequest{
+			Node: r.Uvarint(), Undo: r.Bool()})
+	case kindRecoverPartition:
+		return api.NewRequest(&api.RecoverPartitionRequest{
+			Topic: r.topicRef(), Partition: r.int32(),
+			Plan: &api.RecoveryPlan{Node: r.Uvarint(), Replica: r.Uvarint(), Term: r.Uvarint(), Revision: r.Uvarint()}})
+	case kindEndRecovery:
+		return api.NewRequest(&api.EndRecoveryRequest{
+			Group: r.Uvarint(), Term: r.Uvarint()})
 	case kindReplicaChanged:
 		return api.NewRequest(&api.ReplicaChangedRequest{
 			Group: r.Uvarint(), Index: r.Uvarint(), Voters: r.list(), Learners: r.list()})

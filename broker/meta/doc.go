@@ -60,6 +60,12 @@
 //	160 join           as 81; rack
 //	161 update node    as 82, which leaves the node without a rack; rack
 //
+// and from cluster level 8 on
+//
+//	180 drain node     node, 1 to undo or else 0
+//	181 recover        topic, partition, node, replica (0 for an empty log), term, revision
+//	182 end recovery   group, term
+//
 // and for users, from cluster level 4 on
 //
 //	140 put user         as 70; credential for SCRAM-SHA-512
@@ -78,7 +84,7 @@
 // A saved state is
 //
 //	byte     format version: 3 at level 0, 4 at levels 1 and 2, 5 at level 3, 6 at levels 4
-//	         to 6, and 7 above them
+//	         to 6, 7 at level 7, and 8 above it
 //	uvarint  level, from version 4 on
 //	bytes    cluster id
 //	uvarint  default segment bytes
@@ -92,7 +98,7 @@
 //	  bytes    token
 //	  uvarint  revision of the address, from version 4 on
 //	  byte     flags: 1 voter, 2 removing, and from version 7 on 4 has a rack, 8 attracts
-//	           replicas of the consumer groups
+//	           replicas of the consumer groups, and from version 8 on 16 draining
 //	  bytes    rack, if it has one
 //	uvarint  number of topics, then for each, ascending by id
 //	  uvarint  id
@@ -116,8 +122,11 @@
 //	      uvarint  replica
 //	      byte     flags: 1 adding, 2 removing, 4 elected, and from level 4 on 8 wanted
 //	               before the reassignment that is under way
-//	  byte     replication factor to grow back to, or 0; only in a recovered cluster: from
-//	           version 7 on, if the highest producer id is at least 2^40
+//	    uvarint  number of its recoveries, from version 8 on; if above 0, then of the last
+//	      uvarint  surviving replica, term, highest replica id before it (3 numbers)
+//	      byte     flags: 1 pending
+//	  byte     replication factor to grow back to, or 0: from version 8 on, and in
+//	           version 7 if the highest producer id is at least 2^40
 //	uvarint  the highest epoch of a producer that was forgotten
 //	uvarint  number of producers with an epoch above 0, then for each, the longest
 //	         idle first

@@ -50,10 +50,11 @@ func factorIn(list []*api.TopicConfig) int {
 
 // checkFactor refuses a replication factor that the partitions of a topic cannot get now.
 func (s *State) checkFactor(t *Topic, factor int) *api.Error {
-	if nodes := len(s.stayingNodes()); factor > nodes {
-		return tooFewNodes(factor, nodes)
-	}
+	eligible := len(s.eligibleNodes())
 	for _, p := range t.Partitions {
+		if factor > eligible+s.drainingReplicas(p) {
+			return s.tooFewNodes(factor)
+		}
 		if !p.hasPlaceFor(factor) {
 			return api.Errorf(api.Code_MOVE_IN_PROGRESS, "%s has too many replicas that are being removed; wait", p)
 		}
@@ -61,7 +62,12 @@ func (s *State) checkFactor(t *Topic, factor int) *api.Error {
 	return nil
 }
 
-func tooFewNodes(replicas, nodes int) *api.Error {
+func (s *State) tooFewNodes(replicas int) *api.Error {
+	nodes := len(s.eligibleNodes())
+	if nodes < len(s.stayingNodes()) {
+		return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
+			"%d replicas need as many nodes, and there are %d that are not drained; ask for fewer, join more nodes, or undo a drain", replicas, nodes)
+	}
 	return api.Errorf(api.Code_INVALID_REPLICATION_FACTOR,
 		"%d replicas need as many nodes, and there are %d; ask for fewer, or join more nodes", replicas, nodes)
 }
@@ -88,7 +94,7 @@ func (p *Partition) resize(loads []replicaCount, factor int) {
 	for len(p.wanted()) > factor {
 		leader := p.wanted()[0].Node
 		l := p.choose(loads, true, func(a, b candidate) int {
-			return cmp.Or(before(a.replica.Adding, b.replica.Adding), before(a.silent, b.silent),
+			return cmp.Or(before(a.replica.Adding, b.replica.Adding), before(a.silent, b.silent), before(a.draining, b.draining),
 				cmp.Compare(b.sharing, a.sharing), before(a.ID != leader, b.ID != leader), cmp.Compare(b.Load, a.Load))
 		})
 		l.Load--
@@ -106,12 +112,12 @@ type candidate struct {
 }
 
 // choose returns the first node by an order, among those that have a wanted replica, or among those
-// that have none. Ties go to the lowest id.
+// that may get one. Ties go to the lowest id.
 func (p *Partition) choose(loads []replicaCount, wanted bool, order func(a, b candidate) int) *replicaCount {
 	var candidates []candidate
 	members := p.members(loads)
 	for i := range loads {
-		if r, listed := p.ReplicaOn(loads[i].ID); (listed && !r.Removing) == wanted {
+		if r, listed := p.ReplicaOn(loads[i].ID); (listed && !r.Removing) == wanted && (wanted || !loads[i].draining) {
 			candidates = append(candidates, candidate{&loads[i], r, members.Sharing(&loads[i].Node)})
 		}
 	}
@@ -151,7 +157,7 @@ func (s *State) groupsLackReplicas(silent []api.NodeID) bool {
 
 // liveNodes counts the nodes that can take a replica now.
 func (s *State) liveNodes(silent []api.NodeID) int {
-	return len(slices.DeleteFunc(s.stayingNodes(), func(n *Node) bool { return slices.Contains(silent, n.ID) }))
+	return len(withoutSilent(s.eligibleNodes(), silent))
 }
 
 func (p *Partition) isBelowDefault() bool {

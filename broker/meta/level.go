@@ -39,6 +39,12 @@ func checkLevel(level api.Level, q *api.Request) *api.Error {
 	if assigns && level < api.KafkaLevel {
 		return belowLevel(api.Code_INVALID_REQUEST, "an assignment of replicas", api.KafkaLevel, level)
 	}
+	switch q.GetBody().(type) {
+	case *api.Request_DrainNode, *api.Request_RecoverPartition, *api.Request_EndRecovery:
+		if level < api.IntegrityLevel {
+			return belowLevel(api.Code_INVALID_REQUEST, "the request", api.IntegrityLevel, level)
+		}
+	}
 	return checkConfigLevels(level, q)
 }
 

@@ -151,6 +151,12 @@ func (s *State) apply(c decoded) *api.Response {
 		return s.electLeader(r.ElectLeader)
 	case *api.Request_RemoveNode:
 		return s.removeNode(r.RemoveNode)
+	case *api.Request_DrainNode:
+		return s.drainNode(r.DrainNode)
+	case *api.Request_RecoverPartition:
+		return s.recoverPartition(r.RecoverPartition)
+	case *api.Request_EndRecovery:
+		return s.endRecovery(r.EndRecovery)
 	case *api.Request_ReplicaChanged:
 		return s.replicaChanged(r.ReplicaChanged)
 	case *api.Request_PutUser:

@@ -17,6 +17,9 @@ type Node struct {
 	// Removing: the node is to leave the cluster. It gets no replica. It is dropped from the list
 	// when the meta group's configuration no longer contains it.
 	Removing bool
+	// Draining: an operator empties the node, or has emptied it. It gets no new replica, vote in the meta
+	// group or preferred leadership.
+	Draining bool
 	// Revision grows with each change of the node's address. It is 0 if the node has never sent a
 	// revision.
 	Revision uint64
@@ -88,6 +91,9 @@ func (s *State) removeNode(r *api.RemoveNodeRequest) *api.Response {
 	if !slices.ContainsFunc(s.stayingNodes(), func(other *Node) bool { return other != n }) {
 		return refuse(api.Code_LAST_NODE, "node %d is the last one; join another first", n.ID)
 	}
+	if s.isLastEligible(n) {
+		return lastEligible(n)
+	}
 	n.Removing = true
 	if s.preferred == n.ID {
 		s.preferred = 0
@@ -143,17 +149,15 @@ func (s *State) LiveMetaConfig(silent []api.NodeID) (voters, learners []api.Repl
 // are three. But the group does not shrink to three of which one is silent.
 func chooseVoters(nodes []*Node, silent []api.NodeID) (voters []api.NodeID) {
 	live := func(n *Node) bool { return !slices.Contains(silent, n.ID) }
-	able := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !n.Voter && !live(n) })
+	able := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !n.Voter && (!live(n) || n.Draining) })
 	if len(able) == 0 {
 		able = slices.Clone(nodes)
 	}
 	slices.SortFunc(able, func(a, b *Node) int {
 		return cmp.Or(before(a.Voter, b.Voter), before(live(a), live(b)), cmp.Compare(a.ID, b.ID))
 	})
-	var candidates []*placement.Node
 	present := 0
 	for _, n := range able {
-		candidates = append(candidates, &placement.Node{ID: n.ID, Rack: n.Rack})
 		if n.Voter {
 			present++
 		}
@@ -161,6 +165,10 @@ func chooseVoters(nodes []*Node, silent []api.NodeID) (voters []api.NodeID) {
 	size := min(MaxMetaVoters, (len(nodes)-1)|1, len(able))
 	if size%2 == 0 && size > present {
 		size--
+	}
+	var candidates []*placement.Node
+	for _, n := range withoutDraining(able, size, silent) {
+		candidates = append(candidates, &placement.Node{ID: n.ID, Rack: n.Rack})
 	}
 	chosen := placement.Choose(candidates, size)
 	for _, n := range chosen {

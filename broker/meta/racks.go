@@ -76,7 +76,7 @@ func (s *State) spreadingMove(p *Partition, loads []replicaCount) (from, to *pla
 		switch {
 		case l.silent && p.replicaIndex(l.ID) >= 0:
 			return nil, nil, false
-		case !l.silent && s.Node(l.ID).attractsGroups:
+		case !l.silent && !l.draining && s.Node(l.ID).attractsGroups:
 			targets = append(targets, &loads[i].Node)
 		}
 	}

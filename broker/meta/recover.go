@@ -38,6 +38,7 @@ func (s *State) Recover(cluster string, survivors []Survivor) {
 			n = known
 		}
 		n.token, n.Address, n.Revision, n.Voter, n.Removing = string(v.Token), v.Address, v.Revision, false, false
+		n.Draining = false // the survivors may be all that can hold replicas
 		nodes, s.lastNode = append(nodes, n), max(s.lastNode, v.ID)
 	}
 	s.nodes = nodes
@@ -67,7 +68,8 @@ func (s *State) RetiredProducers() api.ProducerID {
 	return s.lastProducer - s.lastProducer%producerIDJump
 }
 
-func (s *State) wasRecovered() bool { return s.RetiredProducers() > 0 }
+// mayRegrow reports whether the state has Topic.Regrow.
+func (s *State) mayRegrow() bool { return s.RetiredProducers() > 0 || s.level >= api.IntegrityLevel }
 
 // Adopt gives a topic of its own to a raft group that the state has never heard of. It is for a
 // recovery whose metadata is older than a partition's log. The topic keeps its records for ever.
@@ -88,6 +90,7 @@ func (s *State) Adopt(group api.GroupID, node api.NodeID) *Topic {
 // KeepOnly makes a replica the only one of a recovered partition. Later replicas get ids above used.
 func (p *Partition) KeepOnly(r Replica, used api.ReplicaID) {
 	p.Replicas, p.lastReplica, p.changed = []Replica{r}, max(p.lastReplica, used, r.ID), 0
+	p.Recovery = Recovery{}
 }
 
 // LostReplicas is how many replicas the partition has yet to get back after a recovery.
@@ -101,9 +104,6 @@ func (p *Partition) LostReplicas() int {
 // canRegrow reports whether a live node can take a replica that a recovery has removed, or a topic has
 // all its replicas back.
 func (s *State) canRegrow(silent []api.NodeID) bool {
-	if !s.wasRecovered() {
-		return false
-	}
 	live := s.liveNodes(silent)
 	return slices.ContainsFunc(s.topics, func(t *Topic) bool {
 		return t.Regrow > 0 && (t.hasRegrown() || slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.canRegrow(live) }))

@@ -183,6 +183,8 @@ func (s *State) checkTo(p *Partition, to api.NodeID) *api.Error {
 		return api.Errorf(api.Code_NODE_IS_REPLICA, "node %d holds a replica of %s already; name another node", to, p)
 	case n.Removing:
 		return api.Errorf(api.Code_INVALID_REQUEST, "node %d is being removed; name another node", to)
+	case n.Draining && !s.mayStay(p, to):
+		return isDrained(api.Code_INVALID_REQUEST, to)
 	}
 	return nil
 }
@@ -271,6 +273,9 @@ func (s *State) electLeader(r *api.ElectLeaderRequest) *api.Response {
 	n := s.Node(node)
 	if n == nil && node != 0 {
 		return &api.Response{Error: unknownNode(r.Node)}
+	}
+	if n != nil && n.Draining {
+		return &api.Response{Error: isDrained(api.Code_INVALID_REQUEST, node)}
 	}
 	done := api.NewResponse(&api.ElectLeaderResponse{})
 	if isMeta(r.Topic) {

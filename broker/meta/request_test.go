@@ -219,6 +219,13 @@ func (a arguments) request(name string) *api.Request {
 			Topic: topic, Partition: partition, Node: node})
 	case "remove":
 		return removeNode(node)
+	case "drain", "undrain":
+		return api.NewRequest(&api.DrainNodeRequest{Node: node, Undo: name == "undrain"})
+	case "recover":
+		return api.NewRequest(&api.RecoverPartitionRequest{Topic: topic, Partition: partition, Plan: &api.RecoveryPlan{
+			Node: node, Replica: uint64(a.number("replica")), Term: uint64(a.number("term")), Revision: uint64(a.number("revision"))}})
+	case "recovered":
+		return api.NewRequest(&api.EndRecoveryRequest{Group: uint64(a.number("group")), Term: uint64(a.number("term"))})
 	case "user", "password":
 		return putUser(a.values["name"], byte(a.number("salt")), name == "user")
 	case "drop":

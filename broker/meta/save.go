@@ -19,7 +19,8 @@ const (
 	versionWithoutAnswers = 4
 	versionWithoutSHA512  = 5
 	versionWithoutRacks   = 6
-	stateVersion          = 7
+	versionWithoutDrains  = 7
+	stateVersion          = 8
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -35,6 +36,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutSHA512
 	case level < api.OperationsLevel:
 		return versionWithoutRacks
+	case level < api.IntegrityLevel:
+		return versionWithoutDrains
 	}
 	return stateVersion
 }
@@ -57,7 +60,7 @@ func (s *State) Save() []byte {
 	b = codec.AppendUvarint(b, uint64(len(s.topics)))
 	for _, t := range s.topics {
 		b = t.append(b, s.level)
-		if s.wasRecovered() {
+		if s.mayRegrow() {
 			b = append(b, byte(t.Regrow))
 		}
 	}
@@ -72,7 +75,7 @@ func (n *Node) append(b []byte, level api.Level) []byte {
 	if level > 0 {
 		b = codec.AppendUvarint(b, n.Revision)
 	}
-	b = append(b, flags(n.Voter, n.Removing, n.Rack != "", n.attractsGroups))
+	b = append(b, flags(n.Voter, n.Removing, n.Rack != "", n.attractsGroups, n.Draining))
 	if n.Rack != "" {
 		b = codec.AppendBytes(b, n.Rack)
 	}
@@ -89,7 +92,9 @@ func (t *Topic) append(b []byte, level api.Level) []byte {
 	b = t.configs.append(b)
 	b = codec.AppendUvarint(b, uint64(len(t.Partitions)))
 	for _, p := range t.Partitions {
-		b = p.append(b)
+		if b = p.append(b); level >= api.IntegrityLevel {
+			b = p.Recovery.append(b)
+		}
 	}
 	return b
 }
@@ -198,8 +203,8 @@ func (r *loader) load() {
 	r.need(ok)
 	r.readView(&s.access)
 	r.readAnswers(&s.answers)
-	// A founded cluster has at least one node that is not being removed; an unfounded one has none.
-	r.need(founded == (len(s.stayingNodes()) > 0))
+	// A founded cluster has at least one node that takes replicas; an unfounded one has none.
+	r.need(founded == (len(s.eligibleNodes()) > 0))
 	r.need(s.preferred == 0 || s.Node(s.preferred) != nil)
 }
 
@@ -231,7 +236,8 @@ func (r *loader) readNodes() {
 	for range n {
 		node := &Node{ID: api.NodeID(r.Uvarint()), Address: r.String(), token: r.String(), Revision: r.fromLevel(1)}
 		var hasRack bool
-		r.readFlags(&node.Voter, &node.Removing, &hasRack, &node.attractsGroups)
+		r.readFlags(&node.Voter, &node.Removing, &hasRack, &node.attractsGroups, &node.Draining)
+		r.need(!node.Draining || s.level >= api.IntegrityLevel)
 		if hasRack {
 			node.Rack = r.String()
 			r.need(node.Rack != "" && CheckRack(node.Rack) == nil && s.level >= api.OperationsLevel)
@@ -261,7 +267,7 @@ func (r *loader) readTopics() {
 		r.need(t.ID > last && t.ID <= s.lastTopic && checkSegmentBytes(t.SegmentBytes) == nil)
 		r.need(ValidName(t.Name) && s.byName[t.Name] == nil)
 		r.readPartitions(t)
-		if s.wasRecovered() {
+		if s.mayRegrow() {
 			t.Regrow = int(r.Byte())
 			r.need(t.Regrow <= MaxReplicas)
 		}
@@ -302,6 +308,7 @@ func (r *loader) readPartitions(t *Topic) {
 		p.lastReplica, p.changed = api.ReplicaID(r.number()), api.Index(r.Uvarint())
 		r.readFounders(p)
 		r.readReplicas(p)
+		r.readRecovery(p)
 		if r.bad {
 			return
 		}

@@ -34,6 +34,10 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata an
 //	cancel name=S [partition=N]
 //	elect [name=S] [partition=N] node=N
 //	remove node=N
+//	drain node=N
+//	undrain node=N
+//	recover name=S [partition=N] node=N [replica=N] term=N revision=N
+//	recovered group=N term=N
 //	user name=S salt=N
 //	password name=S salt=N
 //	drop name=S
@@ -164,7 +168,7 @@ func describe(r *api.Response) string {
 func show(s *State) string {
 	var b strings.Builder
 	for _, n := range s.Nodes() {
-		fmt.Fprintf(&b, "node %d %s%s%s\n", n.ID, n.Address, marks(n.Rack != "", " in "+n.Rack, false, ""), marks(n.Voter, " voter", n.Removing, " removing"))
+		fmt.Fprintf(&b, "node %d %s%s%s\n", n.ID, n.Address, marks(n.Rack != "", " in "+n.Rack, n.Draining, " draining"), marks(n.Voter, " voter", n.Removing, " removing"))
 	}
 	for _, t := range s.Topics() {
 		for _, p := range t.Partitions {
@@ -172,7 +176,7 @@ func show(s *State) string {
 			for _, r := range p.Replicas {
 				fmt.Fprintf(&b, " %d@%d%s", r.ID, r.Node, marks(r.Adding, "+", r.Removing, "-"))
 			}
-			fmt.Fprintln(&b)
+			fmt.Fprintln(&b, marks(p.Recovery.Pending, " recovering", false, ""))
 		}
 	}
 	voters, learners := s.MetaConfig()

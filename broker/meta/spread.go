@@ -24,7 +24,7 @@ func (s *State) Uneven(suitable func(*Node) bool) (uneven *Partition, to api.Nod
 	leaders := make(map[api.NodeID]int)
 	able := make(map[api.NodeID]bool)
 	for _, l := range s.loads(nil) {
-		leaders[l.ID], able[l.ID] = l.leaders, suitable(s.Node(l.ID))
+		leaders[l.ID], able[l.ID] = l.leaders, !l.draining && suitable(s.Node(l.ID))
 	}
 	for _, t := range s.topics {
 		for _, p := range t.Partitions {

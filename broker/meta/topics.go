@@ -42,6 +42,7 @@ type Partition struct {
 	// Replicas lists the partition's replicas, at most one per node. The first is the preferred
 	// leader.
 	Replicas []Replica
+	Recovery Recovery
 	// lastReplica is the last raft id that was given out in the group, or skipped; see Revision.
 	lastReplica api.ReplicaID
 	// changed is the log index of the latest configuration that the group has reported.
@@ -90,13 +91,13 @@ func (s *State) replicasToCreate(r *api.CreateTopicRequest) (int, *api.Error) {
 		return 0, api.Errorf(api.Code_INVALID_PARTITIONS,
 			"%d partitions are too many: the cluster has %d of at most %d", r.Partitions, have, MaxPartitions)
 	}
-	nodes := len(s.stayingNodes())
+	nodes := len(s.eligibleNodes())
 	replicas := cmp.Or(askedFactor(r), min(DefaultReplicas, nodes))
 	if err := s.checkAssigned(r.Assignments, int(r.Partitions), replicas); err != nil {
 		return 0, err
 	}
 	if replicas < 1 || replicas > nodes {
-		return 0, tooFewNodes(replicas, nodes)
+		return 0, s.tooFewNodes(replicas)
 	}
 	return replicas, s.newTopic(r).configs.checkInSync(replicas)
 }
@@ -193,7 +194,7 @@ func (s *State) topicToExtend(r *api.AddPartitionsRequest) (*Topic, *api.Error) 
 }
 
 // replicasToAdd is the topic's number of replicas, or less if there are fewer nodes.
-func (s *State) replicasToAdd(t *Topic) int { return min(s.factorOf(t), len(s.stayingNodes())) }
+func (s *State) replicasToAdd(t *Topic) int { return min(s.factorOf(t), len(s.eligibleNodes())) }
 
 // index adds a topic to byName and byGroup.
 func (s *State) index(t *Topic) {
@@ -237,6 +238,8 @@ type replicaCount struct {
 	placement.Node
 	// silent: the leader has not heard from the node for a while.
 	silent bool
+	// draining: the node may lose replicas, but gets none.
+	draining bool
 	// leaders is how many of its replicas are preferred leaders.
 	leaders int
 }
@@ -268,7 +271,7 @@ func (s *State) loads(silent []api.NodeID) []replicaCount {
 // emptyLoads is like loads, but counts nothing.
 func (s *State) emptyLoads(silent []api.NodeID) (loads []replicaCount) {
 	for _, n := range s.stayingNodes() {
-		loads = append(loads, replicaCount{Node: placement.Node{ID: n.ID, Rack: n.Rack}, silent: slices.Contains(silent, n.ID)})
+		loads = append(loads, replicaCount{Node: placement.Node{ID: n.ID, Rack: n.Rack}, silent: slices.Contains(silent, n.ID), draining: n.Draining})
 	}
 	return loads
 }
@@ -306,7 +309,7 @@ func chooseFounders(loads []replicaCount, n int) (chosen []*replicaCount) {
 	for range n {
 		var best *replicaCount
 		for i := range loads {
-			if l := &loads[i]; (best == nil || order(l, best) < 0) && !slices.Contains(chosen, l) {
+			if l := &loads[i]; !l.draining && (best == nil || order(l, best) < 0) && !slices.Contains(chosen, l) {
 				best = l
 			}
 		}

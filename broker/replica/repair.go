@@ -248,6 +248,7 @@ func (r *Replica) repairOnDamage(store *segment.Store) {
 			return !held && !(lacks && missing.Segment == index)
 		},
 	}
+	r.repair = repair
 	repair.repaired = func(file segment.DamagedFile, _ api.Index) {
 		if _, held := store.FileToRepair(file.Segment); held {
 			store.Repaired(file)
@@ -300,6 +301,18 @@ func (r *Replica) missingFile() (segment.DamagedFile, bool) {
 		return segment.DamagedFile{}, false
 	}
 	return r.store.Missing(r.keep(r.machine.LogStart()))
+}
+
+// DamagedBelow returns the offset at which the last damaged segment ends. It returns false unless the
+// repair has failed at each other replica.
+func (r *Replica) DamagedBelow() (end api.Offset, damaged bool) {
+	if r.repair == nil || len(r.repair.queue) == 0 || r.repair.failures <= len(r.Members()) {
+		return 0, false
+	}
+	for _, file := range r.repair.queue {
+		end = max(end, r.store.EndOf(file.Segment))
+	}
+	return end, true
 }
 
 // Scrub looks for damage in the next part of the log. It reads about the given number of bytes.

@@ -149,6 +149,8 @@ type Replica struct {
 	heldCommits heldCommits
 	direct      directWrites
 	probe       probe
+	// repair belongs to the present store, and is nil without one.
+	repair *segmentRepair
 
 	// Each log of the replica is stored in a numbered folder. folder is the number of the one in
 	// use, and lastFolder the highest number ever used.

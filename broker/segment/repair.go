@@ -29,6 +29,16 @@ func (s *Store) FileToRepair(index api.Index) (DamagedFile, bool) {
 	return DamagedFile{File: File{index, s.segments[i].length}, Last: s.segments[i+1].index}, true
 }
 
+// EndOf returns the offset after the last record of a segment, which may be missing.
+func (s *Store) EndOf(index api.Index) api.Offset {
+	for _, next := range s.segments {
+		if next.index > index {
+			return next.base
+		}
+	}
+	return s.next
+}
+
 // Repaired updates a segment's length, because a repair cuts the file off after its last entry.
 // Repaired does nothing for a file that was the active segment (file.Last is 0), because that file
 // may have grown meanwhile.

@@ -55,6 +55,7 @@ var names = []string{
 	"preferred leader spread",
 	"producer epochs ran out",
 	"replica renewed",
+	"replica took over without a majority",
 	"segment rolled by an entry",
 	"snapshot copy begun",
 	"snapshot copy goes on",

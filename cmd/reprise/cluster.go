@@ -18,7 +18,7 @@ const lookEvery = 100 * time.Millisecond
 
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Show and change the nodes, leaders and replicas",
-		newStatus(), newElect(), newMove(), newDrain(), newRebalance(), newRemove())
+		newStatus(), newElect(), newMove(), newDrain(), newRebalance(), newRemove(), newClusterRecover())
 }
 
 // target is a partition, given by flags, or the meta group.

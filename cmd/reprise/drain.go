@@ -16,21 +16,25 @@ import (
 
 type drainFlags struct {
 	moveFlags
-	node uint64
-	to   []string
+	node        uint64
+	to          []string
+	undo, force bool
 }
 
 func newDrain() *cobra.Command {
 	var f drainFlags
 	cmd := &cobra.Command{
-		Use:   "drain --node N [--to N,...] [--dry-run]",
+		Use:   "drain --node N [--to N,...] [--dry-run] [--force] [--undo]",
 		Short: "Move all replicas of a node to others, and wait until they have",
 		Long: `Move all replicas of a node, be it alive or dead, to others: each to a node that answers and has
 none of its partition, chosen by rack and then by the fewest replicas.
-Then 'cluster remove' can remove the node.
+The node gets no new replicas from then on, until --undo. 'cluster remove' can remove it.
 A move to the node that is under way is cancelled.
 What has begun goes on if this command is stopped; started again, it goes on with the rest.
---timeout bounds the whole drain.`,
+--timeout bounds the whole drain.
+
+A partition without a majority cannot move. If the node is lost for good, --force first
+recovers such partitions, which may lose acknowledged records; see 'cluster recover --help'.`,
 		Example: `  reprise cluster drain --node 2 --dry-run
   reprise cluster drain --node 2 --timeout 1h && reprise cluster remove --node 2`,
 		Args: cli.NoArguments,
@@ -40,12 +44,18 @@ What has begun goes on if this command is stopped; started again, it goes on wit
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.node, "node", 0, "the node that gives its replicas up")
 	flags.StringSliceVar(&f.to, "to", nil, "the nodes that may get them (default: all others that answer)")
+	flags.BoolVar(&f.undo, "undo", false, "let the node get replicas again; 'cluster rebalance' then moves some to it")
+	flags.BoolVar(&f.force, "force", false, "first recover the lost node's partitions that have no majority; may lose records")
+	f.registerYes(cmd)
 	return cmd
 }
 
 func (f *drainFlags) run(cmd *cobra.Command) error {
 	if f.node == 0 {
 		return cli.Usagef("drain needs --node")
+	}
+	if f.undo {
+		return f.runUndo(cmd)
 	}
 	to, err := parseNodes("--to", f.to)
 	if err = cmp.Or(f.checkParallel(), err); err != nil {
@@ -59,6 +69,12 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 		fmt.Fprintf(cmd.OutOrStdout(), "node %d has %d %s left\n", f.node, left, replicas)
 	}}
 	return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+		if f.force {
+			// A dry run ends here, because the moves depend on the recovery.
+			if planned, err := f.recoverLost(cmd, cl); err != nil || planned && f.dryRun {
+				return err
+			}
+		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
 		defer cancel()
 		if !f.dryRun {
@@ -73,6 +89,15 @@ func (f *drainFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 		return printMoves(cmd.OutOrStdout(), moves)
+	})
+}
+
+func (f *drainFlags) runUndo(cmd *cobra.Command) error {
+	if f.force || f.dryRun || len(f.to) > 0 {
+		return cli.Usagef("--undo goes with none of --to, --dry-run and --force")
+	}
+	return f.change(cmd, fmt.Sprintf("undid the drain of node %d", f.node), func(cl *client.Client) error {
+		return cl.UndoDrain(cmd.Context(), f.node)
 	})
 }
 

@@ -54,6 +54,7 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 			view, soon := w.viewPartition(t.Name, p, confirmed)
 			passing = passing || soon
 			v.Partitions = append(v.Partitions, view)
+			v.Failures = append(v.Failures, w.viewFailures(v, view, p)...)
 		}
 	}
 	v.Placement = v.viewPlacement(m)
@@ -240,7 +241,7 @@ func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView
 
 // viewNode describes a member of the cluster.
 func (w *nodeReports) viewNode(node *api.NodeInfo, metaLeader uint64) nodeView {
-	n := nodeView{ID: node.Id, Address: node.Address, Rack: node.Rack, Meta: metaRole(node, metaLeader)}
+	n := nodeView{ID: node.Id, Address: node.Address, Rack: node.Rack, Draining: node.Draining, Meta: metaRole(node, metaLeader)}
 	t := w.nodes[node.Id]
 	if t == nil {
 		n.Error = w.silenceReason(node)

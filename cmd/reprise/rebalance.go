@@ -25,8 +25,8 @@ func newRebalance() *cobra.Command {
 		Long: `Spread each partition's replicas over the racks, and even out the nodes' numbers of replicas
 as far as racks allow, with few moves. Run it after nodes have joined or changed their racks.
 
-All nodes must answer, except those in --exclude. A drained node gets replicas again, unless
-it is removed or excluded. Moves that have begun go on if this command is stopped; run it again
+All nodes must answer, except those in --exclude and the drained ones, which get no
+replicas. Moves that have begun go on if this command is stopped; run it again
 to do the rest. It takes as long as the moves do, unless --timeout is given.`,
 		Example: `  reprise cluster rebalance --dry-run
   reprise cluster rebalance --parallel 8`,

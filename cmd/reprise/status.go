@@ -20,6 +20,8 @@ type clusterView struct {
 	State health `json:"state"`
 	// Problems lists what is wrong.
 	Problems []string `json:"problems"`
+	// Failures lists the problems of single partitions that need an operator, each with its remedy.
+	Failures []failureView `json:"failures,omitempty"`
 	// Works describes what the cluster can still do.
 	Works string `json:"works"`
 	// Level is the cluster's feature level, like Kafka's metadata.version. Nodes write only what
@@ -51,6 +53,8 @@ type nodeView struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
 	Rack    string `json:"rack,omitempty"`
+	// Draining: the node is drained, or being drained, and gets no new replica.
+	Draining bool `json:"draining,omitempty"`
 	// Meta is the node's role in the meta group: leader, voter or learner.
 	Meta string `json:"meta"`
 	// Answers is true if the node answered, and so has reported the fields after Error.

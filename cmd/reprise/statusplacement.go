@@ -39,7 +39,7 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 	fix := "; run 'reprise cluster rebalance'"
 	if slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return !n.Answers }) {
 		fix += " when the missing nodes are back or removed"
-	} else if slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.Replicas == 0 }) {
+	} else if api.Level(v.Level) < api.IntegrityLevel && slices.ContainsFunc(v.Nodes, func(n nodeView) bool { return n.Replicas == 0 }) {
 		fix += ", but first remove any node that you have drained"
 	}
 	note(r.Uneven, "replicas are unevenly spread over the nodes"+fix)
@@ -48,7 +48,20 @@ func (v *clusterView) viewPlacement(m *api.MetadataResponse) placementView {
 		"; half of their replicas or more must share a rack: add nodes in other racks, or use 3 replicas over 3 racks")
 	note(r.MetaExposed, "the loss of one rack would stop the meta group; its voters spread by themselves once nodes run in 3 racks")
 	note(len(rackless) > 0 && v.hasRacks(), "nodes without --rack count as a rack each: "+firstOf(rackless))
+	for _, n := range v.Nodes {
+		if n.Draining {
+			p.Notes = append(p.Notes, drainNote(n.ID, core.CountReplicas(m, n.ID)))
+		}
+	}
 	return p
+}
+
+func drainNote(node uint64, left int) string {
+	state, next := "drained", "remove"
+	if left > 0 {
+		state, next = fmt.Sprintf("draining (replicas left: %d)", left), "drain"
+	}
+	return fmt.Sprintf("node %d is %s and gets no new replicas; finish with 'reprise cluster %s --node %[1]d', or run 'reprise cluster drain --node %[1]d --undo'", node, state, next)
 }
 
 func (v *clusterView) hasRacks() bool {

@@ -53,6 +53,7 @@ func (v *clusterView) judge() {
 	v.judgePartitions(worsen)
 	v.judgeSpace(worsen)
 	v.judgeCompaction(worsen)
+	v.judgeFailures(worsen)
 }
 
 // judgePartitions reports unhealthy partitions, and updates v.Works. It reports one problem per

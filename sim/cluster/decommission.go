@@ -24,6 +24,8 @@ type decommission struct {
 	id      api.NodeID
 	// busy: a request is under way.
 	busy bool
+	// hesitates: the operator will undo the drain once, and begin it again.
+	hesitates bool
 	// spare is the latest node that was added because no other could take a replica.
 	spare *Node
 	// blocked is the last reason why the drain could not continue.
@@ -39,7 +41,7 @@ type decommission struct {
 
 // Decommission begins to remove a node from the cluster.
 func (n *Node) Decommission() {
-	n.decommission = &decommission{cluster: n.cluster, node: n, id: n.MemberID()}
+	n.decommission = &decommission{cluster: n.cluster, node: n, id: n.MemberID(), hesitates: (n.run.Plan.Seed+uint64(n.Number))%4 == 0}
 	n.cluster.decommissions = append(n.cluster.decommissions, n.decommission)
 	n.decommission.step()
 }
@@ -239,11 +241,15 @@ func (d *decommission) drain() {
 				return
 			}
 			moves, err := core.PlanDrain(result.Response.GetMetadata(), uint64(d.id), nil)
+			marked := core.IsDraining(result.Response.GetMetadata(), uint64(d.id))
 			switch d.blocked = ""; {
 			case err != nil:
 				d.blocked = ": " + err.Error()
 				d.addSpare(result.Response.GetMetadata())
 				done(result)
+			case api.Level(result.Response.GetMetadata().GetLevel()) >= api.IntegrityLevel && (!marked || d.hesitates):
+				d.asked, d.hesitates = "asked to change the node's mark as draining", d.hesitates && !marked
+				c.DrainNode(d.id, marked, testbed.AdminTimeout, done)
 			case len(moves) == 0:
 				done(result) // the moves are under way
 			default:

@@ -123,3 +123,18 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 		g.schedule(Fault{Kind: kind, At: at + between(s, 3_500, 5_000), Length: between(s, 10, 1_000), Target: f.Target, Strength: s.Between(1, 8)})
 	}
 }
+
+// LostPartitionsNodes is the size of a cluster with Plan.LostPartitions. Its meta group outlives two nodes.
+const LostPartitionsNodes = 5
+
+// lostPartitions makes a short plan that ends with Plan.LostPartitions.
+func (g *generator) lostPartitions() {
+	p, s := g.plan, g.seed.Split("lost partitions")
+	g.setLength(5_000)
+	p.Families = process
+	g.drawConfig()
+	p.Nodes, p.Small, p.LostPartitions = LostPartitionsNodes, true, true
+	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
+	p.Scenario = &Staged{Name: "lost-partitions", Kinds: g.kinds()}
+	g.finish(workloads.Generate(p.Seed, p.Workload))
+}

@@ -90,6 +90,8 @@ var scenarios = []Scenario{
 		Says: "A node starts again and begins a new file of its journal. Soon after that, only this file is lost."},
 	{Name: "lost-majority", draw: (*generator).lostMajority,
 		Says: "Most nodes are destroyed, amid other faults. The survivors are recovered, new nodes join, and old ones return."},
+	{Name: "lost-partitions", draw: (*generator).lostPartitions,
+		Says: "Two of five nodes are lost. Their partitions are recovered in the running cluster, amid power failures, and the nodes return."},
 	{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 		Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
 	{Name: "minority-behind", families: both, play: script.minorityBehind,

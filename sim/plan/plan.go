@@ -38,6 +38,9 @@ type Plan struct {
 	// Blackout: once the cluster has recovered, all nodes lose power at the same time, and all
 	// unsynced data is lost. The final reads come after that.
 	Blackout bool `json:"blackout"`
+	// LostPartitions: after all other checks, two nodes are lost, and an operator recovers the partitions
+	// without a majority while the cluster runs.
+	LostPartitions bool `json:"lost_partitions,omitempty"`
 	// Unrestricted: faults may damage any number of nodes and their journals, and lost nodes are
 	// not replaced. The cluster need not recover then, and nodes may refuse to serve. But every
 	// answer must be right.

@@ -183,6 +183,26 @@ func (c *Client) RemoveNode(node api.NodeID, timeout env.Time, done func(Result)
 	}, timeout)
 }
 
+// DrainNode marks a node as draining, so that it gets no new replica, or removes the mark.
+func (c *Client) DrainNode(node api.NodeID, undo bool, timeout env.Time, done func(Result)) {
+	c.start(&operation{
+		request: api.NewRequest(&api.DrainNodeRequest{Node: uint64(node), Undo: undo}),
+		target:  targetMeta, done: done,
+	}, timeout)
+}
+
+// RecoverPartition carries out the plan for a partition without a majority. Without a plan, it asks for one.
+func (c *Client) RecoverPartition(topic *api.TopicRef, p api.Partition, plan *api.RecoveryPlan, timeout env.Time, done func(Result)) {
+	o := &operation{
+		request: api.NewRequest(&api.RecoverPartitionRequest{Topic: topic, Partition: int32(p), Plan: plan}),
+		target:  targetMeta, done: done,
+	}
+	if plan == nil {
+		o.effect = readOnly
+	}
+	c.start(o, timeout)
+}
+
 // DescribeNode asks a node for its replicas.
 func (c *Client) DescribeNode(node env.Endpoint, timeout env.Time, done func(Result)) {
 	c.start(&operation{

@@ -17,8 +17,8 @@ type Move struct {
 	From, To  uint64
 }
 
-// PlanDrain returns the moves that empty a node. Each replica goes to a node that has no replica of
-// the same partition. Of those in the racks with the fewest of the partition's other replicas, it
+// PlanDrain returns the moves that empty a node. Each replica goes to a node that is not drained and has no
+// replica of the same partition. Of those in the racks with the fewest of the partition's other replicas, it
 // goes to the one with the fewest replicas.
 // If the list "to" is not empty, replicas go only to the nodes in it.
 //
@@ -34,6 +34,9 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	for _, id := range to {
 		if l[id] == nil || id == node {
 			return nil, fmt.Errorf("drain node %d to node %d: it is no other node of the cluster", node, id)
+		}
+		if IsDraining(m, id) {
+			return nil, fmt.Errorf("drain node %d to node %d: that is drained itself; undo its drain first", node, id)
 		}
 	}
 	for _, t := range m.GetTopics() {
@@ -68,6 +71,32 @@ func PlanDrain(m *api.MetadataResponse, node uint64, to []uint64) ([]Move, error
 	return moves, nil
 }
 
+// IsDraining reports whether a node is marked as draining.
+func IsDraining(m *api.MetadataResponse, node uint64) bool {
+	return slices.ContainsFunc(m.GetNodes(), func(n *api.NodeInfo) bool { return n.GetId() == node && n.GetDraining() })
+}
+
+// isEligible reports whether a node may get new replicas.
+func isEligible(n *api.NodeInfo) bool { return !n.GetRemoving() && !n.GetDraining() }
+
+// DrainObstacle says why a node's replicas cannot all move while the nodes that are down stay down. It
+// returns nil if they can.
+func DrainObstacle(m *api.MetadataResponse, node uint64) error {
+	down := downNodes(m)
+	for _, t := range m.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			switch name, target := (partitionName{t.GetName(), p.GetPartition()}), awaitedTarget(p, down); {
+			case replicaOn(p, node) == nil:
+			case lacksMajority(p, down):
+				return fmt.Errorf("drain node %d: %s has no majority, so its replicas cannot move; start its missing nodes or, if they are lost for good, run 'reprise cluster recover'", node, name)
+			case target != 0 && !canMoveReplica(p, node):
+				return fmt.Errorf("drain node %d: a move of %s waits for node %d, which does not answer; start that node, or drain it first", node, name, target)
+			}
+		}
+	}
+	return nil
+}
+
 func canCancel(m *api.MetadataResponse) bool {
 	return api.Level(m.GetLevel()) >= api.ReplicaChangesLevel
 }
@@ -81,6 +110,9 @@ func wayBack(m *api.MetadataResponse, p *api.PartitionInfo, node uint64, to []ui
 		return 0, false
 	}
 	for _, r := range p.GetReplicas() {
+		if own.GetAdding() && IsDraining(m, r.GetNode()) {
+			continue
+		}
 		if r.GetRemoving() && !r.GetAdding() && (len(to) == 0 || slices.Contains(to, r.GetNode())) {
 			return r.GetNode(), true
 		}
@@ -95,7 +127,7 @@ func (l layout) replacementFor(m *api.MetadataResponse, p *api.PartitionInfo, no
 	for _, n := range m.GetNodes() {
 		id := n.GetId()
 		switch {
-		case id == node, n.GetRemoving(), len(to) > 0 && !slices.Contains(to, id):
+		case id == node, !isEligible(n), len(to) > 0 && !slices.Contains(to, id):
 		case replicaOn(p, id) != nil && !(replicaOn(p, id).GetRemoving() && canCancel(m)):
 		case !found || staying.Compare(l[id], l[replacement]) < 0:
 			replacement, found = id, true

@@ -53,7 +53,7 @@ type Placement struct {
 func ReviewPlacement(m *api.MetadataResponse) (review Placement) {
 	l := layoutOf(m)
 	partitions, names := l.countAll(m, nil)
-	review.Uneven = placement.Review(l.where(m, func(n *api.NodeInfo) bool { return !n.GetRemoving() }), partitions)
+	review.Uneven = placement.Review(l.where(m, isEligible), partitions)
 	review.MetaExposed = isExposed(l.where(m, (*api.NodeInfo).GetMetaVoter))
 	for i, p := range partitions {
 		if p.Crowded {
@@ -119,17 +119,28 @@ func downNodes(m *api.MetadataResponse) map[uint64]bool {
 
 // isStuck reports whether a partition waits for a node that is down: for its majority, or for a new replica.
 func isStuck(p *api.PartitionInfo, down map[uint64]bool) bool {
+	return lacksMajority(p, down) || awaitedTarget(p, down) != 0
+}
+
+func lacksMajority(p *api.PartitionInfo, down map[uint64]bool) bool {
 	voters, missing := 0, 0
 	for _, r := range p.GetReplicas() {
-		switch {
-		case !r.GetAdding():
-			voters++
-			if down[r.GetNode()] {
-				missing++
-			}
-		case down[r.GetNode()] && !r.GetRemoving():
-			return true
+		if r.GetAdding() {
+			continue
+		}
+		if voters++; down[r.GetNode()] {
+			missing++
 		}
 	}
 	return missing > 0 && 2*missing >= voters
+}
+
+// awaitedTarget returns a node that is down and is to get a replica, or 0.
+func awaitedTarget(p *api.PartitionInfo, down map[uint64]bool) uint64 {
+	for _, r := range p.GetReplicas() {
+		if r.GetAdding() && !r.GetRemoving() && down[r.GetNode()] {
+			return r.GetNode()
+		}
+	}
+	return 0
 }

@@ -15,7 +15,7 @@ const maxPlans = 5
 // Rebalancer decides the steps of one rebalance. It keeps to its plan, so that the moves are those of
 // a dry run. At the end it plans again, because the cluster may have changed.
 type Rebalancer struct {
-	// Exclude lists the nodes that neither get nor lose replicas.
+	// Exclude lists the nodes that neither get nor lose replicas. Drained nodes need not be listed.
 	Exclude []uint64
 	// Parallel limits the partitions whose replicas change at a time, whoever has begun the change.
 	Parallel int
@@ -58,7 +58,7 @@ func (r *Rebalancer) plan(m *api.MetadataResponse) []Move {
 }
 
 func (r *Rebalancer) includes(n *api.NodeInfo) bool {
-	return !n.GetRemoving() && !slices.Contains(r.Exclude, n.GetId())
+	return isEligible(n) && !slices.Contains(r.Exclude, n.GetId())
 }
 
 func (r *Rebalancer) check(m *api.MetadataResponse) error {

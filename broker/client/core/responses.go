@@ -44,6 +44,10 @@ func hasExpectedBody(request *api.Request, response *api.Response) bool {
 		return response.GetElectLeader() != nil
 	case *api.Request_RemoveNode:
 		return response.GetRemoveNode() != nil
+	case *api.Request_DrainNode:
+		return response.GetDrainNode() != nil
+	case *api.Request_RecoverPartition:
+		return response.GetRecoverPartition() != nil
 	case *api.Request_DescribeNode:
 		return response.GetDescribeNode() != nil
 	}

@@ -122,6 +122,7 @@ var plan = map[string]int{
 	"sim/internal/racks":    11,
 	"sim/internal/operator": 11,
 
+	"sim/internal/takeover":     12,
 	"sim/nemesis":               12,
 	"sim/internal/availability": 12,
 

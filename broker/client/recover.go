@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Recovery is the plan for one partition that has no majority.
+type Recovery struct {
+	Topic     string
+	TopicID   uint64
+	Partition int32
+	// Plan names the log that is kept. If Plan.Replica is 0, none survives, and the partition becomes empty.
+	Plan *api.RecoveryPlan
+}
+
+// PlanRecovery returns a plan for each partition that has no majority, and changes nothing. Unless chosen
+// is nil, only the partitions for which it returns true count. It needs cluster level 8.
+func (c *Client) PlanRecovery(ctx context.Context, chosen func(topic string, p *api.PartitionInfo) bool) (plans []Recovery, err error) {
+	m, err := c.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			if chosen != nil && !chosen(t.GetName(), p) {
+				continue
+			}
+			r := Recovery{Topic: t.GetName(), TopicID: t.GetId(), Partition: p.GetPartition()}
+			if r.Plan, err = c.recoverPartition(ctx, r); err != nil {
+				return nil, err
+			}
+			if r.Plan != nil {
+				plans = append(plans, r)
+			}
+		}
+	}
+	return plans, nil
+}
+
+// Recover carries out plans, and returns when no recovery is under way. What only the lost replicas
+// have is lost for good, even if it was acknowledged. A plan is refused if its partition has a majority
+// again, or a better log. If ctx ends first, the recoveries that have begun continue.
+func (c *Client) Recover(ctx context.Context, plans []Recovery) error {
+	for _, r := range plans {
+		if r.Plan == nil {
+			return fmt.Errorf("recover %s/%d: there is no plan; get one from PlanRecovery", r.Topic, r.Partition)
+		}
+		if _, err := c.recoverPartition(ctx, r); err != nil {
+			return err
+		}
+	}
+	return c.moveReplicas(ctx, nil, func(m *api.MetadataResponse) (s moveStep, _ error) {
+		for _, t := range m.GetTopics() {
+			if i := slices.IndexFunc(t.GetPartitions(), (*api.PartitionInfo).GetRecovering); i >= 0 {
+				s.left++
+				s.state = fmt.Sprintf("the recovery of %s/%d goes on; it needs its own node, and a leader in each partition of %s", t.GetName(), i, api.GroupsTopic)
+			}
+		}
+		return s, nil
+	})
+}
+
+func (c *Client) recoverPartition(ctx context.Context, r Recovery) (*api.RecoveryPlan, error) {
+	result, err := c.do(ctx, request{
+		op: fmt.Sprintf("recover %s/%d", r.Topic, r.Partition),
+		start: func(timeout env.Time, done func(core.Result)) {
+			c.core.RecoverPartition(&api.TopicRef{Name: r.Topic, Id: r.TopicID}, api.Partition(r.Partition), r.Plan, timeout, done)
+		},
+	})
+	return result.Response.GetRecoverPartition().GetPlan(), err
+}

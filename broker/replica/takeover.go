@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"fmt"
+	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/broker/trace"
+)
+
+// nobody is the raft id of the leader that TakeOver makes up. No replica has it, so its answers are dropped.
+const nobody uint64 = 1 << 63
+
+// Last returns the index and the term of the last entry, committed or not. Both are 0 without a log.
+func (r *Replica) Last() (api.Index, api.Term) {
+	term, _ := storage{r}.Term(uint64(r.image.Last())) // the last entry is never compacted
+	return r.image.Last(), api.Term(term)
+}
+
+// TakeOver commits the replica's whole log, and makes the replica its group's only member, without a
+// majority. It reports whether it did so; it does nothing once the replica has reached the term. No other
+// replica may have reached that term, and the caller must drop their messages from now on.
+//
+// raft gets the changes as an append from a leader of that term. So they are stored like any entries, in
+// one update of the journal, and a crash leaves all of them or none.
+func (r *Replica) TakeOver(term api.Term) bool {
+	if r.store == nil || r.image.Hard.Term >= term {
+		return false
+	}
+	if r.snapshots.copying != nil {
+		r.abandonCopy()
+	}
+	r.Pump() // gives the journal all entries that raft has
+	entries, err := r.entriesToSoleVoter(term)
+	if err != nil {
+		r.cfg.Host.Fail(fmt.Errorf("group %d: take over: %w", r.cfg.Group, err))
+		return false
+	}
+	last, lastTerm := r.Last()
+	r.step(&raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), From: new(nobody), To: new(uint64(r.cfg.ID)), Term: new(uint64(term)),
+		Index: new(uint64(last)), LogTerm: new(uint64(lastTerm)), Entries: entries, Commit: entries[len(entries)-1].Index,
+	})
+	r.ForgetLeader()
+	r.Pump()
+	r.traceEvent(trace.Warn, "replica took over without a majority", last)
+	return true
+}
+
+func (r *Replica) entriesToSoleVoter(term api.Term) (entries []*raftpb.Entry, err error) {
+	conf, last := r.conf, r.image.Last()
+	for _, e := range r.image.Entries(r.Applied()+1, last+1, math.MaxUint64) {
+		if e.GetType() == raftpb.EntryNormal {
+			continue
+		}
+		if conf, err = ConfAfter(conf, segment.Frame{Type: e.GetType(), Data: e.GetData()}); err != nil {
+			return nil, err
+		}
+	}
+	for _, change := range ChangesToSoleVoter(conf, r.cfg.ID) {
+		kind, data, err := raftpb.MarshalConfChange(change)
+		if err != nil {
+			return nil, err
+		}
+		last++
+		entries = append(entries, &raftpb.Entry{Index: new(uint64(last)), Term: new(uint64(term)), Type: &kind, Data: data})
+	}
+	return entries, nil
+}

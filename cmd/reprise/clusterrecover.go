@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/cmd/cli"
+)
+
+type clusterRecoverFlags struct {
+	target
+	dryRun, allowEmpty bool
+}
+
+func newClusterRecover() *cobra.Command {
+	var f clusterRecoverFlags
+	cmd := &cobra.Command{
+		Use:   "recover [--topic T [--partition P]] [--dry-run]",
+		Short: "Restart partitions that have lost their majority for good, from the best surviving replica",
+		Long: `Restart each partition that has no majority from its most up-to-date surviving replica, while
+the cluster runs. The partition then gets new replicas on live nodes.
+
+WHAT ONLY THE MISSING REPLICAS HAVE IS LOST, even if it was acknowledged. A missing node that
+returns deletes its replica. So if the nodes can come back with their disks, start them instead.
+
+The command prints its plan and asks. Without a terminal it needs --yes.
+If the meta group has no majority either, see 'reprise recover --help'.`,
+		Example: `  reprise cluster recover --dry-run
+  reprise cluster recover --topic orders --partition 3`,
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	f.register(cmd)
+	f.registerYes(cmd)
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
+	cmd.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "let partitions of which no replica survives begin again, empty")
+	return cmd
+}
+
+func (f *clusterRecoverFlags) run(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("partition") && f.topic == "" {
+		return cli.Usagef("--partition needs --topic")
+	}
+	return f.withClient(cmd.Context(), batch.None, func(cl *client.Client) error {
+		plans, err := f.plan(cmd, cl)
+		if err != nil {
+			return err
+		}
+		if err := printRecoveries(cmd.OutOrStdout(), plans); err != nil || f.dryRun {
+			return err
+		}
+		if len(plans) > 0 && !f.yes && !(cli.IsTerminal(cmd.InOrStdin()) && cli.IsTerminal(cmd.ErrOrStderr())) {
+			return errors.New("nothing was changed; to accept this plan and its losses, add --yes")
+		}
+		return f.recoverPartitions(cmd, cl, plans, f.allowEmpty)
+	})
+}
+
+func (f *clusterRecoverFlags) plan(cmd *cobra.Command, cl *client.Client) ([]client.Recovery, error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
+	defer cancel()
+	if f.topic == "" {
+		return cl.PlanRecovery(ctx, nil)
+	}
+	m, err := cl.Metadata(ctx, f.topic)
+	if err != nil {
+		return nil, err
+	}
+	if f.find(m) == nil {
+		return nil, fmt.Errorf("there is no partition %s; see topic describe", f.name())
+	}
+	return cl.PlanRecovery(ctx, func(topic string, p *api.PartitionInfo) bool {
+		return topic == f.topic && (!cmd.Flags().Changed("partition") || p.GetPartition() == f.partition)
+	})
+}
+
+// recoverPartitions carries out plans that were printed. Without any, it waits for earlier recoveries.
+func (c *connection) recoverPartitions(cmd *cobra.Command, cl *client.Client, plans []client.Recovery, allowEmpty bool) error {
+	var names []string
+	for _, r := range plans {
+		name := fmt.Sprintf("%s/%d", r.Topic, r.Partition)
+		if r.Plan.GetReplica() == 0 && !allowEmpty {
+			return fmt.Errorf("nothing was changed, because no replica of %s survives; to lose all that it held, run 'reprise cluster recover --allow-empty'", name)
+		}
+		names = append(names, name)
+	}
+	if len(plans) > 0 {
+		if err := c.confirm(cmd, "give up the missing replicas of "+firstOf(names)); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
+	defer cancel()
+	if err := cl.Recover(ctx, plans); err != nil || len(plans) == 0 {
+		return err
+	}
+	c.reportChange("recovered " + firstOf(names))
+	return nil
+}
+
+// recoverLost is the first step of 'drain --force'. It recovers the partitions that miss the node's replica,
+// and have no majority.
+func (f *drainFlags) recoverLost(cmd *cobra.Command, cl *client.Client) (planned bool, err error) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
+	defer cancel()
+	plans, err := cl.PlanRecovery(ctx, func(_ string, p *api.PartitionInfo) bool {
+		return slices.ContainsFunc(p.GetReplicas(), func(r *api.ReplicaInfo) bool { return r.GetNode() == f.node })
+	})
+	plans = slices.DeleteFunc(plans, func(r client.Recovery) bool { return !slices.Contains(r.Plan.GetLost(), f.node) })
+	if err != nil || len(plans) == 0 {
+		return false, err
+	}
+	if err := printRecoveries(cmd.OutOrStdout(), plans); err != nil || f.dryRun {
+		return true, err
+	}
+	return true, f.recoverPartitions(cmd, cl, plans, false)
+}
+
+func printRecoveries(out io.Writer, plans []client.Recovery) error {
+	if len(plans) == 0 {
+		_, err := fmt.Fprintln(out, "no partition needs a recovery")
+		return err
+	}
+	table := newTable(out, "PARTITION", "MISSING NODES", "FROM NODE", "KEEPS", "MAY BE LOST")
+	for _, r := range plans {
+		p := r.Plan
+		from, keeps, loses := p.GetNode(), "no records", fmt.Sprintf("offsets from %d", p.GetLogEnd())
+		switch {
+		case p.GetReplica() == 0:
+			from, keeps, loses = 0, "nothing", "EVERYTHING: no replica survives"
+		case r.Topic == api.GroupsTopic:
+			keeps, loses = "group offsets", "later commits"
+		case p.GetLogEnd() > p.GetLogStart():
+			keeps = fmt.Sprintf("offsets %d-%d", p.GetLogStart(), p.GetLogEnd()-1)
+		}
+		var missing []string
+		for _, node := range p.GetLost() {
+			missing = append(missing, fmt.Sprint(node))
+		}
+		fmt.Fprintf(table, "%s/%d\t%s\t%s\t%s\t%s\n", r.Topic, r.Partition, strings.Join(missing, ","), nodeOrNone(from), keeps, loses)
+	}
+	return table.Flush()
+}

@@ -1,0 +1,160 @@
+package takeover
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/sim/internal/disaster"
+)
+
+const (
+	group = "rescued"
+	// longTimeoutMs outlasts the run, so no timeout hides a transaction that hangs.
+	longTimeoutMs = 900_000
+	maxPadding    = 3000
+)
+
+// topic has one partition, and says what a reader must find in it.
+type topic struct {
+	ref    *api.TopicRef
+	layout layout
+	// values must be there. uncertain ones may be, and no others.
+	values, uncertain []string
+	// lowest is the last group offset that must outlive the loss, and term the last one before the loss.
+	lowest int64
+	term   uint64
+}
+
+// losesNow reports whether a log of a layout may lose what is written to it now.
+func (d *drill) losesNow(l layout) bool { return d.lagging && l != untouched && l != bestOfTwo }
+
+func (t *topic) expect(value string, certain bool) {
+	if certain {
+		t.values = append(t.values, value)
+	} else if t.layout == moving {
+		t.uncertain = append(t.uncertain, value)
+	}
+}
+
+func (d *drill) newValue(kind string) string { return fmt.Sprint(kind, "-", d.client.last) }
+
+// encode puts the value into a record's key, and pads the record so that segments fill.
+func (d *drill) encode(value string, p batch.Producer) []byte {
+	data, _ := batch.Encode([]batch.Record{{Key: []byte(value), Value: make([]byte, d.random.Below(maxPadding))}}, p, batch.Plain{}) // the record is valid
+	return data
+}
+
+func (d *drill) writeTo(topics []*topic) {
+	for _, t := range topics {
+		for range d.random.Between(1, 6) {
+			value := d.newValue("plain")
+			d.must(&api.ProduceRequest{Topic: t.ref, Batch: d.encode(value, batch.NoProducer)})
+			t.expect(value, !d.losesNow(t.layout))
+		}
+	}
+}
+
+// transaction has written one value to each of some topics.
+type transaction struct {
+	name, value string
+	holder      *api.Transactor
+	topics      []*topic
+}
+
+// begin also stages an offset of a group of its own, so that a shard takes part.
+func (d *drill) begin(name string, topics []*topic) *transaction {
+	x := &transaction{name: name, value: d.newValue(name), holder: &api.Transactor{TransactionalId: name}, topics: topics}
+	r := d.must(&api.InitTransactorRequest{Shard: groupsTopic(), Transactor: x.holder, TimeoutMs: longTimeoutMs, Token: d.client.last}).GetInitTransactor()
+	x.holder.ProducerId, x.holder.Epoch = r.GetProducerId(), r.GetEpoch()
+	producer := batch.Producer{ID: api.ProducerID(r.GetProducerId()), Epoch: api.Epoch(r.GetEpoch()), Transactional: true}
+	for _, t := range topics {
+		d.must(&api.ProduceRequest{Topic: t.ref, Batch: d.encode(x.value, producer), Transactor: x.holder})
+	}
+	if len(topics) > 1 {
+		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: "stager", Transactor: x.holder, Offsets: []*api.GroupOffset{{Partition: topics[0].partition()}}})
+	}
+	return x
+}
+
+func (x *transaction) ending() *api.EndTransactionRequest {
+	return &api.EndTransactionRequest{Shard: groupsTopic(), Transactor: x.holder, Commit: true}
+}
+
+// commit expects the values wherever the marker or the coordinator's decision survives.
+func (d *drill) commit(x *transaction) {
+	d.must(x.ending())
+	for _, t := range x.topics {
+		t.expect(x.value, !d.losesNow(t.layout) || !d.losesNow(d.shardOf(x.name)))
+	}
+}
+
+func (t *topic) partition() *api.GroupPartition {
+	return &api.GroupPartition{TopicId: t.ref.Id, Topic: t.ref.Name}
+}
+
+func (d *drill) latest(t *topic, i api.Isolation) *api.ListOffsetsResponse {
+	return d.must(&api.ListOffsetsRequest{Topic: t.ref, Isolation: i, WithTerm: true}).GetListOffsets()
+}
+
+// commitPositions commits the end of each topic as the group's offset.
+func (d *drill) commitPositions(topics []*topic) {
+	for _, t := range topics {
+		end := d.latest(t, api.Isolation_READ_UNCOMMITTED)
+		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: group, Offsets: []*api.GroupOffset{{Partition: t.partition(), Offset: end.GetOffset()}}})
+		if t.term = end.GetLeaderTerm(); !d.losesNow(t.layout) && !d.losesNow(d.shardOf(group)) {
+			t.lowest = end.GetOffset()
+		}
+	}
+}
+
+// checkPositions judges group offsets and terms, before anything is written to the recovered partitions.
+func (d *drill) checkPositions() {
+	for _, t := range d.topics {
+		end, offset := d.latest(t, api.Isolation_READ_UNCOMMITTED), int64(-1)
+		q := &api.FetchOffsetsRequest{Shard: groupsTopic(), Group: group, Partitions: []*api.GroupPartition{t.partition()}}
+		for _, o := range d.must(q).GetFetchOffsets().GetOffsets() {
+			offset = o.GetOffset()
+		}
+		if offset > end.GetOffset() || offset < t.lowest && d.shardOf(group) != destroyed {
+			d.run.Fail(disaster.NotRecovered, "the group's offset in %s is %d, but must be from %d to %d", t.ref.Name, offset, t.lowest, end.GetOffset())
+		}
+		if t.layout != untouched && t.layout != moving && end.GetLeaderTerm() <= t.term {
+			d.run.Fail(disaster.NotFenced, "%s is in term %d, and was in term %d before its recovery", t.ref.Name, end.GetLeaderTerm(), t.term)
+		}
+	}
+}
+
+// checkRecords waits until no transaction is open, and judges the committed records.
+func (d *drill) checkRecords() {
+	d.await("end of the transactions with staged offsets", func() bool {
+		return len(d.must(&api.FetchOffsetsRequest{Shard: groupsTopic(), Group: "stager", ListStaged: true}).GetFetchOffsets().GetStaged()) == 0
+	})
+	for _, t := range d.topics {
+		d.await("end of the transactions in "+t.ref.Name, func() bool {
+			return d.latest(t, api.Isolation_READ_COMMITTED).GetOffset() == d.latest(t, api.Isolation_READ_UNCOMMITTED).GetOffset()
+		})
+		got := slices.DeleteFunc(d.read(t), func(v string) bool { return slices.Contains(t.uncertain, v) })
+		slices.Sort(got)
+		slices.Sort(t.values)
+		if got = slices.Compact(got); !slices.Equal(got, t.values) { // a retry may repeat a plain record
+			d.run.Fail(disaster.NotRecovered, "%s has the records %v, but must have %v", t.ref.Name, got, t.values)
+		}
+	}
+}
+
+func (d *drill) read(t *topic) (values []string) {
+	q, end := &api.FetchRequest{Topic: t.ref}, d.latest(t, api.Isolation_COMMITTED_RECORDS).GetOffset()
+	d.await("last record of "+t.ref.Name, func() bool {
+		for data, rest, err := batch.Next(d.must(q).GetFetch().GetBatches()); err == nil; data, rest, err = batch.Next(rest) {
+			records, _ := batch.Records(data, d.run.Oracle.Codecs) // a damaged batch shows as missing
+			for _, r := range records {
+				values = append(values, string(r.Key))
+			}
+			q.Offset = int64(batch.End(data))
+		}
+		return q.Offset >= end
+	})
+	return values
+}

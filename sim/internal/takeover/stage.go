@@ -1,0 +1,132 @@
+package takeover
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/trace"
+	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/disaster"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+const (
+	attemptTimeout = 3 * env.Second
+	retryPause     = 100 * env.Millisecond
+)
+
+// stage runs nodes without the oracle, and sends them one request at a time. Once the run has failed, its
+// methods return at once.
+type stage struct {
+	run *testbed.Run
+	// asked are the nodes that get requests, the next one first.
+	asked  []*cluster.Node
+	client *client
+}
+
+func newStage(run *testbed.Run, nodes []*cluster.Node) *stage {
+	s := &stage{run: run, asked: slices.Clone(nodes)}
+	run.World.Halt()
+	run.ClientHost("rescuer").Start(func(p world.Place) env.Process {
+		s.client = &client{network: p.Network}
+		return s.client
+	})
+	s.start(nodes...)
+	return s
+}
+
+func (s *stage) start(nodes ...*cluster.Node) {
+	for _, n := range nodes {
+		n.Host.Start(func(p world.Place) env.Process {
+			b := broker.New(n.Config(), broker.World{
+				Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Limits: s.run.NodeLimits(),
+				Trace: func(e trace.Event) { s.run.LogTrace(n.Host.Name, e) },
+			})
+			n.Host.After = func() {
+				if b.Failed() != nil {
+					s.run.FailAbout(disaster.RecoveryFailed, oracle.About().On(n.Host.Name), "%s stops: %v", n.Host.Name, b.Failed())
+				}
+			}
+			return b
+		})
+	}
+}
+
+func (s *stage) crash(nodes ...*cluster.Node) {
+	for _, n := range nodes {
+		s.run.LogEvent(string(n.Host.Name), "loses power")
+		n.Host.Crash(disk.Crash{Lose: 100})
+	}
+}
+
+func (s *stage) sleep(d env.Time) {
+	s.run.World.Agenda.After(d, func() {})
+	s.run.Until(d, func() bool { return false })
+}
+
+// await fails the run unless a condition comes true in time.
+func (s *stage) await(what string, done func() bool) {
+	for end := s.run.World.Agenda.Now() + s.run.Liveness(); !s.run.Over() && !done(); s.sleep(retryPause) {
+		if s.run.World.Agenda.Now() > end {
+			s.run.Fail(disaster.RecoveryFailed, "no %s after %d ms; the last error was %v", what, s.run.Plan.Liveness, s.client.answer.GetError())
+		}
+	}
+}
+
+// ask sends a request to the nodes in turn, until one gives an answer that a retry would not change.
+func (s *stage) ask(body api.RequestBody) *api.Response {
+	q, c := api.NewRequest(body), s.client
+	s.await("answer to "+q.Kind(), func() bool {
+		for range s.asked {
+			if host := s.asked[0].Host; host.Up() {
+				c.send(host.Address, q)
+				if s.run.Until(attemptTimeout, func() bool { return c.answer != nil }) && !c.answer.GetError().GetCode().Retriable() {
+					return true
+				}
+			}
+			s.asked = append(s.asked[1:], s.asked[0])
+		}
+		return false
+	})
+	return c.answer
+}
+
+// must is like ask, but an error fails the run.
+func (s *stage) must(body api.RequestBody) *api.Response {
+	r := s.ask(body)
+	if r.GetError() != nil {
+		s.run.Fail(disaster.RecoveryFailed, "%s is refused: %v", api.NewRequest(body).Kind(), r.GetError())
+	}
+	return r
+}
+
+// client is an env.Process that keeps the answer to its latest request.
+type client struct {
+	network env.Network
+	last    uint64
+	answer  *api.Response
+}
+
+func (c *client) send(to env.Endpoint, q *api.Request) {
+	c.last++
+	q.Id, c.answer = c.last, nil
+	c.network.Send(to, &api.Message{Body: &api.Message_Request{Request: q}})
+}
+
+func (c *client) Receive(_ env.Endpoint, m *api.Message) {
+	if m.GetResponse().GetId() == c.last {
+		c.answer = m.GetResponse()
+	}
+}
+
+func (c *client) Lost(env.Endpoint)                        {}
+func (c *client) Wake()                                    {}
+func (c *client) Flush()                                   {}
+func (c *client) Synced(env.Ticket, error)                 {}
+func (c *client) Loaded(env.Ticket, []byte, error)         {}
+func (c *client) Listed(env.Ticket, []env.FileInfo, error) {}
