@@ -28,11 +28,14 @@ func TestScenarioThatNeverCame(t *testing.T) {
 	}
 }
 
-// Two scenarios (scripted fault plans) exist to exercise rare code: repairing a truncated segment,
-// and resuming a snapshot copy from another node. Each run must pass, and the broker must emit the
+// Some scenarios (scripted fault plans) exist to exercise rare code: repairing a truncated segment,
+// resuming a snapshot copy from another node, and recovering a partition. Each run must pass, and the broker must emit the
 // trace event (mark) that shows that this code ran.
 func TestScenariosOfRarePaths(t *testing.T) {
-	for name, mark := range map[string]string{"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on"} {
+	for name, mark := range map[string]string{
+		"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on",
+		"lost-partitions": "replica took over without a majority",
+	} {
 		p, err := plan.GenerateScenario(name, 1)
 		if err != nil {
 			t.Fatal(err)

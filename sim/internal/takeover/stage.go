@@ -45,7 +45,10 @@ func (s *stage) start(nodes ...*cluster.Node) {
 		n.Host.Start(func(p world.Place) env.Process {
 			b := broker.New(n.Config(), broker.World{
 				Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Limits: s.run.NodeLimits(),
-				Trace: func(e trace.Event) { s.run.LogTrace(n.Host.Name, e) },
+				Trace: func(e trace.Event) {
+					s.run.Mark(e)
+					s.run.LogTrace(n.Host.Name, e)
+				},
 			})
 			n.Host.After = func() {
 				if b.Failed() != nil {

@@ -1,0 +1,78 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+func recovering(plan *api.RecoveryPlan) func() *api.Request {
+	return func() *api.Request {
+		return api.NewRequest(&api.RecoverPartitionRequest{Topic: topic("t"), Plan: plan})
+	}
+}
+
+func (c *cluster) planOfRecovery(nodes ...env.Endpoint) *api.RecoveryPlan {
+	return c.ok(recovering(nil), nodes...).GetRecoverPartition().GetPlan()
+}
+
+func (c *cluster) selfReport(name env.Endpoint) *api.DescribeNodeResponse {
+	return c.ok(func() *api.Request { return api.NewRequest(&api.DescribeNodeRequest{Group: 1}) }, name).GetDescribeNode()
+}
+
+// A plan does not count once a better log, or the majority, has returned.
+func TestOutdatedPlanOfRecovery(t *testing.T) {
+	c, nodes := growing(t, 1, 2, 5)
+	c.waitFor("fifth voter", func() bool { return c.metadata(nodes...).GetNodes()[4].GetMetaVoter() })
+	c.Hosts["n1:1"].Kill()
+	c.Hosts["n2:1"].Kill()
+	for i, want := range []api.Code{api.Code_MOVE_IN_PROGRESS, api.Code_INVALID_REQUEST} {
+		plan := c.planOfRecovery(nodes[2:]...)
+		c.Start(nodes[i], unchanged)
+		c.Run(env.Second)
+		if e := c.askUntilFinal(recovering(plan), nodes[2:]...).GetError(); e.GetCode() != want {
+			t.Errorf("after the return of %s, the plan %v gets %v", nodes[i], plan, e)
+		}
+	}
+}
+
+// The survivor loses power at every moment of a recovery. It keeps all records, although it may not know
+// that the last one is committed.
+func TestInterruptedTakeover(t *testing.T) {
+	for wait := env.Time(0); wait < 800*env.Millisecond; wait += 23 * env.Millisecond {
+		c, _ := growing(t, uint64(wait), 2, 3)
+		c.fill(3, three...)
+		c.Hosts["n1:1"].Kill()
+		c.loseUnsynced("n2:1")
+		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.Run(wait)
+		c.loseUnsynced("n2:1")
+		c.awaitHomes([]uint64{2, 3}, three[1:]...)
+		if end := c.ok(func() *api.Request { return fetching(fetch("t", 0)) }, three[1:]...).GetFetch().GetHighWatermark(); end != 4 {
+			t.Errorf("interrupted after %d ms, the log ends at %d", wait/env.Millisecond, end)
+		}
+		c.expectFine()
+	}
+}
+
+// A node reports damage that no replica can repair, until the remedy that status names is applied.
+func TestLastingDamageIsReported(t *testing.T) {
+	c, _ := growing(t, 1, 1, 1)
+	c.fill(100, lone)
+	c.Hosts[lone].Disk.Flip(c.syncedSegments(lone, "1")[1], 2000, 1)
+	damagedBelow := func() int64 { return c.selfReport(lone).GetGroups()[0].GetDamagedBelow() }
+	c.waitFor("report of the damage", func() bool { return damagedBelow() > 0 })
+	end := damagedBelow()
+	c.ok(func() *api.Request { return trim("t", end) }, lone)
+	c.waitFor("end of the report", func() bool { return damagedBelow() == 0 })
+	c.ok(func() *api.Request { return fetching(fetch("t", end)) }, lone)
+
+	c.Hosts[lone].Kill()
+	c.Hosts[lone].Disk.Flip(newest(c.syncedSegments(lone, "1")), 20, 1)
+	c.Start(lone, unchanged)
+	c.waitFor("report of the log that cannot open", func() bool { return len(c.selfReport(lone).GetUnopened()) == 1 })
+	c.ok(recovering(c.planOfRecovery(lone)), lone)
+	c.fill(1, lone)
+	c.expectFine()
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/embed"
+)
+
+// A node is lost with one of two replicas of a topic, and the only one of another. Nothing is given up
+// without the operator's word.
+func TestClusterRecover(t *testing.T) {
+	c := embed.Run(t, embed.Config{Nodes: 3})
+	line := func(command string) []string {
+		return append(strings.Fields(command), "--bootstrap", c.Node(1).Address())
+	}
+	want := func(command string, code int, text string) {
+		t.Helper()
+		if got := call(t.Context(), strings.NewReader("kept\n"), line(command)...); got.code != code || !strings.Contains(got.stdout+got.says, text) {
+			t.Fatalf("%s: %+v, want exit code %d and %q", command, got, code, text)
+		}
+	}
+	status := line("cluster status --exit-code --json")
+	awaitStatus(t, 0, status, `"voters_that_answer": 3`)
+	want("cluster drain --node 1", 0, "")
+	want("topic create pair --partitions 1 --replicas 2", 0, "")
+	want("cluster status --exit-code", 0, "node 1 is drained")
+	want("cluster rebalance", 0, "")
+	want("cluster move --topic pair --partition 0 --to 1", 1, "node 1 is drained")
+	want("cluster drain --node 1 --undo", 0, "")
+	want("topic create single --partitions 1 --replicas 1", 0, "")
+	want("cluster move --topic single --partition 0 --from 1 --to 3", 0, "")
+	want("produce --topic pair", 0, "")
+	want("cluster recover --yes", 0, "no partition needs a recovery")
+	for _, n := range []*embed.Node{c.Node(2), c.Node(3)} {
+		if n.ID() == 3 {
+			n.Kill()
+		}
+	}
+	awaitStatus(t, exitNoMajority, status, `"kind": "no_majority"`, "reprise cluster recover --topic pair --partition 0")
+	want("cluster drain --node 3", 1, "pair/0 has no majority")
+	want("cluster recover --partition 0", 2, "needs --topic")
+	want("cluster recover --topic pair --partition 7", 1, "no partition pair/7")
+	want("cluster recover --dry-run", 0, "EVERYTHING")
+	want("cluster recover", 1, "add --yes")
+	want("cluster drain --node 3 --force", 1, "--allow-empty")
+	want("cluster recover --topic single --yes --allow-empty", 0, "recovered single/0")
+	want("cluster drain --node 3 --force", 0, "recovered pair/0")
+	want("consume --topic pair --until-end", 0, "kept")
+	want("produce --topic single", 0, "")
+	want("cluster remove --node 3", 0, "")
+	awaitStatus(t, 0, status)
+}
+
+func TestStatusNamesRemedies(t *testing.T) {
+	type node = api.DescribeNodeResponse
+	for _, test := range []struct {
+		kind   failureKind
+		state  health
+		remedy string
+		cause  func(*api.PartitionInfo, *node)
+	}{
+		{pendingRecovery, noMajority, "cluster recover", func(p *api.PartitionInfo, _ *node) { p.Recovering = true }},
+		{unopenedReplica, degraded, "--from 3 --to 3", func(_ *api.PartitionInfo, n *node) { n.Groups, n.Unopened = n.Groups[:1], []uint64{1} }},
+		{damagedSegments, degraded, "--before 7", func(_ *api.PartitionInfo, n *node) { n.Groups[1].DamagedBelow, n.Groups[1].LogEnd = new(int64(7)), 9 }},
+		{stuckMove, degraded, "free some space", func(p *api.PartitionInfo, n *node) { p.Replicas[2].Adding, n.LowSpace = true, true }},
+		{stuckMove, degraded, "drain --node 4", func(p *api.PartitionInfo, _ *node) {
+			p.Replicas = append(p.Replicas, &api.ReplicaInfo{Node: 4, Replica: 4, Adding: true})
+		}},
+	} {
+		first, third := confirmMetadata(answeringNode("A", 1, "leader", 2, 1)), answeringNode("A", 3, "follower", 2, 1)
+		test.cause(first.known.Topics[0].Partitions[0], third.node)
+		v, _ := viewCluster([]*nodeReport{first, answeringNode("A", 2, "follower", 2, 1), third})
+		if v.State != test.state || len(v.Failures) != 1 || v.Failures[0].Kind != test.kind || !strings.Contains(strings.Join(v.Problems, "\n"), test.remedy) {
+			t.Errorf("%s: the cluster is %s, with %q and %+v", test.kind, v.State, v.Problems, v.Failures)
+		}
+	}
+}
