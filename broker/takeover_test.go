@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -24,14 +25,13 @@ func (c *cluster) selfReport(name env.Endpoint) *api.DescribeNodeResponse {
 // A plan does not count once a better log, or the majority, has returned.
 func TestOutdatedPlanOfRecovery(t *testing.T) {
 	c, nodes := growing(t, 1, 2, 5)
-	c.waitFor("fifth voter", func() bool { return c.metadata(nodes...).GetNodes()[4].GetMetaVoter() })
 	c.Hosts["n1:1"].Kill()
 	c.Hosts["n2:1"].Kill()
-	for i, want := range []api.Code{api.Code_MOVE_IN_PROGRESS, api.Code_INVALID_REQUEST} {
+	for i, want := range []string{"ask for a new plan", "needs no recovery"} {
 		plan := c.planOfRecovery(nodes[2:]...)
 		c.Start(nodes[i], unchanged)
 		c.Run(env.Second)
-		if e := c.askUntilFinal(recovering(plan), nodes[2:]...).GetError(); e.GetCode() != want {
+		if e := c.askUntilFinal(recovering(plan), nodes[2:]...).GetError(); !strings.Contains(e.GetMessage(), want) {
 			t.Errorf("after the return of %s, the plan %v gets %v", nodes[i], plan, e)
 		}
 	}

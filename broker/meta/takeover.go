@@ -65,7 +65,7 @@ func (s *State) NodeForEmptyLog(p *Partition, silent []api.NodeID) api.NodeID {
 
 // OutdatedPlan is the error for a plan of a recovery that no longer fits its partition.
 func OutdatedPlan(p *Partition) *api.Error {
-	return api.Errorf(api.Code_MOVE_IN_PROGRESS, "the replicas of %s have changed since its recovery was planned; ask for a new plan", p)
+	return api.Errorf(api.Code_INVALID_REQUEST, "the replicas of %s have changed since its recovery was planned; ask for a new plan", p)
 }
 
 // recoverPartition leaves a partition with one replica, whatever change was under way. The others come
