@@ -111,7 +111,7 @@ func Check(q *api.Request, may func(Need) bool) (missing Need, ok bool) {
 		*api.Request_DrainNode, *api.Request_RecoverPartition,
 		*api.Request_PutUser, *api.Request_AlterCredential, *api.Request_DeleteUser, *api.Request_CreateAcls, *api.Request_DeleteAcls:
 		return checkNeed(cluster(api.Acl_ALTER), may)
-	case *api.Request_RestoreRecords:
+	case *api.Request_RestoreRecords, *api.Request_PauseCommits:
 		return Need{SuperUser: true}, false
 	case *api.Request_DescribeNode, *api.Request_DescribeUsers, *api.Request_DescribeAcls:
 		if q.GetDescribeUsers().GetWithCredentials() {

@@ -311,7 +311,7 @@ func TestUsers(t *testing.T) {
 }
 
 func TestNoACLMakesASuperUser(t *testing.T) {
-	for _, body := range []api.RequestBody{&api.RestoreRecordsRequest{}, &api.DescribeUsersRequest{WithCredentials: true}} {
+	for _, body := range []api.RequestBody{&api.RestoreRecordsRequest{}, &api.PauseCommitsRequest{}, &api.DescribeUsersRequest{WithCredentials: true}} {
 		missing, ok := Check(api.NewRequest(body), func(Need) bool { return true })
 		if e := missing.Error("User:x"); ok || e.Code != api.Code_CLUSTER_AUTHORIZATION_FAILED || !strings.Contains(e.Message, "not a super user") {
 			t.Errorf("%T with all permissions: %v, %v", body, ok, e)

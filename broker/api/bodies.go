@@ -122,6 +122,7 @@ func (x *AddToTransactionRequest) inRequest() isRequest_Body { return &Request_A
 func (x *EndTransactionRequest) inRequest() isRequest_Body   { return &Request_EndTransaction{x} }
 func (x *EnlistRequest) inRequest() isRequest_Body           { return &Request_Enlist{x} }
 func (x *WriteMarkerRequest) inRequest() isRequest_Body      { return &Request_WriteMarker{x} }
+func (x *PauseCommitsRequest) inRequest() isRequest_Body     { return &Request_PauseCommits{x} }
 func (x *ListTransactionsRequest) inRequest() isRequest_Body { return &Request_ListTransactions{x} }
 func (x *DescribeTransactionRequest) inRequest() isRequest_Body {
 	return &Request_DescribeTransaction{x}
@@ -133,6 +134,7 @@ func (x *AddToTransactionResponse) inResponse() isResponse_Body { return &Respon
 func (x *EndTransactionResponse) inResponse() isResponse_Body   { return &Response_EndTransaction{x} }
 func (x *EnlistResponse) inResponse() isResponse_Body           { return &Response_Enlist{x} }
 func (x *WriteMarkerResponse) inResponse() isResponse_Body      { return &Response_WriteMarker{x} }
+func (x *PauseCommitsResponse) inResponse() isResponse_Body     { return &Response_PauseCommits{x} }
 func (x *ListTransactionsResponse) inResponse() isResponse_Body { return &Response_ListTransactions{x} }
 func (x *DescribeTransactionResponse) inResponse() isResponse_Body {
 	return &Response_DescribeTransaction{x}

@@ -36,10 +36,22 @@ func (c *Client) Bounds(ctx context.Context, p TopicPartition) (*LogBounds, erro
 // FetchBatches is Fetch for programs that copy a log. It neither decompresses records nor waits for
 // them. maxBytes is that of FetchOptions. What Bounds says of p and of releases applies here too.
 func (c *Client) FetchBatches(ctx context.Context, p TopicPartition, from Offset, maxBytes int32) (Batches, error) {
+	return c.fetchBatches(ctx, p, from, maxBytes, c.core.FetchBatches)
+}
+
+// FetchUncommitted is FetchBatches up to the end of the log. Its Data also has markers, and the batches of
+// open and aborted transactions.
+func (c *Client) FetchUncommitted(ctx context.Context, p TopicPartition, from Offset, maxBytes int32) (Batches, error) {
+	return c.fetchBatches(ctx, p, from, maxBytes, c.core.FetchUncommitted)
+}
+
+type batchFetch func(TopicPartition, Offset, core.FetchOptions, func(core.Result))
+
+func (c *Client) fetchBatches(ctx context.Context, p TopicPartition, from Offset, maxBytes int32, fetch batchFetch) (Batches, error) {
 	r, err := c.do(ctx, request{
 		op: fetchOp(p.Topic, int32(p.Partition), int64(from)),
 		start: func(timeout env.Time, done func(core.Result)) {
-			c.core.FetchBatches(p, from, core.FetchOptions{MaxBytes: maxBytes, Timeout: timeout, Sparse: c.config.SparseBatches}, done)
+			fetch(p, from, core.FetchOptions{MaxBytes: maxBytes, Timeout: timeout, Sparse: c.config.SparseBatches}, done)
 		},
 	})
 	body := r.Response.GetFetch()

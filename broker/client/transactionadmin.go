@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -38,4 +39,26 @@ func (c *Client) AbortTransaction(ctx context.Context, id string, number uint64)
 		},
 	})
 	return err
+}
+
+// PauseCommits keeps further commits of one coordinator from becoming visible, for a limit of 1 ms to 8 s.
+// A shard is a partition of api.GroupsTopic. The call returns when the earlier commits are visible
+// everywhere. resume ends the pause, and fails unless it has lasted until then. It needs a super user.
+func (c *Client) PauseCommits(ctx context.Context, shard int32, limit time.Duration) (resume func(context.Context) error, err error) {
+	ask := func(ctx context.Context, pause *api.CommitPause) (core.Result, error) {
+		return c.do(ctx, request{
+			op: fmt.Sprintf("pause the commits of shard %d", shard),
+			start: func(timeout env.Time, done func(core.Result)) {
+				c.core.PauseCommits(api.Partition(shard), api.Milliseconds(min(limit, time.Hour).Milliseconds()), pause, timeout, done)
+			},
+		})
+	}
+	r, err := ask(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) error {
+		_, err := ask(ctx, r.Response.GetPauseCommits().GetPause())
+		return err
+	}, nil
 }

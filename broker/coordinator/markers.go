@@ -15,6 +15,8 @@ type delivery struct {
 	missing int
 	// unsent are those of them to which no request is under way.
 	unsent []api.GroupID
+	// begun: a marker may have been sent, so a pause no longer holds the others back.
+	begun bool
 }
 
 // afterMarkers calls then once the id has no decided transaction with missing markers.
@@ -33,8 +35,11 @@ func (s *Shard) deliver(t transaction.Status) *delivery {
 		d = &delivery{Status: t, missing: len(t.Participants), unsent: slices.Clone(t.Participants)}
 		s.deliveries[t.Name] = d
 	}
+	if !d.begun && d.Phase == transaction.PrepareCommit && s.pause.holders > 0 {
+		return d
+	}
 	unsent := d.unsent
-	d.unsent = nil
+	d.unsent, d.begun = nil, true
 	for _, group := range unsent {
 		s.sendMarker(d, group)
 	}

@@ -81,6 +81,9 @@ func parseTransactional(request *api.Request) (Request, bool) {
 	case *api.Request_AbortTransaction:
 		q := body.AbortTransaction
 		return aboutID(q.GetShard(), q.GetTransactionalId(), q, (*Shard).abortTransaction), true
+	case *api.Request_PauseCommits:
+		q := body.PauseCommits
+		return Request{Topic: q.GetShard(), Partition: q.GetPartition(), handle: func(s *Shard, c client) { s.pauseCommits(c, q) }}, true
 	case *api.Request_ListTransactions:
 		q := body.ListTransactions
 		return Request{Topic: q.GetShard(), Partition: q.GetPartition(), handle: (*Shard).listTransactions}, true

@@ -103,6 +103,7 @@ type Shard struct {
 	// clockAhead is the shard's clock less the node's uptime.
 	clockAhead api.Milliseconds
 	deliveries map[string]*delivery
+	pause      pause
 	// checking has the transactional ids for which checkTransactions has a proposal under way.
 	checking map[string]bool
 	// ending has the requests that wait for the markers of a transactional id, and fetching those that
@@ -129,6 +130,7 @@ func (s *Shard) reset() {
 	s.sessions = make(map[memberKey]*memberSession)
 	s.timers = make(map[string]*waitTimer)
 	s.topics.forget()
+	s.pause.holders = 0
 	s.deliveries, s.checking = make(map[string]*delivery), make(map[string]bool)
 	s.holders, s.stagers = connections{}, connections{}
 }
@@ -201,6 +203,7 @@ const sessionTicks = 5
 func (s *Shard) Tick() {
 	s.refreshTopics()
 	s.checkWaits()
+	s.expirePause()
 	s.checkTransactions()
 	if s.ticks++; s.ticks%sessionTicks == 0 {
 		s.checkSessions()

@@ -116,7 +116,7 @@ func (s *State) hasPassed(r *Range, out *Outcome) bool {
 		out.Base, out.Duplicate = r.From, true
 	case s.end > end:
 		out.refuse(api.Code_RESTORE_CONFLICT,
-			"the record at offset %d is not from this backup; stop the topic's producers, delete it, and restore again", end)
+			"the record at offset %d is not from this backup; restore the topic under another name with --as", end)
 	case r.From < end:
 		out.refuse(api.Code_RESTORE_CONFLICT, "another restore of this backup has reached offset %d; run one at a time", end)
 	default:

@@ -28,6 +28,12 @@ func (c *Client) FetchBatches(p TopicPartition, from api.Offset, options FetchOp
 	}))
 }
 
+// FetchUncommitted is FetchBatches for all batches as they are stored.
+func (c *Client) FetchUncommitted(p TopicPartition, from api.Offset, options FetchOptions, done func(Result)) {
+	options.isolation = api.Isolation_READ_UNCOMMITTED
+	c.FetchBatches(p, from, options, done)
+}
+
 // requireBounds fails the answer of a release that ignores the request for bounds.
 func requireBounds(done func(Result)) func(Result) {
 	return func(r Result) {

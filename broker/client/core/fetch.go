@@ -36,6 +36,7 @@ type FetchOptions struct {
 	Sparse bool
 	// withBounds asks for the api.LogBounds of the partition, in Result.Response.
 	withBounds bool
+	isolation  api.Isolation
 }
 
 const (
@@ -85,7 +86,7 @@ func nextOffset(from api.Offset, r Result) api.Offset {
 func (c *Client) fetchBatches(topic string, p api.Partition, from api.Offset, options FetchOptions, done func(Result)) {
 	request := &api.FetchRequest{
 		Topic: &api.TopicRef{Name: topic}, Partition: int32(p), Offset: int64(from),
-		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), ReadsSparse: options.Sparse,
+		MaxBytes: options.MaxBytes, MinBytes: options.MinBytes, Codecs: c.config.Codecs.Bits(), ReadsSparse: options.Sparse, Isolation: options.isolation,
 		FollowsNext: options.FollowsNext && c.cluster.level >= api.TransactionLevel, WithBounds: options.withBounds,
 	}
 	c.start(&operation{

@@ -64,6 +64,8 @@ func answersTransactionRequest(request *api.Request, response *api.Response) boo
 		return response.GetInitTransactor() != nil && hasProducer
 	case *api.Request_EndTransaction:
 		return response.GetEndTransaction() != nil && hasProducer
+	case *api.Request_PauseCommits:
+		return response.GetPauseCommits().GetPause() != nil
 	case *api.Request_ListTransactions:
 		return response.GetListTransactions() != nil
 	case *api.Request_DescribeTransaction:

@@ -1,0 +1,41 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// A pause hides a commit until it is resumed, expires, or loses its coordinator. Only the first is a cut.
+func TestPauseHoldsBackCommits(t *testing.T) {
+	for _, end := range []string{"resume", "expire", "restart"} {
+		h := newIDHolder(t, 60_000)
+		h.expect(api.Code_OK, h.writing("t"))
+		h.expect(api.Code_OK, h.staging(7))
+		shards := h.expect(api.Code_OK, api.NewRequest(&api.MetadataRequest{Topics: []string{api.GroupsTopic}})).GetMetadata().Topics[0].Partitions
+		pausing := func(limit int32, resume *api.CommitPause) *api.Request {
+			return api.NewRequest(&api.PauseCommitsRequest{Shard: topic(api.GroupsTopic), Partition: int32(api.GroupShard("x", len(shards))), LimitMs: limit, Resume: resume})
+		}
+		h.expect(api.Code_INVALID_REQUEST, pausing(8001, nil))
+		pause := h.expect(api.Code_OK, pausing(8000, nil)).GetPauseCommits().GetPause()
+		for _, name := range three {
+			h.post(name, h.ending(true))
+		}
+		h.Run(env.Second)
+		if read := h.expect(api.Code_OK, fetching(fetch("t", 0))).GetFetch(); len(read.GetBatches()) > 0 || h.info().GetState() != "PrepareCommit" {
+			t.Fatalf("during the pause the transaction is %v, and a reader gets %v", h.info(), read)
+		}
+		switch end {
+		case "resume":
+			h.expect(api.Code_OK, pausing(0, pause))
+		case "expire":
+			h.Run(8 * env.Second)
+		case "restart":
+			h.restartNodes()
+		}
+		h.expect(api.Code_OK, pausing(8000, nil)) // it waits for the markers
+		h.expectOutcome("CompleteCommit", 7)
+		h.expect(api.Code_INVALID_TRANSACTION_STATE, pausing(0, pause))
+	}
+}
