@@ -31,9 +31,12 @@ func newBackup() *cobra.Command {
 		Long: `Copy committed records with their offsets, topic configs, group offsets, users
 and ACLs to a folder. It needs a super user.
 
-A later run on the same folder copies only what is new, and removes what the
-cluster has deleted. If a run is interrupted, the last complete backup stays
-usable, and the next run continues.`,
+A backup is one moment: each transaction is in it whole, with its group offsets,
+or not at all. If a run cannot achieve that, as when a partition is down, it
+saves the rest, keeps the last complete run too, and exits with 1.
+
+A later run on the same folder copies only what is new. If a run is interrupted,
+the last backup stays usable, and the next run continues.`,
 		Example: `  reprise backup /srv/backups/prod
   reprise backup /srv/backups/orders --topic orders,payments
   reprise backup /srv/backups/prod --verify`,
@@ -45,7 +48,8 @@ usable, and the next run continues.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.options.Topics, "topic", nil, "topics to copy (all)")
 	flags.BoolVar(&f.options.Quick, "quick", false, "check only the sizes of earlier runs' files")
-	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to wait for open transactions")
+	flags.DurationVar(&f.options.TransactionWait, "transaction-wait", 5*time.Second, "how long to retry for a consistent cut")
+	flags.DurationVar(&f.options.KeepDeleted, "keep-deleted", 7*24*time.Hour, "how long deleted topics stay; 0 drops them")
 	flags.BoolVar(&f.verify, "verify", false, "only check the folder; needs no cluster")
 	return cmd
 }
@@ -59,6 +63,8 @@ func (f *backupFlags) run(cmd *cobra.Command, argument string) error {
 		return cli.Usagef("the name of the folder is empty")
 	case f.options.TransactionWait < 0:
 		return cli.Usagef("--transaction-wait %v: it must not be negative", f.options.TransactionWait)
+	case f.options.KeepDeleted < 0:
+		return cli.Usagef("--keep-deleted %v: it must not be negative", f.options.KeepDeleted)
 	case f.verify && (f.options.Quick || len(f.options.Topics) > 0):
 		return cli.Usagef("--verify reads the whole backup; leave out --topic and --quick")
 	case f.verify:
@@ -74,7 +80,7 @@ func (f *backupFlags) run(cmd *cobra.Command, argument string) error {
 		} else if err != nil {
 			return err
 		}
-		return f.report(cmd, result, fmt.Sprintf("copied %d records (%d bytes); the backup in %q is complete", result.Records, result.Bytes, folder))
+		return f.report(cmd, result, fmt.Sprintf("copied %d records (%d bytes); the backup in %q is %s", result.Records, result.Bytes, folder, completeness(result.Manifest)))
 	})
 }
 
@@ -84,45 +90,95 @@ func (f *backupFlags) verifyFolder(cmd *cobra.Command, folder string) error {
 		return err
 	}
 	defer b.Close()
-	if err := b.Verify(cmd.Context(), b.Topics); err != nil {
+	if err := b.Verify(cmd.Context(), b.AllTopics()); err != nil {
 		return err
 	}
 	if b.Unfinished {
 		fmt.Fprintln(cmd.ErrOrStderr(), "a later run did not finish; this is the last complete backup")
 	}
-	return f.report(cmd, backup.Result{Manifest: b.Manifest}, fmt.Sprintf("the backup in %q is complete and intact", folder))
+	return f.report(cmd, backup.Result{Manifest: b.Manifest}, fmt.Sprintf("the backup in %q is %s and intact", folder, completeness(b.Manifest)))
 }
 
 // backupView sums up a backup. Scripts rely on its JSON form.
 type backupView struct {
-	Version       int       `json:"version"`
-	Cluster       string    `json:"cluster_id"`
-	Time          time.Time `json:"time"`
-	Topics        []string  `json:"topics"`
-	Partitions    int       `json:"partitions"`
-	Bytes         int64     `json:"bytes"`
-	Groups        int       `json:"groups"`
-	Users         int       `json:"users"`
-	ACLs          int       `json:"acls"`
-	CopiedRecords int64     `json:"copied_records"`
-	CopiedBytes   int64     `json:"copied_bytes"`
+	Version       int                   `json:"version"`
+	Cluster       string                `json:"cluster_id"`
+	Time          time.Time             `json:"time"`
+	Topics        []string              `json:"topics"`
+	Partitions    int                   `json:"partitions"`
+	Bytes         int64                 `json:"bytes"`
+	Groups        int                   `json:"groups"`
+	Users         int                   `json:"users"`
+	ACLs          int                   `json:"acls"`
+	CopiedRecords int64                 `json:"copied_records"`
+	CopiedBytes   int64                 `json:"copied_bytes"`
+	Run           int                   `json:"run"`
+	Complete      bool                  `json:"complete"`
+	Incomplete    []backupdir.Shortfall `json:"incomplete,omitempty"`
+	Earlier       []earlierRunView      `json:"earlier,omitempty"`
+}
+
+// earlierRunView is what a folder keeps of an earlier run.
+type earlierRunView struct {
+	Run    int       `json:"run"`
+	Time   time.Time `json:"time"`
+	Topics []string  `json:"topics"`
+}
+
+func earlierRuns(m *backupdir.Manifest) (list []earlierRunView) {
+	for _, e := range m.Earlier {
+		v := earlierRunView{Run: e.Run, Time: e.Time}
+		for _, t := range e.Topics {
+			v.Topics = append(v.Topics, t.Name)
+		}
+		list = append(list, v)
+	}
+	return list
+}
+
+func completeness(m *backupdir.Manifest) string {
+	if len(m.Incomplete) > 0 {
+		return "incomplete"
+	}
+	return "complete"
+}
+
+// shortfallError names the first shortfalls of a backup or a restore. It is nil if there are none.
+func shortfallError(what string, list []backupdir.Shortfall) error {
+	const most = 10
+	if len(list) == 0 {
+		return nil
+	}
+	text := "the " + what + " is incomplete:"
+	for _, s := range list[:min(len(list), most)] {
+		text += "\n  " + s.Reason
+	}
+	if len(list) > most {
+		text += fmt.Sprintf("\n  and %d more, which --json lists", len(list)-most)
+	}
+	return errors.New(text)
 }
 
 func (f *backupFlags) report(cmd *cobra.Command, r backup.Result, headline string) error {
 	v := backupView{
-		Version: backupdir.Version, Cluster: r.Cluster, Time: r.Time, Topics: []string{},
+		Version: r.Version(), Cluster: r.Cluster, Time: r.Time, Topics: []string{},
 		Groups: len(r.Groups), Users: len(r.Users), ACLs: len(r.ACLs), CopiedRecords: r.Records, CopiedBytes: r.Bytes,
+		Run: r.Run, Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, Earlier: earlierRuns(r.Manifest),
 	}
 	for _, t := range r.Topics {
 		v.Topics, v.Partitions = append(v.Topics, t.Name), v.Partitions+len(t.Partitions)
+		for _, p := range t.Partitions {
+			v.Bytes += p.Bytes()
+		}
 	}
-	for file := range r.Files {
-		v.Bytes += file.Bytes
-	}
-	return show(cmd.OutOrStdout(), f.asJSON, v, func(out io.Writer) error {
+	err := show(cmd.OutOrStdout(), f.asJSON, v, func(out io.Writer) error {
 		fmt.Fprintln(out, headline)
+		for _, e := range v.Earlier {
+			fmt.Fprintf(out, "it keeps run %d of %s, with the topics %q\n", e.Run, e.Time.Format(time.RFC3339), e.Topics)
+		}
 		table := newTable(out, "TAKEN", "TOPICS", "PARTITIONS", "BYTES", "GROUPS", "USERS", "ACLS")
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", v.Time.Format(time.RFC3339), len(v.Topics), v.Partitions, v.Bytes, v.Groups, v.Users, v.ACLs)
 		return table.Flush()
 	})
+	return errors.Join(err, shortfallError("backup", r.Incomplete))
 }

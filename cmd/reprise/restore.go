@@ -18,8 +18,9 @@ import (
 
 type restoreFlags struct {
 	connection
-	options restore.Options
-	asJSON  bool
+	options   restore.Options
+	asJSON    bool
+	runNumber int
 }
 
 // restoreProgressEvery is the time between two lines of progress.
@@ -33,10 +34,14 @@ func newRestore() *cobra.Command {
 group offsets, users and ACLs. It needs a super user.
 
 Nothing is changed if the backup is damaged, or if one of its topics holds other
-records in the cluster. Existing users keep their passwords. If a restore is
-interrupted, the same command continues it. Start applications afterwards.`,
+records in the cluster. --topic fills the empty partitions of such a topic.
+Existing users keep their passwords. If a restore is interrupted, the same
+command continues it. Start applications afterwards.
+
+It exits with 1, and says why, if the backup or the result is incomplete.`,
 		Example: `  reprise restore /srv/backups/prod
-  reprise restore /srv/backups/prod --topic orders --replicas 1`,
+  reprise restore /srv/backups/prod --topic orders --replicas 1
+  reprise restore /srv/backups/prod --topic orders --as old-orders`,
 		Args: cli.Arguments(1, 1, "the folder of the backup"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
@@ -44,6 +49,8 @@ interrupted, the same command continues it. Start applications afterwards.`,
 	registerJSON(cmd, &f.asJSON)
 	cmd.Flags().StringSliceVar(&f.options.Topics, "topic", nil, "only these topics, and no users or ACLs")
 	cmd.Flags().Int32Var(&f.options.Replicas, "replicas", 0, "replicas of each partition (0: as in the backup, if there are enough nodes)")
+	cmd.Flags().StringVar(&f.options.As, "as", "", "another name for the one --topic")
+	cmd.Flags().IntVar(&f.runNumber, "run", 0, "an earlier run that 'backup --verify' lists")
 	return cmd
 }
 
@@ -56,6 +63,10 @@ func (f *restoreFlags) run(cmd *cobra.Command, argument string) error {
 		return cli.Usagef("the name of the folder is empty")
 	case f.options.Replicas < 0 || f.options.Replicas > meta.MaxReplicas:
 		return cli.Usagef("--replicas %d: a partition has 1 to %d", f.options.Replicas, meta.MaxReplicas)
+	case cmd.Flags().Changed("as") && (f.options.As == "" || len(f.options.Topics) != 1):
+		return cli.Usagef("--as needs a name, and exactly one --topic")
+	case cmd.Flags().Changed("run"):
+		f.options.Run = &f.runNumber
 	}
 	b, err := backupdir.Open(folder)
 	if err != nil {
@@ -76,13 +87,25 @@ func (f *restoreFlags) run(cmd *cobra.Command, argument string) error {
 		} else if err != nil {
 			return err
 		}
-		return show(cmd.OutOrStdout(), f.asJSON, sum, func(out io.Writer) error {
-			fmt.Fprintf(out, "wrote %d records (%d bytes); the backup of %s is restored\n", sum.Records, sum.Bytes, b.Time.Format(time.RFC3339))
+		view := restoreView{sum, len(sum.Incomplete) == 0}
+		err = show(cmd.OutOrStdout(), f.asJSON, view, func(out io.Writer) error {
+			outcome := "restored"
+			if !view.Complete {
+				outcome = "restored in part"
+			}
+			fmt.Fprintf(out, "wrote %d records (%d bytes); the backup of %s is %s\n", sum.Records, sum.Bytes, sum.Time.Format(time.RFC3339), outcome)
 			table := newTable(out, "TOPICS", "PARTITIONS", "GROUPS SET", "USERS ADDED", "ACLS ADDED")
 			fmt.Fprintf(table, "%d\t%d\t%d\t%d\t%d\n", sum.Topics, sum.Partitions, sum.Groups, sum.Users, sum.ACLs)
 			return table.Flush()
 		})
+		return errors.Join(err, shortfallError("restore", sum.Incomplete))
 	})
+}
+
+// restoreView sums up a restore. Scripts rely on its JSON form.
+type restoreView struct {
+	restore.Summary
+	Complete bool `json:"complete"`
 }
 
 func restoreProgress(out io.Writer) func(restore.Summary) {

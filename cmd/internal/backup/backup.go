@@ -1,10 +1,10 @@
-// Package backup copies a running cluster into a folder of package backupdir. It only reads from the
-// cluster.
+// Package backup copies a running cluster into a folder of package backupdir. It changes nothing that
+// the cluster stores.
 //
 // A run first takes a cut: the groups' offsets, then the topics, then the end of each partition. In this
-// order, what a consumer has read or written before its commit is below the ends. Then the run copies
-// each partition from where the folder ends up to the cut. It does not matter whether that earlier copy
-// is from a complete run or an interrupted one.
+// order, what a consumer has read or written before its commit is below the ends. No transaction becomes
+// visible meanwhile (moment.go). Then the run copies what was committed at the cut, from where the folder
+// ends. It does not matter whether that earlier copy is from a finished run or an interrupted one.
 package backup
 
 import (
@@ -25,6 +25,12 @@ import (
 type Cluster interface {
 	catalog
 	logs
+	coordinators
+}
+
+type coordinators interface {
+	ListTransactions(context.Context) ([]*api.TransactionInfo, error)
+	PauseCommits(context.Context, int32, time.Duration) (func(context.Context) error, error)
 }
 
 type catalog interface {
@@ -38,6 +44,7 @@ type catalog interface {
 type logs interface {
 	Bounds(context.Context, client.TopicPartition) (*api.LogBounds, error)
 	FetchBatches(context.Context, client.TopicPartition, api.Offset, int32) (client.Batches, error)
+	FetchUncommitted(context.Context, client.TopicPartition, api.Offset, int32) (client.Batches, error)
 }
 
 // Options configure a run. The zero value copies all topics.
@@ -46,13 +53,15 @@ type Options struct {
 	Topics []string
 	// Quick checks only the sizes of the files that earlier runs have written.
 	Quick bool
-	// TransactionWait is how long the cut waits for the transactions that are open.
+	// TransactionWait is how long a cut is repeated while the coordinators fail to pause.
 	TransactionWait time.Duration
+	// KeepDeleted is how long the folder keeps a topic after a run has found it deleted or emptied.
+	KeepDeleted time.Duration
 	// Note, if set, is told of all that is left out, removed or copied anew. Calls never overlap.
 	Note func(string)
 }
 
-// Result describes a complete backup, and what the run has fetched for it.
+// Result describes a backup, and what the run has fetched for it. The backup may be Incomplete.
 type Result struct {
 	*backupdir.Manifest
 	Records, Bytes int64
@@ -62,9 +71,9 @@ const (
 	// copiers is how many partitions are read at a time. Each holds one answer in memory.
 	copiers = 4
 	// askers is how many small requests are in flight.
-	askers = 32
-	// maxCuts bounds how often a run takes a new cut because a topic was deleted under it.
-	maxCuts = 3
+	askers = 256
+	// maxCuts bounds how often a run takes a new cut because a topic was deleted or compacted under it.
+	maxCuts = 10
 )
 
 type run struct {
@@ -73,12 +82,16 @@ type run struct {
 	folder         *backupdir.Writer
 	records, bytes atomic.Int64
 	noting         sync.Mutex
+	// down has the partitions that have failed, and shardDown the failure of a coordinator. The run does not
+	// wait for them again.
+	down      map[client.TopicPartition]error
+	shardDown error
 }
 
-// Run brings the backup in a folder up to date. After an error the folder still has its last complete
+// Run brings the backup in a folder up to date. After an error the folder still has its last
 // backup, and the next run goes on with what this one has copied.
 func Run(ctx context.Context, cluster Cluster, folder string, options Options) (Result, error) {
-	r := &run{Options: options, cluster: cluster}
+	r := &run{Options: options, cluster: cluster, down: map[client.TopicPartition]error{}}
 	// This comes first because it takes a super user. Others would be shown only some of the topics.
 	users, acls, err := r.readAccess(ctx)
 	if err != nil {
@@ -102,11 +115,11 @@ func Run(ctx context.Context, cluster Cluster, folder string, options Options) (
 	if err != nil {
 		return Result{}, err
 	}
-	m.Users, m.ACLs = users, acls
+	m.Run, m.Users, m.ACLs = r.folder.Complete.Run+1, users, acls
+	r.keepEarlier(m)
 	if err := r.folder.Commit(m); err != nil {
 		return Result{}, err
 	}
-	r.noteRemoved(m)
 	return Result{Manifest: m, Records: r.records.Load(), Bytes: r.bytes.Load()}, nil
 }
 
@@ -122,16 +135,12 @@ func (r *run) copyTopics(ctx context.Context) (*backupdir.Manifest, error) {
 			return nil, err
 		}
 		m = c.manifest
-		gone := c.goneTopics()
-		if len(gone) > 0 && cuts < maxCuts {
-			continue // they may have been created again
+		r.rememberDown(c)
+		// A deleted topic may have been created again. Each further cut has less to copy, so it outruns compaction.
+		if cuts == maxCuts || !slices.ContainsFunc(c.sources, func(s *source) bool { return s.gone || s.overtaken }) {
+			r.finish(c)
+			return m, nil
 		}
-		for _, name := range gone {
-			r.note("topic %q was deleted during the run, and is left out", name)
-		}
-		m.Topics = slices.DeleteFunc(m.Topics, func(t backupdir.Topic) bool { return slices.Contains(gone, t.Name) })
-		m.Groups = clampGroups(c.groups, m)
-		return m, nil
 	}
 }
 
@@ -140,7 +149,7 @@ func (r *run) copyCut(ctx context.Context, c *cut) error {
 	defer cancel(nil)
 	s := startSaver(r.folder, c.manifest, cancel)
 	return s.close(each(ctx, copiers, c.sources, func(ctx context.Context, from *source) error {
-		return from.unlessGone(func() error { return r.copyPartition(ctx, from, s) })
+		return from.try(ctx, func() error { return r.copyPartition(ctx, from, s) })
 	}))
 }
 
@@ -171,17 +180,6 @@ func (r *run) checkFiles(ctx context.Context, p backupdir.Partition) error {
 		}
 	}
 	return nil
-}
-
-func (r *run) noteRemoved(m *backupdir.Manifest) {
-	for _, old := range r.folder.Complete.Topics {
-		switch t := m.Topic(old.Name); {
-		case t == nil:
-			r.note("topic %q no longer exists, and was removed from the backup", old.Name)
-		case t.ID != old.ID:
-			r.note("topic %q was deleted and created again, so it was copied anew", old.Name)
-		}
-	}
 }
 
 func (r *run) note(format string, args ...any) {

@@ -140,25 +140,94 @@ func TestKeyIsReplacedBeyondTheCut(t *testing.T) {
 }
 
 func TestOpenTransaction(t *testing.T) {
-	f, ctx := newFixture(t), t.Context()
-	transactor, err := f.Transactor(ctx, "id")
-	f.must(err)
-	written, abort := make(chan error), make(chan struct{})
-	go func() {
-		written <- transactor.Transact(ctx, func(tx *client.Tx) error {
-			_, err := tx.ProduceTo("t", 0, records("aborted=1")...).Wait(ctx)
-			written <- err
-			<-abort
-			return outage()
-		})
-	}()
-	f.must(<-written)
+	f := newFixture(t)
 	f.produce("a=1")
-	f.wantRun(0, "t[0,0)")
-	f.wantNote("offsets 0 to 1 are left")
-	f.options.TransactionWait, f.afterBounds = time.Minute, sync.OnceFunc(func() { close(abort) })
-	f.wantRun(1, "t[0,3) 1:a=1")
-	<-written
+	endLong := f.begin("long", "long=1")
+	f.begin("short", "aborted=1")(outage())
+	f.begin("short", "b=1")(nil)
+	f.produce("c=1")
+	f.before[0] = func() error { endLong(nil); return nil } // after the cut
+	first := f.wantRun(3, "t[0,7) 0:a=1 4:b=1 6:c=1")
+	second := f.wantRun(3, "t[0,8) 0:a=1 1:long=1 4:b=1 6:c=1")
+	if first.Incomplete != nil || first.Version() != 2 || second.Version() != 1 || first.Topics[0].Copy == second.Topics[0].Copy {
+		t.Errorf("the runs are %+v and %+v", first.Manifest, second.Manifest)
+	}
+}
+
+func TestReleaseThatCannotPause(t *testing.T) {
+	f := newFixture(t)
+	f.pauseError = &client.Error{Code: api.Code_INVALID_REQUEST}
+	f.produce("a=1")
+	end := f.begin("id", "b=1")
+	f.afterBounds = sync.OnceFunc(func() { end(nil) })
+	f.wantShortfall(f.wantRun(1, "t[0,1) 0:a=1"), "upgrade all nodes")
+	if r := f.wantRun(1, "t[0,3) 0:a=1 1:b=1"); r.Incomplete != nil {
+		t.Errorf("no transaction has ended, but: %v", r.Incomplete)
+	}
+}
+
+func TestOutagesCostOnlyWhatIsDown(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1")
+	p := &api.GroupPartition{Topic: "t", TopicId: uint64(f.wantRun(1, "t[0,1) 0:a=1").Topics[0].ID)}
+	f.must(f.ImportOffsets(t.Context(), "g", []*api.GroupOffset{{Partition: p, Offset: 1}}))
+	f.must(f.CreateTopic(t.Context(), "u", client.TopicOptions{Partitions: 1}))
+	f.produce("b=1")
+	f.before[1] = func() error { return client.ErrTimedOut }
+	f.wantShortfall(f.wantRun(0, "t[0,1) 0:a=1 u[0,0)"), "saved only below offset 1")
+	f.listError = client.ErrTimedOut
+	r := f.wantRun(1, "t[0,2) 0:a=1 1:b=1 u[0,0)")
+	if f.wantShortfall(r, "a coordinator is down"); len(r.Groups) != 1 {
+		t.Errorf("the groups are %v", r.Groups)
+	}
+	f.wantKept("1:t")
+	f.listError = nil
+	f.wantRun(0, "t[0,2) 0:a=1 1:b=1 u[0,0)")
+	f.wantKept("")
+}
+
+func TestLostTopicsAreKept(t *testing.T) {
+	f := newFixture(t)
+	f.options.KeepDeleted, f.options.Topics = time.Hour, []string{"t"}
+	f.produce("a=1")
+	f.wantRun(1, "t[0,1) 0:a=1")
+	f.must(f.deleteBelow(1))
+	f.produce("b=1")
+	f.wantRun(1, "t[1,2) 1:b=1")
+	f.must(f.recreate())
+	f.produce("c=1")
+	f.wantRun(1, "t[0,1) 0:c=1")
+	f.must(f.DeleteTopic(t.Context(), "t"))
+	f.wantShortfall(f.wantRun(0, ""), "no longer exists")
+	f.options.Topics = nil
+	f.wantRun(0, "")
+	f.wantKept("3:t 2:t 1:t")
+	f.options.KeepDeleted = 0
+	f.wantRun(0, "")
+	if files, _ := os.ReadDir(filepath.Join(f.folder, "records")); len(files) != 0 {
+		t.Errorf("the files are %v", files)
+	}
+}
+
+func TestCopyOfATableStaysWithinItsSizeLimit(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1", "b=1", "b=2", "b=3", "b=4")
+	f.wantRun(5, "t[0,5) 0:a=1 1:b=1 2:b=2 3:b=3 4:b=4")
+	f.must(f.compact("0", "0:a=1 4:b=4"))
+	f.must(f.AlterTopic(t.Context(), "t", client.TopicChange{Set: map[string]string{"cleanup.policy": "compact,delete", "retention.bytes": "500"}}))
+	f.wantRun(2, "t[0,5) 0:a=1 4:b=4")
+}
+
+func TestReplicasAreThoseIntended(t *testing.T) {
+	for n, info := range []*api.TopicInfo{
+		{Partitions: []*api.PartitionInfo{{Replicas: []*api.ReplicaInfo{{}, {}, {Removing: true}, {Adding: true}}}}},
+		{Partitions: []*api.PartitionInfo{{Replicas: []*api.ReplicaInfo{{}}, LostReplicas: 2}}},
+		{Partitions: []*api.PartitionInfo{{Replicas: []*api.ReplicaInfo{{}}}}, Configs: []*api.TopicConfig{{Name: "replication.factor", Value: "3"}}},
+	} {
+		if got := newTopic(info).Replicas; got != 3 {
+			t.Errorf("topic %d has %d replicas, want 3", n, got)
+		}
+	}
 }
 
 func TestGroupOffsets(t *testing.T) {
@@ -200,6 +269,14 @@ func TestBackupThatIsAheadOfItsClusterStays(t *testing.T) {
 	f.must(err)
 	f.must(w.Commit(m))
 	w.Close()
-	f.wantFailure("keep this backup")
-	f.wantHeld("t[0,5)")
+	f.wantShortfall(f.wantRun(0, "t[0,5)"), "keep this backup")
+}
+
+func TestSparseBatchesNeedVersion2(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1 b=1 b=2")
+	f.must(f.compact("0", "0:a=1 2:b=2"))
+	if got := f.wantRun(2, "t[0,3) 0:a=1 2:b=2").Version(); got != 2 {
+		t.Errorf("the backup has version %d", got)
+	}
 }

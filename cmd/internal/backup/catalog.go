@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -26,7 +27,7 @@ func (r *run) readAccess(ctx context.Context) (users []backupdir.User, acls []*a
 	return users, acls, err
 }
 
-// readMetadata lists all topics that have records, by name. Each selected topic must be among them.
+// readMetadata lists all topics that have records, by name.
 func (r *run) readMetadata(ctx context.Context) (*api.MetadataResponse, error) {
 	m, err := r.cluster.Metadata(ctx)
 	if err != nil {
@@ -34,11 +35,6 @@ func (r *run) readMetadata(ctx context.Context) (*api.MetadataResponse, error) {
 	}
 	m.Topics = slices.DeleteFunc(m.Topics, func(t *api.TopicInfo) bool { return t.Name == api.GroupsTopic })
 	slices.SortFunc(m.Topics, func(a, b *api.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
-	for _, name := range r.Topics {
-		if !slices.ContainsFunc(m.Topics, func(t *api.TopicInfo) bool { return t.Name == name }) {
-			return nil, fmt.Errorf("there is no topic %q to back up; see 'reprise topic list'", name)
-		}
-	}
 	return m, nil
 }
 
@@ -46,8 +42,15 @@ func (r *run) selects(topic string) bool {
 	return len(r.Topics) == 0 || slices.Contains(r.Topics, topic)
 }
 
-// checkSelection refuses a run that would remove a live topic from the backup.
+// checkSelection refuses a run that names an unknown topic, or would remove a live topic from the backup.
 func (r *run) checkSelection(m *api.MetadataResponse) error {
+	held := r.folder.Complete.AllTopics()
+	for _, name := range r.Topics {
+		if !slices.ContainsFunc(m.Topics, func(t *api.TopicInfo) bool { return t.Name == name }) &&
+			!slices.ContainsFunc(held, func(t backupdir.Topic) bool { return t.Name == name }) {
+			return fmt.Errorf("there is no topic %q to back up; see 'reprise topic list'", name)
+		}
+	}
 	for _, t := range m.Topics {
 		if r.folder.Complete.Topic(t.Name) != nil && !r.selects(t.Name) {
 			return fmt.Errorf("the backup has topic %q, and would lose it; name it with --topic too, or use another folder", t.Name)
@@ -67,6 +70,7 @@ func (r *run) planTopics(metadata *api.MetadataResponse, earlier *backupdir.Mani
 		if old := earlier.Topic(t.Name); old != nil && old.ID == t.ID {
 			t.Copy = old.Copy
 			copy(t.Partitions, old.Partitions)
+			dropTails(&t)
 		}
 		m.Topics = append(m.Topics, t)
 	}
@@ -83,11 +87,20 @@ func newTopic(info *api.TopicInfo) backupdir.Topic {
 			t.Configs[c.Name] = c.Value
 		}
 	}
+	t.Replicas = intendedReplicas(info, t.Configs)
+	return t
+}
+
+// intendedReplicas returns the replication factor that a topic has once its moves and recoveries are over.
+func intendedReplicas(info *api.TopicInfo, configs map[string]string) (count int32) {
+	if factor, _ := strconv.Atoi(configs["replication.factor"]); factor > 0 {
+		return int32(factor)
+	}
 	for _, p := range info.Partitions {
 		staying := slices.DeleteFunc(slices.Clone(p.Replicas), (*api.ReplicaInfo).GetRemoving)
-		t.Replicas = max(t.Replicas, int32(len(staying)))
+		count = max(count, int32(len(staying))+p.LostReplicas)
 	}
-	return t
+	return count
 }
 
 // group has a consumer group's offsets as the cluster reports them.
@@ -113,6 +126,19 @@ func (r *run) readGroups(ctx context.Context) ([]*group, error) {
 		}
 		return err
 	})
+}
+
+// groupsOf returns the offsets of a backup as its cluster has reported them.
+func groupsOf(m *backupdir.Manifest) (groups []*group) {
+	for _, saved := range m.Groups {
+		g := &group{name: saved.Name}
+		for _, o := range saved.Offsets {
+			p := &api.GroupPartition{Topic: o.Topic, TopicId: uint64(m.Topic(o.Topic).ID), Partition: o.Partition}
+			g.offsets = append(g.offsets, &api.GroupOffset{Partition: p, Offset: int64(o.Offset), Metadata: o.Metadata})
+		}
+		groups = append(groups, g)
+	}
+	return groups
 }
 
 // clampGroups returns the offsets that are committed in the partitions of m, lowered to their ends.

@@ -38,14 +38,36 @@ type copier struct {
 	// end is the offset to reach.
 	end      api.Offset
 	restarts int
+	// tailFrom is nil until the copy reaches the tail.
+	tailFrom *api.Offset
 }
 
 func (r *run) copyPartition(ctx context.Context, from *source, to *saver) error {
 	c := &copier{progress: progress{source: from, copied: from.held}, run: r, saver: to, end: api.Offset(from.bounds.Stable)}
+	defer c.discard()
 	c.startAt(from.bounds)
+	err := c.copyStable(ctx)
+	if err == nil && c.outgrowsSource() {
+		c.beginAnew(from.bounds, "the older values in its copy would count towards retention.bytes after a restore")
+		err = c.copyStable(ctx)
+	}
+	if err != nil || c.copied.End >= api.Offset(from.bounds.End) {
+		return err
+	}
+	switch err := c.copyTail(ctx); {
+	case errors.Is(err, errOvertaken):
+		from.overtaken = true
+	case err != nil:
+		return err
+	}
+	c.save()
+	return nil
+}
+
+// copyStable copies up to the stable offset of the cut, or further if compaction demands it.
+func (c *copier) copyStable(ctx context.Context) error {
 	for range maxLaps {
 		if err := c.copyTo(ctx, c.end); err != nil {
-			c.discard()
 			return err
 		}
 		if c.copied.End >= c.end {
@@ -53,8 +75,13 @@ func (r *run) copyPartition(ctx context.Context, from *source, to *saver) error 
 			return nil
 		}
 	}
-	c.discard()
-	return fmt.Errorf("%v is compacted faster than it is copied; raise the topic's min.compaction.lag.ms", from)
+	return fmt.Errorf("%w as fast as it is compacted; raise the topic's min.compaction.lag.ms", errUncopyable)
+}
+
+// outgrowsSource reports whether the copy nears the topic's size limit, and has values that the cluster has compacted.
+func (c *copier) outgrowsSource() bool {
+	s := c.source
+	return s.maxBytes > 0 && c.copied.Bytes() > s.maxBytes/2 && api.Offset(s.bounds.Clean) > max(c.copied.Clean, c.copied.Start)
 }
 
 // startAt forgets the records that the cluster has deleted.
@@ -118,23 +145,27 @@ func (c *copier) missesTombstones(b *api.LogBounds) bool {
 
 func (c *copier) restart(b *api.LogBounds) error {
 	if c.restarts++; c.restarts > maxRestarts {
-		return fmt.Errorf("%v loses its tombstones faster than it is copied; raise the topic's delete.retention.ms", c.source)
+		return fmt.Errorf("%w before its tombstones expire; raise the topic's delete.retention.ms", errUncopyable)
 	}
+	c.beginAnew(b, "compaction may have removed tombstones that the backup lacks")
+	return nil
+}
+
+func (c *copier) beginAnew(b *api.LogBounds, reason string) {
 	if !c.isEmpty() {
-		c.run.note("%v is copied anew, because compaction may have removed tombstones that the backup lacks", c.source)
+		c.run.note("%v is copied anew, because %s", c.source, reason)
 		c.discard()
 		c.copied, c.anew = backupdir.Partition{End: api.Offset(b.Start)}, true
 	}
 	c.startAt(b)
-	return nil
 }
 
 // take stores the answer to a fetch, up to the end.
 func (c *copier) take(got client.Batches) error {
 	p, from := &c.copied, c.copied.End
-	if from < api.Offset(got.Bounds.Clean) {
+	if from < api.Offset(got.Bounds.Clean) && api.Offset(got.Bounds.Successors) > c.end {
 		// A pass may have removed a record for one beyond the cut. Without that one the key would be lost.
-		c.end = max(c.end, api.Offset(got.Bounds.Successors))
+		c.end, c.source.overtaken = api.Offset(got.Bounds.Successors), true
 	}
 	for rest := got.Data; len(rest) > 0 && p.End < c.end; {
 		data, after, err := batch.Next(rest)
@@ -146,12 +177,20 @@ func (c *copier) take(got client.Batches) error {
 		}
 	}
 	if p.End = max(p.End, min(got.Next, c.end)); p.End == from {
-		return fmt.Errorf("%v has nothing at offset %d, although it ended at %d", c.source, from, c.end)
+		return c.endsEarly(from)
 	}
+	c.saveIfFull()
+	return nil
+}
+
+func (c *copier) endsEarly(at api.Offset) error {
+	return fmt.Errorf("%w: it has nothing at offset %d, although it ended at %d", errUncopyable, at, c.end)
+}
+
+func (c *copier) saveIfFull() {
 	if c.file != nil && c.file.Bytes >= fileBytes {
 		c.save()
 	}
-	return nil
 }
 
 func (c *copier) add(data []byte) (err error) {
@@ -207,7 +246,7 @@ func (c *copier) openFile() (err error) {
 	}
 	files := c.copied.Files
 	n := len(files) - maxSmallFiles
-	if n < 0 || slices.ContainsFunc(files[n:], func(f backupdir.File) bool { return f.Bytes >= smallFileBytes }) {
+	if n < 0 || c.tailFrom != nil || slices.ContainsFunc(files[n:], func(f backupdir.File) bool { return f.Bytes >= smallFileBytes }) {
 		return nil
 	}
 	c.copied.Files = slices.Clip(files[:n])
@@ -222,6 +261,9 @@ func (c *copier) openFile() (err error) {
 func (c *copier) save() {
 	if c.file != nil {
 		c.copied.Files = append(c.copied.Files, c.file.File)
+	}
+	if c.tailFrom != nil {
+		c.copied.Tail = c.copied.End - *c.tailFrom
 	}
 	c.saver.add(c.progress, c.file)
 	c.file, c.anew = nil, false

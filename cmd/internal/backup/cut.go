@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -18,6 +17,8 @@ type cut struct {
 	// manifest has the topics, with the records that the folder has so far.
 	manifest *backupdir.Manifest
 	sources  []*source
+	// torn says why transactions may have become visible while the cut was read, or is nil.
+	torn error
 }
 
 // source is a partition to copy.
@@ -25,97 +26,120 @@ type source struct {
 	client.TopicPartition
 	// held is what the folder has of it before the copy.
 	held backupdir.Partition
-	// bounds are those of the cut. The copy reaches at least their stable offset.
+	// maxBytes is the topic's retention.bytes, or 0 or less.
+	maxBytes int64
+	// bounds are those of the cut.
 	bounds *api.LogBounds
-	// written is where the log ended at the first look, including open transactions.
-	written int64
 	// gone: the topic was deleted.
 	gone bool
+	// overtaken: the cluster may have removed records of the cut for later ones before they were copied.
+	overtaken bool
+	// failure says why the partition cannot be copied, or is nil.
+	failure error
 }
 
-// transactionPoll is the pause between two looks at a partition with an open transaction.
-const transactionPoll = 20 * time.Millisecond
+// errUncopyable marks an error that concerns only one partition, as a *client.Error does.
+var errUncopyable = errors.New("it cannot be copied")
 
-func (r *run) takeCut(ctx context.Context, earlier *backupdir.Manifest) (*cut, error) {
-	groups, err := r.readGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
+// readCut reads the topics and their ends, for offsets that were read before.
+func (r *run) readCut(ctx context.Context, groups []*group, earlier *backupdir.Manifest) (*cut, error) {
 	metadata, err := r.readMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
 	m := r.planTopics(metadata, earlier)
 	c := &cut{groups: groups, manifest: m, sources: sourcesOf(m)}
-	return c, r.readEnds(ctx, c.sources)
+	return c, each(ctx, askers, c.sources, r.readBounds)
 }
 
 func sourcesOf(m *backupdir.Manifest) (list []*source) {
 	for _, t := range m.Topics {
+		limit, _ := t.RetentionBytes()
 		for n, p := range t.Partitions {
-			list = append(list, &source{TopicPartition: client.TopicPartition{Topic: t.Name, ID: t.ID, Partition: api.Partition(n)}, held: p})
+			list = append(list, &source{TopicPartition: client.TopicPartition{Topic: t.Name, ID: t.ID, Partition: api.Partition(n)}, held: p, maxBytes: limit})
 		}
 	}
 	return list
 }
 
-// readEnds waits until all that was written is stable. An open transaction holds back the records
-// after it, and those may be the output for offsets that a group has already committed.
-func (r *run) readEnds(ctx context.Context, sources []*source) error {
-	err := each(ctx, askers, sources, r.readBounds)
-	waiting := slices.Clone(sources)
-	for began := time.Now(); err == nil; err = each(ctx, askers, waiting, r.readBounds) {
-		waiting = slices.DeleteFunc(waiting, func(s *source) bool { return s.gone || s.bounds.Stable >= s.written })
-		if len(waiting) == 0 || time.Since(began) >= r.TransactionWait {
-			break
+func (r *run) readBounds(ctx context.Context, s *source) error {
+	s.failure = r.down[s.TopicPartition]
+	return s.try(ctx, func() (err error) {
+		if s.bounds, err = r.cluster.Bounds(ctx, s.TopicPartition); err == nil && api.Offset(s.bounds.Stable) < s.held.End {
+			return fmt.Errorf("%w: it ends at offset %d in the cluster, but at %d in the backup; keep this backup, and use another folder", errUncopyable, s.bounds.Stable, s.held.End)
 		}
-		time.Sleep(transactionPoll)
-	}
-	if err != nil {
 		return err
+	})
+}
+
+func (r *run) rememberDown(c *cut) {
+	for _, s := range c.sources {
+		if s.failure != nil {
+			r.down[s.TopicPartition] = s.failure
+		}
 	}
-	for _, s := range waiting {
-		r.note("%v has an open transaction, so offsets %d to %d are left for a later run", s, s.bounds.Stable, s.written-1)
+}
+
+// finish gives the manifest of a copied cut its groups, and says what it lacks.
+func (r *run) finish(c *cut) {
+	m := c.manifest
+	lacks := func(topic, format string, args ...any) {
+		m.Incomplete = append(m.Incomplete, backupdir.Shortfall{Topic: topic, Reason: fmt.Sprintf(format, args...)})
+	}
+	if r.shardDown != nil {
+		lacks("", "a coordinator is down, so the group offsets are those of the run before, and transactions may be torn: %v", r.shardDown)
+	} else if c.torn != nil {
+		lacks("", "transactions may be torn, because commits could not be paused: %v", c.torn)
+	}
+	gone := map[string]bool{}
+	for _, s := range c.sources {
+		switch {
+		case s.gone:
+			gone[s.Topic] = true
+		case s.failure != nil:
+			lacks(s.Topic, "%v is saved only below offset %d: %v", s, r.fallBack(m, s), s.failure)
+		case s.overtaken:
+			lacks(s.Topic, "%v is not from the same moment as the rest, because it is compacted faster than it is copied; raise its min.compaction.lag.ms", s)
+		}
+	}
+	m.Topics = slices.DeleteFunc(m.Topics, func(t backupdir.Topic) bool { return gone[t.Name] })
+	for _, name := range r.Topics {
+		if m.Topic(name) == nil {
+			lacks(name, "topic %q no longer exists; restore it, or leave it out of --topic", name)
+		}
+	}
+	m.Groups = clampGroups(c.groups, m)
+}
+
+// fallBack gives a failed partition the last run's copy, unless this run has got further. It returns the end.
+func (r *run) fallBack(m *backupdir.Manifest, s *source) api.Offset {
+	p, old := &m.Topic(s.Topic).Partitions[s.Partition], r.folder.Complete.Topic(s.Topic)
+	if old != nil && old.ID == s.ID && int(s.Partition) < len(old.Partitions) && old.Partitions[s.Partition].End > p.End {
+		*p = old.Partitions[s.Partition]
+	}
+	return p.End
+}
+
+// try calls read unless the partition is gone or has failed. It returns only the errors that end the run.
+func (s *source) try(ctx context.Context, read func() error) error {
+	if s.gone || s.failure != nil {
+		return nil
+	}
+	switch err := read(); {
+	case errors.Is(err, client.ErrUnknownTopic):
+		s.gone = true
+	case errors.Is(err, errUncopyable), isOutage(ctx, err):
+		s.failure = err
+	default:
+		return err
 	}
 	return nil
 }
 
-func (r *run) readBounds(ctx context.Context, s *source) error {
-	return s.unlessGone(func() error {
-		b, err := r.cluster.Bounds(ctx, s.TopicPartition)
-		if err != nil {
-			return err
-		}
-		if api.Offset(b.Stable) < s.held.End {
-			return fmt.Errorf("%v ends at offset %d in the cluster, but at %d in the backup; keep this backup, and use another folder", s, b.Stable, s.held.End)
-		}
-		if s.bounds == nil {
-			s.written = b.End
-		}
-		s.bounds = b
-		return nil
-	})
-}
-
-func (c *cut) goneTopics() (names []string) {
-	for _, s := range c.sources {
-		if s.gone {
-			names = append(names, s.Topic)
-		}
-	}
-	return slices.Compact(names)
-}
-
-// unlessGone calls read if the topic may still exist. Its deletion is no error.
-func (s *source) unlessGone(read func() error) error {
-	if s.gone {
-		return nil
-	}
-	err := read()
-	if s.gone = errors.Is(err, client.ErrUnknownTopic); s.gone {
-		return nil
-	}
-	return err
+// isOutage reports whether the cluster has failed a request that the caller has not given up.
+func isOutage(ctx context.Context, err error) bool {
+	_, remote := errors.AsType[*client.Error](err)
+	return remote && ctx.Err() == nil && !errors.Is(err, client.ErrClosed)
 }
 
 // String names the partition.

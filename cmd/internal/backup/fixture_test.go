@@ -31,6 +31,8 @@ type fixture struct {
 	duringRead func()
 	// afterBounds is called after each look at the bounds.
 	afterBounds func()
+	// listError and pauseError are the coordinators' answers, if they are set.
+	listError, pauseError error
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -47,6 +49,20 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) Bounds(ctx context.Context, p client.TopicPartition) (*api.LogBounds, error) {
 	defer f.afterBounds()
 	return f.Client.Bounds(ctx, p)
+}
+
+func (f *fixture) ListTransactions(ctx context.Context) ([]*api.TransactionInfo, error) {
+	if f.listError != nil {
+		return nil, f.listError
+	}
+	return f.Client.ListTransactions(ctx)
+}
+
+func (f *fixture) PauseCommits(ctx context.Context, shard int32, limit time.Duration) (func(context.Context) error, error) {
+	if f.pauseError != nil {
+		return nil, f.pauseError
+	}
+	return f.Client.PauseCommits(ctx, shard, limit)
 }
 
 func (f *fixture) FetchBatches(ctx context.Context, p client.TopicPartition, from api.Offset, _ int32) (client.Batches, error) {
@@ -147,6 +163,53 @@ func (f *fixture) wantFailure(part string) {
 	f.t.Helper()
 	if _, err := f.run(); err == nil || !strings.Contains(err.Error(), part) {
 		f.t.Fatalf("got %v, want an error with %q", err, part)
+	}
+}
+
+func (f *fixture) wantShortfall(r Result, part string) {
+	f.t.Helper()
+	if len(r.Incomplete) != 1 || !strings.Contains(r.Incomplete[0].Reason, part) {
+		f.t.Fatalf("the backup lacks %v, want %q", r.Incomplete, part)
+	}
+}
+
+// wantKept verifies the earlier runs, and compares them, written as "run:topic".
+func (f *fixture) wantKept(want string) {
+	f.t.Helper()
+	b, err := backupdir.Open(f.folder)
+	f.must(err)
+	defer b.Close()
+	f.must(b.Verify(f.t.Context(), b.AllTopics()))
+	var got []string
+	for _, e := range b.Earlier {
+		for _, t := range e.Topics {
+			got = append(got, fmt.Sprintf("%d:%s", e.Run, t.Name))
+		}
+	}
+	if strings.Join(got, " ") != want {
+		f.t.Fatalf("the folder keeps %v, want %s", got, want)
+	}
+}
+
+// begin writes records in a transaction. end commits it, or aborts it if it gets an error.
+func (f *fixture) begin(id, text string) (end func(error)) {
+	ctx := f.t.Context()
+	transactor, err := f.Transactor(ctx, id)
+	f.must(err)
+	done, outcome := make(chan error), make(chan error)
+	go func() {
+		done <- transactor.Transact(ctx, func(tx *client.Tx) error {
+			_, err := tx.ProduceTo("t", 0, records(text)...).Wait(ctx)
+			done <- err
+			return <-outcome
+		})
+	}()
+	f.must(<-done)
+	return func(want error) {
+		outcome <- want
+		if err := <-done; want == nil {
+			f.must(err)
+		}
 	}
 }
 

@@ -10,6 +10,9 @@
 //	{...}                        a Manifest in JSON
 //	sha256 HEX                   of all bytes before this line
 //
+// Version 2 adds sparse batches, Partition.Tail, Manifest.Incomplete and Manifest.Earlier. A backup without
+// them is written as version 1, so that older releases read it.
+//
 // Both are replaced by a rename, after the record files that they list are synced. A record file never
 // changes, and is removed only when neither lists it. So the last complete backup survives a crash at
 // any moment. Paths are made of numbers, never of text from a manifest or a cluster.

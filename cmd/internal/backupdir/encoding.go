@@ -6,11 +6,28 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 )
 
-// Version is the version of the format.
-const Version = 1
+// newestVersion is the highest version of the format that this release reads.
+const newestVersion = 2
+
+// Version returns the lowest version of the format that can hold the manifest.
+func (m *Manifest) Version() int {
+	hasTail := func(t Topic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Tail > 0 })
+	}
+	if len(m.Incomplete)+len(m.Earlier) > 0 || slices.ContainsFunc(m.Topics, hasTail) {
+		return 2
+	}
+	for f := range m.Files {
+		if f.Sparse {
+			return 2
+		}
+	}
+	return 1
+}
 
 // maxManifestBytes is enough for about three million record files or group offsets.
 const maxManifestBytes = 256 << 20
@@ -24,7 +41,7 @@ func encode(name string, m *Manifest) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
 	}
-	out := bytes.NewBufferString(heading(name) + strconv.Itoa(Version) + "\n")
+	out := bytes.NewBufferString(heading(name) + strconv.Itoa(m.Version()) + "\n")
 	if err := json.NewEncoder(out).Encode(m); err != nil {
 		return nil, err
 	}
@@ -40,10 +57,10 @@ func decode(name string, data []byte) (*Manifest, error) {
 	number, ok := bytes.CutPrefix(line, []byte(heading(name)))
 	version, err := strconv.Atoi(string(number))
 	if !ok || err != nil {
-		return nil, fmt.Errorf("its first line is not %q", heading(name)+strconv.Itoa(Version))
+		return nil, fmt.Errorf("its first line is not %q and a version", heading(name))
 	}
-	if version != Version {
-		return nil, fmt.Errorf("%w, %d; this release reads version %d, so use a newer one", ErrVersion, version, Version)
+	if version < 1 || version > newestVersion {
+		return nil, fmt.Errorf("%w, %d; this release reads up to version %d, so use a newer one", ErrVersion, version, newestVersion)
 	}
 	body, sum, _ := bytes.Cut(rest, []byte("\n"))
 	if !bytes.Equal(sum, trailer(data[:len(data)-len(sum)])) {

@@ -40,6 +40,7 @@ func (f *FileWriter) Add(data []byte) error {
 	if f.Bytes == 0 {
 		f.First, _ = batch.Position(data)
 	}
+	f.Sparse = f.Sparse || batch.IsSparse(data)
 	f.End, f.Bytes, f.CRC = end, f.Bytes+int64(len(data)), crc32.Update(f.CRC, castagnoli, data)
 	return nil
 }

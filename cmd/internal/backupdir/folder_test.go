@@ -102,7 +102,7 @@ func TestEveryChangeIsRefusedByName(t *testing.T) {
 
 func TestNewerVersionIsRefused(t *testing.T) {
 	path := example(t)
-	must(t, os.WriteFile(filepath.Join(path, manifestName), []byte("reprise backup manifest 2\n"), fileMode))
+	must(t, os.WriteFile(filepath.Join(path, manifestName), []byte("reprise backup manifest 3\n"), fileMode))
 	if _, err := OpenWriter(path, "c"); !errors.Is(err, ErrVersion) || !errors.Is(verify(t, path), ErrVersion) {
 		t.Errorf("writing: %v; reading: %v", err, verify(t, path))
 	}
@@ -228,4 +228,14 @@ func FuzzRecordFile(f *testing.F) {
 		}}
 		_ = s.scan(bytes.NewReader(data), File{Bytes: int64(len(data))})
 	})
+}
+
+func TestVersion2IsWrittenAsItWasRead(t *testing.T) {
+	want, err := os.ReadFile("testdata/version2/manifest")
+	must(t, err)
+	m, err := decode(manifestName, want)
+	must(t, err)
+	if got, err := encode(manifestName, m); string(got) != string(want) {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
 }

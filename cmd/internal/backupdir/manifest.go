@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -14,13 +15,37 @@ import (
 type Manifest struct {
 	// Cluster is the id of the cluster that was copied.
 	Cluster string `json:"cluster"`
-	// Time is when the partitions' ends were read. It is only shown, and decides nothing.
+	// Time is when the partitions' ends were read.
 	Time time.Time `json:"time"`
+	// Run counts the finished runs of the folder. Older releases leave it at 0.
+	Run int `json:"run,omitempty"`
 	// Topics are sorted by name.
 	Topics []Topic    `json:"topics"`
 	Groups []Group    `json:"groups,omitempty"`
 	Users  []User     `json:"users,omitempty"`
 	ACLs   []*api.Acl `json:"acls,omitempty"`
+	// Incomplete is empty if the backup is one consistent moment of all its topics.
+	Incomplete []Shortfall `json:"incomplete,omitempty"`
+	// Earlier has what is kept of earlier runs, the newest first.
+	Earlier []Earlier `json:"earlier,omitempty"`
+}
+
+// Shortfall is something that a backup or a restore has not achieved. Scripts rely on its JSON form.
+type Shortfall struct {
+	// Topic is empty if all topics are affected.
+	Topic  string `json:"topic,omitempty"`
+	Reason string `json:"reason"`
+}
+
+// Earlier is all or a part of an earlier run's manifest. It has no Earlier of its own.
+type Earlier struct {
+	Manifest
+	// Replaced is the Time of the next run.
+	Replaced time.Time `json:"replaced"`
+	// Lost has the sorted names of the topics that are kept because the cluster has deleted them, or their records.
+	Lost []string `json:"lost,omitempty"`
+	// Whole: all of the run is kept, because it is complete and no later one is.
+	Whole bool `json:"whole,omitempty"`
 }
 
 // Topic is the copy of a topic.
@@ -36,14 +61,31 @@ type Topic struct {
 	Partitions []Partition `json:"partitions"`
 }
 
+// RetentionBytes returns the topic's limit for each partition, and false if it sets none.
+func (t *Topic) RetentionBytes() (int64, bool) {
+	limit, err := strconv.ParseInt(t.Configs["retention.bytes"], 10, 64)
+	return limit, err == nil && limit >= 0
+}
+
 // Partition has the committed records from Start up to, but not including, End.
 type Partition struct {
 	Start api.Offset `json:"start"`
 	End   api.Offset `json:"end"`
 	// Clean is the partition's clean point from before the first record was copied.
 	Clean api.Offset `json:"clean,omitempty"`
+	// Tail counts the last offsets, from the first transaction that was open at the cut. They have files of
+	// their own. The next run replaces those, because the transaction may have committed since.
+	Tail api.Offset `json:"tail,omitempty"`
 	// Files ascend. The first may begin below Start.
 	Files []File `json:"files,omitempty"`
+}
+
+// Bytes returns the size of the partition's files.
+func (p Partition) Bytes() (sum int64) {
+	for _, f := range p.Files {
+		sum += f.Bytes
+	}
+	return sum
 }
 
 // File describes a record file. Its batches ascend, and belong to no transaction.
@@ -54,6 +96,8 @@ type File struct {
 	End   api.Offset `json:"end"`
 	Bytes int64      `json:"bytes"`
 	CRC   uint32     `json:"crc32c"`
+	// Sparse: a batch has gaps between its records.
+	Sparse bool `json:"sparse,omitempty"`
 }
 
 // Group has the committed offsets of a consumer group.
@@ -86,9 +130,18 @@ func (m *Manifest) Topic(name string) *Topic {
 	return &m.Topics[i]
 }
 
-// Files yields all record files.
+// AllTopics returns the topics, followed by those that are kept of earlier runs.
+func (m *Manifest) AllTopics() []Topic {
+	all := slices.Clone(m.Topics)
+	for _, e := range m.Earlier {
+		all = append(all, e.Topics...)
+	}
+	return all
+}
+
+// Files yields the record files of AllTopics. A file that several runs share comes once for each.
 func (m *Manifest) Files(yield func(File) bool) {
-	for _, t := range m.Topics {
+	for _, t := range m.AllTopics() {
 		for _, p := range t.Partitions {
 			if slices.ContainsFunc(p.Files, func(f File) bool { return !yield(f) }) {
 				return
@@ -99,6 +152,14 @@ func (m *Manifest) Files(yield func(File) bool) {
 
 // check holds a manifest to the comments on its fields, so that readers can rely on them.
 func (m *Manifest) check() error {
+	for _, e := range m.Earlier {
+		if len(e.Earlier) > 0 {
+			return fmt.Errorf("run %d has earlier runs of its own", e.Run)
+		}
+		if err := e.check(); err != nil {
+			return fmt.Errorf("run %d: %w", e.Run, err)
+		}
+	}
 	for i, t := range m.Topics {
 		if i > 0 && t.Name <= m.Topics[i-1].Name || len(t.Partitions) == 0 || t.Replicas < 1 {
 			return fmt.Errorf("topic %q is out of order, or has no partitions or replicas", t.Name)
@@ -119,14 +180,14 @@ func (m *Manifest) check() error {
 }
 
 func (p Partition) disordered() bool {
-	at := api.Offset(0)
+	at, tail := api.Offset(0), p.End-p.Tail
 	for _, f := range p.Files {
-		if f.First < at || f.End <= max(f.First, p.Start) {
+		if f.First < at || f.End <= max(f.First, p.Start) || f.First < tail && tail < f.End {
 			return true
 		}
 		at = f.End
 	}
-	return p.Start < 0 || p.End < max(at, p.Start)
+	return p.Start < 0 || p.End < max(at, p.Start) || p.Tail < 0 || tail < p.Start
 }
 
 func (m *Manifest) lacks(o Offset) bool {

@@ -25,7 +25,7 @@ type Writer struct {
 	folder
 	// Complete is the last complete backup. It is empty if there is none.
 	Complete *Manifest
-	// Latest is what the run goes on from: the progress of an unfinished run, or else Complete.
+	// Latest is what the run goes on from: the progress of an unfinished run, or else a copy of Complete.
 	Latest *Manifest
 	// number is the highest number of a record file.
 	number atomic.Uint64
@@ -76,7 +76,7 @@ func (w *Writer) loadManifests() (err error) {
 	}
 	if err == nil {
 		if w.Latest, err = w.load(progressName); complete && errors.Is(err, ErrDamaged) {
-			w.Latest, err = w.Complete, nil // a missing or damaged progress file costs only work
+			w.Latest, err = w.load(manifestName) // a missing or damaged progress file costs only work
 		}
 	}
 	if errors.Is(err, ErrDamaged) {

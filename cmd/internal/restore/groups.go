@@ -16,6 +16,10 @@ const offsetsPerRequest = 256
 
 // commitOffsets restores the offsets of all groups. A group with members does not hold up the others.
 func (r *run) commitOffsets(ctx context.Context) error {
+	if r.As != "" {
+		r.notef("group offsets are not restored with --as")
+		return nil
+	}
 	var busy []error
 	for _, g := range r.backup.Groups {
 		switch err := r.restoreGroup(ctx, g); {
@@ -43,7 +47,10 @@ func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
 			return err
 		}
 		for i, o := range wanted {
+			p := o.Partition
 			switch have := committed[i]; {
+			case have.Offset > max(o.Offset, r.find(p.Topic).logs[p.Partition].GetLogEnd()):
+				r.lacks(p.Topic, "group %q is beyond the end of topic %q partition %d, and may skip new records; see 'reprise group reset'", g.Name, p.Topic, p.Partition)
 			case have.Offset > o.Offset:
 				ahead++
 			case have.Offset < o.Offset:
@@ -66,7 +73,7 @@ func (r *run) restoreGroup(ctx context.Context, g backupdir.Group) error {
 // offsetsOf returns a group's offsets in the selected topics, with this cluster's topic ids.
 func (r *run) offsetsOf(g backupdir.Group) (offsets []*api.GroupOffset) {
 	for _, o := range g.Offsets {
-		if t := r.find(o.Topic); t != nil {
+		if t := r.find(o.Topic); t != nil && !t.occupied(int(o.Partition)) {
 			at := &api.GroupPartition{Topic: t.Name, TopicId: t.existing.Id, Partition: o.Partition}
 			offsets = append(offsets, &api.GroupOffset{Partition: at, Offset: int64(o.Offset), Metadata: o.Metadata})
 		}

@@ -22,11 +22,13 @@ const (
 )
 
 // answer waits for the answer to a request.
-type answer func() (*api.RestoreRecordsResponse, error)
+type answer = func() (*api.RestoreRecordsResponse, error)
 
 // pipeline sends the ranges of several partitions without waiting for each answer.
 type pipeline struct {
 	*run
+	// start sends a range.
+	start   func(context.Context, *api.RestoreRecordsRequest) answer
 	checker batch.Checker
 	streams []*stream
 	// flights are the unanswered requests, oldest first. bytes is the size of their batches.
@@ -58,7 +60,7 @@ type flight struct {
 func (r *run) writeRecords(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &pipeline{run: r}
+	p := &pipeline{run: r, start: r.client.RestoreRecords}
 	p.checker.Codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 	defer p.close()
 	for _, t := range r.topics {
@@ -74,6 +76,9 @@ func (r *run) writeRecords(ctx context.Context) error {
 
 // open adds a stream for what a partition lacks.
 func (p *pipeline) open(t *topic, number int) {
+	if t.occupied(number) {
+		return
+	}
 	log, from := t.Partitions[number], api.Offset(t.logs[number].GetRestoredEnd())
 	if from == log.End {
 		p.sum.Finished++
@@ -120,7 +125,7 @@ func (p *pipeline) send(ctx context.Context, i int) error {
 	}
 	q := s.topic.request(s.number)
 	q.From, q.To, q.Batches = int64(next.from), int64(next.to), next.batches
-	p.flights = append(p.flights, flight{next, s, p.client.RestoreRecords(ctx, q)})
+	p.flights = append(p.flights, flight{next, s, p.start(ctx, q)})
 	p.bytes += len(next.batches)
 	s.sent++
 	return nil
@@ -151,6 +156,9 @@ func (r *run) alignStarts(ctx context.Context) (err error) {
 	for _, t := range r.topics {
 		expired := false
 		for number, log := range t.logs {
+			if t.occupied(number) {
+				continue
+			}
 			start := int64(t.Partitions[number].Start)
 			expired = expired || log.GetLogStart() > start
 			if err == nil && log.GetLogStart() < start {
@@ -158,7 +166,7 @@ func (r *run) alignStarts(ctx context.Context) (err error) {
 			}
 		}
 		if expired {
-			r.notef("topic %q has already deleted some restored records; see its retention.ms and retention.bytes", t.Name)
+			r.lacks(t.Name, "topic %q has already deleted some restored records; see its retention.ms and retention.bytes", t.Name)
 		}
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -18,7 +19,12 @@ import (
 // Options say what to restore. Both functions must be set.
 type Options struct {
 	// Topics limits the restore to some topics and their group offsets. Users and ACLs are left out then.
+	// A named topic that has other records gets its empty partitions filled.
 	Topics []string
+	// As is another name for the only one of Topics. Group offsets are left out then.
+	As string
+	// Run selects an earlier run that the folder keeps. Nil means the newest that has all of Topics.
+	Run *int
 	// Replicas is the replication factor. 0 means the backup's, as far as the cluster has nodes.
 	Replicas int32
 	// Note gets remarks for the operator, such as where the cluster differs from the backup.
@@ -39,6 +45,10 @@ type Summary struct {
 	Groups  int   `json:"set_groups"`
 	Users   int   `json:"added_users"`
 	ACLs    int   `json:"added_acls"`
+	// Time is that of the restored run.
+	Time time.Time `json:"-"`
+	// Incomplete says where the cluster does not have one whole moment of the source.
+	Incomplete []backupdir.Shortfall `json:"incomplete,omitempty"`
 }
 
 // run is one attempt to restore a backup.
@@ -52,6 +62,7 @@ type run struct {
 }
 
 // Run restores a backup. It changes nothing unless the backup is intact, and the cluster can take it.
+// What it has to leave out is no error, but is listed in Summary.Incomplete.
 func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options) (Summary, error) {
 	r := &run{Options: o, client: cl, backup: b}
 	if err := r.check(ctx); err != nil {
@@ -68,6 +79,9 @@ func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options)
 
 // check finds the reasons not to begin. Reading the backup comes last, because it takes longest.
 func (r *run) check(ctx context.Context) error {
+	if err := r.selectRun(); err != nil {
+		return err
+	}
 	selected, err := r.selectTopics()
 	if err != nil {
 		return err
@@ -89,6 +103,37 @@ func (r *run) check(ctx context.Context) error {
 	return r.backup.Verify(ctx, selected)
 }
 
+// selectRun points r.backup at the run to restore.
+func (r *run) selectRun() error {
+	fits := func(m *backupdir.Manifest) bool {
+		if r.Run != nil {
+			return m.Run == *r.Run
+		}
+		return !slices.ContainsFunc(r.Topics, func(name string) bool { return m.Topic(name) == nil })
+	}
+	b := *r.backup
+	switch i := slices.IndexFunc(b.Earlier, func(e backupdir.Earlier) bool { return fits(&e.Manifest) }); {
+	case i >= 0 && !fits(b.Manifest):
+		b.Manifest = &b.Earlier[i].Manifest
+		r.notef("restoring what the folder keeps of run %d", b.Run)
+	case r.Run != nil && !fits(b.Manifest):
+		return fmt.Errorf("the folder keeps nothing of run %d; 'reprise backup --verify' lists its runs", *r.Run)
+	case len(b.Earlier) > 0:
+		r.notef("the folder also keeps earlier runs; 'reprise backup --verify' lists them, and --run restores one")
+	}
+	r.backup, r.sum.Time = &b, b.Time
+	for _, s := range b.Incomplete {
+		if s.Topic == "" || b.Topic(s.Topic) != nil && (len(r.Topics) == 0 || slices.Contains(r.Topics, s.Topic)) {
+			r.lacks(s.Topic, "in the backup, %s", s.Reason)
+		}
+	}
+	return nil
+}
+
+func (r *run) lacks(topic, format string, args ...any) {
+	r.sum.Incomplete = append(r.sum.Incomplete, backupdir.Shortfall{Topic: topic, Reason: fmt.Sprintf(format, args...)})
+}
+
 func (r *run) selectTopics() (selected []backupdir.Topic, err error) {
 	if len(r.Topics) == 0 {
 		return r.backup.Topics, nil
@@ -96,7 +141,7 @@ func (r *run) selectTopics() (selected []backupdir.Topic, err error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(r.Topics))) {
 		t := r.backup.Topic(name)
 		if t == nil {
-			return nil, fmt.Errorf("the backup has no topic %q", name)
+			return nil, fmt.Errorf("the backup has no topic %q in run %d", name, r.backup.Run)
 		}
 		selected = append(selected, *t)
 	}

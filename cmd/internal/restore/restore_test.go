@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -125,7 +126,7 @@ func TestLaterRuns(t *testing.T) {
 	deleted := sourceLog{start: l.end, end: l.end}
 	m.Groups[0].Offsets[0].Offset--
 	x.produce("a", 0)
-	if sum := x.restores(save(t, t.TempDir(), m, l, deleted), quiet(), `group "g" is ahead`); sum != (Summary{Topics: 2, Partitions: 4, Finished: 4}) {
+	if sum := x.restores(save(t, t.TempDir(), m, l, deleted), quiet(), `group "g" is ahead`); !reflect.DeepEqual(sum, Summary{Topics: 2, Partitions: 4, Finished: 4}) {
 		t.Errorf("a run with nothing new has done %+v", sum)
 	}
 	check(t, l.compare(t.Context(), x.Client, "b", 0))
@@ -149,7 +150,7 @@ func TestUsersAndACLs(t *testing.T) {
 		ACLs: []*api.Acl{acl(api.Acl_CLUSTER, "cluster", api.Acl_ALTER), acl(api.Acl_GROUP, "ineffective", api.Acl_WRITE)},
 	})
 	for _, want := range []Summary{{Users: 3, ACLs: 2}, {}} {
-		if sum := x.restores(b, quiet(), `user "admin" exists`); sum != want {
+		if sum := x.restores(b, quiet(), `user "admin" exists`); !reflect.DeepEqual(sum, want) {
 			t.Errorf("got %+v, want %+v", sum, want)
 		}
 	}
@@ -161,4 +162,58 @@ func TestUsersAndACLs(t *testing.T) {
 		}
 	}
 	x.as("both", "old password").refuses(b, quiet(), "User:both is not a super user")
+}
+
+func (x target) wantShortfall(sum Summary, words string) {
+	x.t.Helper()
+	if len(sum.Incomplete) != 1 || !strings.Contains(sum.Incomplete[0].Reason, words) {
+		x.t.Fatalf("the restore lacks %v, want %q", sum.Incomplete, words)
+	}
+}
+
+func TestEmptyPartitionsAndAnotherName(t *testing.T) {
+	x, o, m, l := newTarget(t), quiet(), twoTopics(), drawLog(t, prng.New(1), 5)
+	m.Groups = []backupdir.Group{{Name: "g", Offsets: []backupdir.Offset{{Topic: "b", Offset: l.end}, {Topic: "b", Partition: 1, Offset: l.end}}}}
+	b := save(t, t.TempDir(), m, l, sourceLog{start: l.end, end: l.end})
+	check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: 3}))
+	x.produce("b", 1)
+	o.Topics = []string{"b"}
+	x.wantShortfall(x.restores(b, o), "partition 1 has other records")
+	check(t, l.compare(t.Context(), x.Client, "b", 0))
+	if got, err := x.Fetch(t.Context(), "b", 1, 0, client.FetchOptions{}); err != nil || len(got.Messages) != 1 {
+		t.Errorf("the occupied partition has %v: %v", got, err)
+	}
+	o.As = "copy"
+	x.restores(b, o)
+	check(t, l.compare(t.Context(), x.Client, "copy", 0))
+	if got, err := x.FetchOffsets(t.Context(), "g"); len(got) != 1 || got[0].Partition.Partition != 0 {
+		t.Errorf("the group has %v: %v", got, err)
+	}
+}
+
+func TestEarlierAndIncompleteRuns(t *testing.T) {
+	x, o, l := newTarget(t), quiet(), drawLog(t, prng.New(1), 5)
+	b := save(t, t.TempDir(), twoTopics(), l)
+	b.Manifest = &backupdir.Manifest{
+		Run: 1, Topics: b.Topics[:1], Incomplete: []backupdir.Shortfall{{Topic: "a", Reason: "it was down"}}, Earlier: []backupdir.Earlier{{Manifest: *b.Manifest}},
+	}
+	x.wantShortfall(x.restores(b, o), "it was down")
+	o.Topics = []string{"b"}
+	x.restores(b, o, "run 0")
+	check(t, l.compare(t.Context(), x.Client, "b", 0))
+	o.Topics, o.Run = nil, new(0)
+	if sum := x.restores(b, o); sum.Topics != 2 || sum.Incomplete != nil {
+		t.Errorf("run 0 gives %+v", sum)
+	}
+	x.refuses(b, Options{Run: new(7)}, "nothing of run 7")
+}
+
+func TestTableThatExceedsItsSizeLimit(t *testing.T) {
+	x, l := newTarget(t), drawLog(t, prng.New(1), 100)
+	configs := map[string]string{"cleanup.policy": "compact,delete", sizeConfig: "1000", "segment.bytes": "4096", "min.compaction.lag.ms": "3600000"}
+	b := save(t, t.TempDir(), backupdir.Manifest{Topics: []backupdir.Topic{{Name: "t", Replicas: 1, Configs: configs}}}, l)
+	for range 2 {
+		x.wantShortfall(x.restores(b, quiet()), "lacks its retention.bytes=1000")
+	}
+	check(t, l.compare(t.Context(), x.Client, "t", 0))
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -19,6 +20,8 @@ const (
 	factorConfig = "replication.factor"
 	inSyncConfig = "min.insync.replicas"
 )
+
+const sizeConfig = "retention.bytes"
 
 // topic is a topic of the backup, and what the cluster has of it.
 type topic struct {
@@ -48,6 +51,7 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 		return fmt.Errorf("%d replicas need as many nodes, and the cluster has %d", r.Replicas, nodes)
 	}
 	for _, t := range selected {
+		t.Name = cmp.Or(r.As, t.Name)
 		r.topics = append(r.topics, &topic{
 			Topic: t, replicas: cmp.Or(r.Replicas, min(t.Replicas, nodes)), logs: make([]*api.RestoreRecordsResponse, len(t.Partitions)),
 		})
@@ -64,16 +68,50 @@ func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluste
 		if err := r.askLogs(ctx, t); err != nil {
 			return err
 		}
-		switch what := t.conflict(); {
-		case what == "":
-		case cluster.ClusterId == r.backup.Cluster && api.TopicID(t.existing.Id) == t.ID:
-			// The advice to delete it would cost all records since the backup.
-			return fmt.Errorf("the backup was taken from this cluster, which still has topic %q; check --bootstrap, or name deleted topics with --topic", t.Name)
-		default:
-			conflicts = append(conflicts, fmt.Errorf("topic %q exists, and %s; delete it first, or choose other topics with --topic", t.Name, what))
+		if err := r.checkTopic(t, cluster.ClusterId); err != nil {
+			conflicts = append(conflicts, err)
 		}
 	}
 	return joinFirst(conflicts)
+}
+
+// checkTopic returns an error if a topic cannot be restored, and reports what will be left out of it.
+func (r *run) checkTopic(t *topic, cluster string) error {
+	const advice = "with --topic, a restore fills its empty partitions, and with --as it writes the backup under another name"
+	switch what := t.conflict(); {
+	case what == "":
+	case len(r.Topics) > 0 && t.canFill():
+		for number := range t.logs {
+			if t.occupied(number) {
+				r.lacks(t.Name, "topic %q partition %d has other records, and was left as it is; --as restores the topic under another name", t.Name, number)
+			}
+		}
+	case cluster == r.backup.Cluster && api.TopicID(t.existing.Id) == t.ID:
+		return fmt.Errorf("the backup was taken from this cluster, which still has topic %q; check --bootstrap; %s", t.Name, advice)
+	default:
+		return fmt.Errorf("topic %q exists, and %s; %s", t.Name, what, advice)
+	}
+	return r.checkSize(t)
+}
+
+// checkSize lifts the size limit of a table whose copy exceeds it, because retention would delete live keys.
+func (r *run) checkSize(t *topic) error {
+	limit, limited := t.RetentionBytes()
+	policy := t.Configs["cleanup.policy"]
+	if !limited || !strings.Contains(policy, "compact") || !strings.Contains(policy, "delete") ||
+		!slices.ContainsFunc(t.Partitions, func(p backupdir.Partition) bool { return p.Bytes() > limit }) {
+		return nil
+	}
+	if t.hasRecords() && slices.ContainsFunc(t.existing.Configs, func(c *api.TopicConfig) bool { return c.Name == sizeConfig && c.Value != "-1" }) {
+		if t.complete() {
+			return nil
+		}
+		return fmt.Errorf("the copy of topic %q exceeds its %s, so it would lose keys; set that to -1 first", t.Name, sizeConfig)
+	}
+	t.Configs = maps.Clone(t.Configs)
+	t.Configs[sizeConfig] = "-1"
+	r.lacks(t.Name, "topic %q lacks its %s=%d, because its copy is larger and would lose keys; set it once compaction has shrunk each partition below that", t.Name, sizeConfig, limit)
+	return nil
 }
 
 // find returns the selected topic of a name, or nil.
@@ -102,22 +140,44 @@ func (r *run) askLogs(ctx context.Context, t *topic) (err error) {
 
 // conflict says why the existing topic cannot take the backup, or returns "". Records that were produced
 // after a complete restore are no conflict, because nothing is left to write.
-func (t *topic) conflict() (what string) {
+func (t *topic) conflict() string {
 	if have := len(t.existing.GetPartitions()); have > len(t.Partitions) {
 		return fmt.Sprintf("has %d partitions instead of %d", have, len(t.Partitions))
 	}
-	complete := true
-	for number, log := range t.logs {
-		end := int64(t.Partitions[number].End)
-		complete = complete && log != nil && log.RestoredEnd == end
-		if what == "" && log.GetLogEnd() > min(log.GetRestoredEnd(), end) {
-			what = fmt.Sprintf("partition %d has had records that are not from this backup", number)
-		}
-	}
-	if complete {
+	if t.complete() {
 		return ""
 	}
-	return what
+	for number, log := range t.logs {
+		if log.GetLogEnd() > min(log.GetRestoredEnd(), int64(t.Partitions[number].End)) {
+			return fmt.Sprintf("partition %d has had records that are not from this backup", number)
+		}
+	}
+	return ""
+}
+
+func (t *topic) complete() bool {
+	return slices.EqualFunc(t.logs, t.Partitions, func(log *api.RestoreRecordsResponse, p backupdir.Partition) bool {
+		return log != nil && log.RestoredEnd == int64(p.End)
+	})
+}
+
+// occupied reports whether other records keep a partition from getting those of the backup.
+func (t *topic) occupied(number int) bool {
+	log, end := t.logs[number], int64(t.Partitions[number].End)
+	return log.GetRestoredEnd() != end && log.GetLogEnd() > min(log.GetRestoredEnd(), end)
+}
+
+func (t *topic) canFill() bool {
+	for number, p := range t.Partitions {
+		if p.End > 0 && !t.occupied(number) {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *topic) hasRecords() bool {
+	return slices.ContainsFunc(t.logs, func(log *api.RestoreRecordsResponse) bool { return log.GetLogEnd() > 0 })
 }
 
 // prepareTopics gives the cluster all topics and partitions.
@@ -153,7 +213,7 @@ func (r *run) adopt(ctx context.Context, t *topic) error {
 	if r.Replicas != 0 && r.Replicas != t.replicas {
 		r.notef("topic %q exists, so --replicas does not apply; 'reprise topic config' changes its %s", t.Name, factorConfig)
 	}
-	if err := r.alignConfigs(ctx, t); err != nil || len(t.existing.Partitions) == len(t.Partitions) {
+	if err := r.alignConfigs(ctx, t); err != nil || len(t.existing.Partitions) >= len(t.Partitions) {
 		return err
 	}
 	return r.client.AddPartitions(ctx, t.Name, int32(len(t.Partitions)))
@@ -174,7 +234,7 @@ func (r *run) alignConfigs(ctx context.Context, t *topic) error {
 	switch {
 	case len(names) == 0:
 		return nil
-	case slices.ContainsFunc(t.logs, func(log *api.RestoreRecordsResponse) bool { return log.GetLogEnd() > 0 }):
+	case t.hasRecords(), len(t.existing.Partitions) > len(t.Partitions): // further partitions may have records
 		r.notef("topic %q keeps its configs %q, which differ from the backup's", t.Name, names)
 		return nil
 	}
