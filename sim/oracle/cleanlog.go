@@ -232,7 +232,8 @@ func decodeBatch(data []byte, base api.Offset, codecs batch.Codecs) (records []c
 	written, _ := batch.Position(data)
 	err = batch.Visit(data, codecs, func(offset api.Offset, r batch.Record) {
 		records = append(records, cleanRecord{
-			Record: r, offset: offset - written + base, bytes: share(len(data), len(records), batch.Count(data)), home: storedBatch{base, len(data)},
+			Record: r, offset: offset - written + base, bytes: share(len(data), len(records), batch.Count(data)),
+			home: storedBatch{base, len(data), batch.CompressionOf(data) != batch.None},
 		})
 	})
 	return records, err

@@ -9,7 +9,7 @@ import (
 
 // Violations of the space that compaction may take. Both are judged from api.IntegrityLevel on.
 const (
-	// PieceGrew: a piece is much larger than the batches that it replaces.
+	// PieceGrew: the records of a piece take more space than before.
 	PieceGrew Name = "piece-grew"
 	// CopiesPileUp: a pass begins although the pieces of too many earlier ones have to stay on disk.
 	CopiesPileUp Name = "copies-pile-up"
@@ -17,8 +17,9 @@ const (
 
 // storedBatch is a batch of a produce or of a piece.
 type storedBatch struct {
-	base  api.Offset
-	bytes int
+	base       api.Offset
+	bytes      int
+	compressed bool
 }
 
 // tableCopy is what a pass has written.
@@ -32,21 +33,26 @@ type tableCopy struct {
 	complete bool
 }
 
-// checkGrowth compares a piece with the batches that have its records so far.
+// checkGrowth compares a piece with the batches that have its records so far. A compressed one may grow
+// by an eighth. Any other must shrink by the keys and values that it loses.
 func (l *logs) checkGrowth(g *group, piece *partition.Piece, about Subject) {
 	kept, _ := decodeBatches(piece.Batches, l.Codecs) // applyPiece reports an error
-	had, last := 0, storedBatch{}
+	most, last := 0, storedBatch{}
 	for offset, r := range g.clean.between(piece.From, piece.To) {
-		if _, stays := kept[offset]; stays && r.home != last {
-			had, last = had+r.home.bytes, r.home
-		}
-		if _, stays := kept[offset]; stays && r.status != committed {
+		switch _, stays := kept[offset]; {
+		case stays && r.status != committed:
 			return // applyPiece says more
+		case stays && r.home != last:
+			if most, last = most+r.home.bytes, r.home; last.compressed {
+				most += last.bytes / 8
+			}
+		case !stays && r.status == committed && r.home == last && !last.compressed:
+			most -= len(r.Key) + len(r.Value)
 		}
 	}
-	if g.clean.copyOf(piece.Pass) != nil && len(piece.Batches) > had+had/8 {
-		l.fail(PieceGrew, about, "the piece for offsets %d to %d of group %d has %d bytes, but its records came from batches of %d bytes",
-			piece.From, piece.To-1, g.id, len(piece.Batches), had)
+	if g.clean.copyOf(piece.Pass) != nil && len(piece.Batches) > most {
+		l.fail(PieceGrew, about, "the piece for offsets %d to %d of group %d has %d bytes, but the batches that had its records allow only %d",
+			piece.From, piece.To-1, g.id, len(piece.Batches), most)
 	}
 }
 

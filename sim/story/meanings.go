@@ -72,7 +72,7 @@ var Inside = map[string]Meaning{
 	"marker-missing":     {"the end of a transaction was acknowledged before every participant had applied its marker", "when the coordinator answers an end or its repeat, and which answers to a marker it takes for success"},
 	"write-after-marker": {"a partition appends a batch of a transaction that its marker has ended, so nothing will end it again", "the fence that a marker leaves, also without records, and whether the saved state has it"},
 	"wrong-pass":         {"a compaction pass covers an open transaction, records younger than min.compaction.lag.ms, or a topic that is not compacted", "how the end of a pass is chosen, and how the leader learns the topic's configs"},
-	"piece-grew":         {"a piece of a compaction pass is much larger than the batches that it replaces", "whether the survivors of a batch stay together, and how they are compressed"},
+	"piece-grew":         {"the records that a compaction pass keeps take more space than before", "whether the survivors of a batch stay together, and how they are compressed"},
 	"copies-pile-up":     {"compaction keeps more copies of a partition's records on disk than the manual allows", "passes that end before older records: the minimum lag, open transactions, a full key map"},
 	"wrong-piece":        {"a piece of a compaction pass lacks or changes a record that must stay, has one that must go, or hides a removal from backups", "which records enter the key map, which ranges count as aborted, when a tombstone expires, and what follows a failed read"},
 	"mark-not-durable":   {"the journal relies on segments that were not synced", "a checkpoint or a direct write, which has to sync the segments and their folder before it writes to the journal"},
