@@ -72,6 +72,7 @@ var wanted = map[string]string{
 	"abort_transaction":    "ALTER CLUSTER cluster",
 	"enlist":               "CLUSTER_ACTION CLUSTER cluster",
 	"restore_records":      "", // see TestNoACLMakesASuperUser
+	"pause_commits":        "", // see TestNoACLMakesASuperUser
 	"write_marker":         "CLUSTER_ACTION CLUSTER cluster",
 }
 

@@ -15,6 +15,7 @@ var either = map[string]string{
 	"metadata":        "DESCRIBE TOPIC, or DESCRIBE_CONFIGS TOPIC, or ALTER CLUSTER",
 	"init_producer":   "WRITE TOPIC (any one), or IDEMPOTENT_WRITE CLUSTER",
 	"restore_records": "a super user",
+	"pause_commits":   "a super user",
 	"authorize":       "the operation that it names, if any",
 }
 

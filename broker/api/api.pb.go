@@ -3473,6 +3473,8 @@ type PartitionInfo struct {
 	LeaderTerm uint64 `protobuf:"varint,4,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
 	// A recovery has begun, and the partition serves no client until it ends.
 	Recovering bool `protobuf:"varint,330,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	// The term of its latest recovery in this cluster, or 0. A recovery may give offsets to other records.
+	RecoveryTerm uint64 `protobuf:"varint,240,opt,name=recovery_term,json=recoveryTerm,proto3" json:"recovery_term,omitempty"`
 	// The wanted replicas; the first is the preferred leader.
 	Replicas []*ReplicaInfo `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Replicas that a recovery has removed, and that the partition gets back once there are nodes.
@@ -3544,6 +3546,13 @@ func (x *PartitionInfo) GetRecovering() bool {
 		return x.Recovering
 	}
 	return false
+}
+
+func (x *PartitionInfo) GetRecoveryTerm() uint64 {
+	if x != nil {
+		return x.RecoveryTerm
+	}
+	return 0
 }
 
 func (x *PartitionInfo) GetReplicas() []*ReplicaInfo {
@@ -13371,7 +13380,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1d\n" +
 	"\n" +
-	"is_default\x18\x03 \x01(\bR\tisDefault\"\xfc\x01\n" +
+	"is_default\x18\x03 \x01(\bR\tisDefault\"\xa2\x02\n" +
 	"\rPartitionInfo\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\x04R\x05group\x12\x16\n" +
@@ -13380,7 +13389,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"leaderTerm\x12\x1f\n" +
 	"\n" +
 	"recovering\x18\xca\x02 \x01(\bR\n" +
-	"recovering\x127\n" +
+	"recovering\x12$\n" +
+	"\rrecovery_term\x18\xf0\x01 \x01(\x04R\frecoveryTerm\x127\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\x12$\n" +
 	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\"\x89\x01\n" +
 	"\vReplicaInfo\x12\x12\n" +

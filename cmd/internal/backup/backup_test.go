@@ -280,3 +280,13 @@ func TestSparseBatchesNeedVersion2(t *testing.T) {
 		t.Errorf("the backup has version %d", got)
 	}
 }
+
+func TestRecoveredPartitionIsCopiedAnew(t *testing.T) {
+	f := newFixture(t)
+	f.produce("a=1")
+	f.wantRun(1, "t[0,1) 0:a=1")
+	f.options.KeepDeleted, f.recoveryTerm = time.Hour, 100_001
+	f.wantRun(1, "t[0,1) 0:a=1")
+	f.wantRun(0, "t[0,1) 0:a=1")
+	f.wantKept("1:t")
+}

@@ -71,20 +71,36 @@ func (r *run) planTopics(metadata *api.MetadataResponse, earlier *backupdir.Mani
 			t.Copy = old.Copy
 			copy(t.Partitions, old.Partitions)
 			dropTails(&t)
+			dropRecovered(&t, old)
 		}
 		m.Topics = append(m.Topics, t)
 	}
 	return m
 }
 
+// dropRecovered empties the partitions that were recovered since an old copy, because their offsets may
+// have other records now.
+func dropRecovered(t, old *backupdir.Topic) {
+	for n := range t.Partitions {
+		if t.Recoveries[n] != old.Recoveries[n] {
+			t.Partitions[n], t.Copy = backupdir.Partition{}, rand.Text()
+		}
+	}
+}
+
 func newTopic(info *api.TopicInfo) backupdir.Topic {
 	t := backupdir.Topic{
 		Name: info.Name, ID: api.TopicID(info.Id), Copy: rand.Text(), Configs: map[string]string{},
-		Partitions: make([]backupdir.Partition, len(info.Partitions)),
+		Partitions: make([]backupdir.Partition, len(info.Partitions)), Recoveries: map[int]uint64{},
 	}
 	for _, c := range info.Configs {
 		if !c.IsDefault {
 			t.Configs[c.Name] = c.Value
+		}
+	}
+	for n, p := range info.Partitions {
+		if p.RecoveryTerm > 0 {
+			t.Recoveries[n] = p.RecoveryTerm
 		}
 	}
 	t.Replicas = intendedReplicas(info, t.Configs)

@@ -113,11 +113,12 @@ func (r *run) finish(c *cut) {
 
 // fallBack gives a failed partition the last run's copy, unless this run has got further. It returns the end.
 func (r *run) fallBack(m *backupdir.Manifest, s *source) api.Offset {
-	p, old := &m.Topic(s.Topic).Partitions[s.Partition], r.folder.Complete.Topic(s.Topic)
-	if old != nil && old.ID == s.ID && int(s.Partition) < len(old.Partitions) && old.Partitions[s.Partition].End > p.End {
-		*p = old.Partitions[s.Partition]
+	t, old, n := m.Topic(s.Topic), r.folder.Complete.Topic(s.Topic), int(s.Partition)
+	sameLog := old != nil && old.ID == s.ID && n < len(old.Partitions) && old.Recoveries[n] == t.Recoveries[n]
+	if sameLog && old.Partitions[n].End > t.Partitions[n].End {
+		t.Partitions[n] = old.Partitions[n]
 	}
-	return p.End
+	return t.Partitions[n].End
 }
 
 // try calls read unless the partition is gone or has failed. It returns only the errors that end the run.

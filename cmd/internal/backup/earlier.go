@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -42,6 +43,8 @@ func loss(old backupdir.Topic, now *backupdir.Topic) string {
 		return "no longer exists"
 	case now.ID != old.ID:
 		return "was deleted and created again"
+	case !maps.Equal(now.Recoveries, old.Recoveries):
+		return "has a recovered partition, which is copied anew"
 	}
 	for _, name := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
 		if old.Configs[name] != now.Configs[name] {

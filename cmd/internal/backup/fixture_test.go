@@ -33,6 +33,8 @@ type fixture struct {
 	afterBounds func()
 	// listError and pauseError are the coordinators' answers, if they are set.
 	listError, pauseError error
+	// recoveryTerm is reported for the first partition of each topic.
+	recoveryTerm uint64
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -49,6 +51,14 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) Bounds(ctx context.Context, p client.TopicPartition) (*api.LogBounds, error) {
 	defer f.afterBounds()
 	return f.Client.Bounds(ctx, p)
+}
+
+func (f *fixture) Metadata(ctx context.Context, topics ...string) (*api.MetadataResponse, error) {
+	m, err := f.Client.Metadata(ctx, topics...)
+	for _, t := range m.GetTopics() {
+		t.Partitions[0].RecoveryTerm = f.recoveryTerm
+	}
+	return m, err
 }
 
 func (f *fixture) ListTransactions(ctx context.Context) ([]*api.TransactionInfo, error) {

@@ -57,6 +57,8 @@ type Topic struct {
 	Replicas int32  `json:"replicas"`
 	// Configs has those that are set on the topic.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Recoveries has the recovery term of each partition that was recovered before it was copied.
+	Recoveries map[int]uint64 `json:"recoveries,omitempty"`
 	// Partitions are indexed by their number. There is at least one.
 	Partitions []Partition `json:"partitions"`
 }

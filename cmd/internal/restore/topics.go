@@ -46,7 +46,7 @@ func (t *topic) request(number int) *api.RestoreRecordsRequest {
 
 // planTopics sets r.topics, and returns an error if one of them cannot be restored.
 func (r *run) planTopics(ctx context.Context, selected []backupdir.Topic, cluster *api.MetadataResponse) error {
-	nodes := int32(len(slices.DeleteFunc(cluster.Nodes, (*api.NodeInfo).GetRemoving)))
+	nodes := int32(len(slices.DeleteFunc(cluster.Nodes, func(n *api.NodeInfo) bool { return n.Removing || n.Draining })))
 	if r.Replicas > nodes {
 		return fmt.Errorf("%d replicas need as many nodes, and the cluster has %d", r.Replicas, nodes)
 	}
