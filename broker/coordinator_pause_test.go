@@ -13,7 +13,7 @@ func TestPauseHoldsBackCommits(t *testing.T) {
 		h := newIDHolder(t, 60_000)
 		h.expect(api.Code_OK, h.writing("t"))
 		h.expect(api.Code_OK, h.staging(7))
-		shards := h.expect(api.Code_OK, api.NewRequest(&api.MetadataRequest{Topics: []string{api.GroupsTopic}})).GetMetadata().Topics[0].Partitions
+		shards := h.expect(api.Code_OK, api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})).GetMetadata().Topics[0].Partitions
 		pausing := func(limit int32, resume *api.CommitPause) *api.Request {
 			return api.NewRequest(&api.PauseCommitsRequest{Shard: topic(api.GroupsTopic), Partition: int32(api.GroupShard("x", len(shards))), LimitMs: limit, Resume: resume})
 		}
