@@ -33,19 +33,23 @@ type Checker struct {
 // Check checks that data is exactly one valid batch of at most maxBytes, whose records take at most
 // MaxUnpackedBytes when decompressed.
 //
-// It corrects two things in data, and the CRC with them. One is a wrong max timestamp, on which
-// searches by time rely: some clients leave it out, or give that of the last record. The other is a
-// needlessly large zstd window.
+// It refuses, with ErrInvalid, what this package can read but some of Kafka's clients cannot, such as
+// several compressed frames.
+//
+// It corrects three things in data, and the CRC with them. One is a wrong max timestamp, on which
+// searches by time rely: some clients leave it out, or give that of the last record. The others are a
+// needlessly large zstd window, and the versions in snappy's framing.
 func (c *Checker) Check(data []byte, maxBytes int) (Info, error) {
-	return c.check(data, maxBytes, Parse)
+	return c.check(data, maxBytes, Parse, true)
 }
 
-// CheckStored is Check for a batch of a log, which may be sparse.
+// CheckStored is Check for a batch of a log. It may be sparse, and only this package has to be able to
+// read it.
 func (c *Checker) CheckStored(data []byte, maxBytes int) (Info, error) {
-	return c.check(data, maxBytes, ParseStored)
+	return c.check(data, maxBytes, ParseStored, false)
 }
 
-func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, error)) (Info, error) {
+func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, error), portable bool) (Info, error) {
 	if len(data) > maxBytes {
 		return Info{}, ErrTooLarge
 	}
@@ -56,11 +60,14 @@ func (c *Checker) check(data []byte, maxBytes int, parse func([]byte) (Info, err
 	if info.Control {
 		return Info{}, invalidError("a control batch, which only a broker may write")
 	}
-	plain, err := c.unpack(data, maxBytes)
+	plain, err := c.unpack(data, maxBytes, portable)
+	if err == nil && portable {
+		err = checkFraming(data)
+	}
 	if err != nil {
 		return Info{}, err
 	}
-	most, keyless, err := checkRecords(plain, info, deltasOf(data))
+	most, keyless, err := checkRecords(cursor{data: plain, portable: portable}, info, deltasOf(data))
 	if err != nil {
 		return Info{}, err
 	}
@@ -113,7 +120,7 @@ func hasUnsetProducer(data []byte) bool {
 }
 
 // unpack returns the records of a batch, which are valid until the next call.
-func (c *Checker) unpack(data []byte, maxBytes int) (_ []byte, err error) {
+func (c *Checker) unpack(data []byte, maxBytes int, portable bool) (_ []byte, err error) {
 	switch CompressionOf(data) {
 	case None:
 		return data[headerSize:], nil
@@ -124,7 +131,11 @@ func (c *Checker) unpack(data []byte, maxBytes int) (_ []byte, err error) {
 	if c.Busy() {
 		limit = min(limit, maxBytes)
 	}
-	c.buffer, err = c.Codecs.decompress(c.buffer[:0], data, limit)
+	if gzip, ok := c.Codecs.Get(CompressionOf(data)).(*gzipCodec); ok && portable {
+		c.buffer, err = gzip.appendMember(c.buffer[:0], data[headerSize:], limit)
+	} else {
+		c.buffer, err = c.Codecs.decompress(c.buffer[:0], data, limit)
+	}
 	c.unpacked += len(c.buffer)
 	switch {
 	case !errors.Is(err, ErrTooLarge):
@@ -141,13 +152,9 @@ func (c *Checker) unpack(data []byte, maxBytes int) (_ []byte, err error) {
 // writes. Each reader would have to allocate that, and released clients refuse to. A frame that
 // really refers further back no longer decompresses, and is refused.
 func lowerWindow(data []byte) {
-	const (
-		frameMagic    = "\x28\xb5\x2f\xfd"
-		singleSegment = 1 << 5 // the frame names no window
-		window8MiB    = 13 << 3
-	)
-	header, ok := bytes.CutPrefix(data[headerSize:], []byte(frameMagic))
-	if ok && len(header) >= 2 && header[0]&singleSegment == 0 && header[1] > window8MiB {
+	const window8MiB = 13 << 3
+	header, ok := bytes.CutPrefix(data[headerSize:], []byte(zstdMagic))
+	if ok && len(header) >= 2 && header[0]&zstdSingleSegment == 0 && header[1] > window8MiB {
 		header[1] = window8MiB
 		seal(data)
 	}
@@ -168,7 +175,7 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	switch most, _, err := checkRecords(plain, info, deltas{}); {
+	switch most, _, err := checkRecords(cursor{data: plain}, info, deltas{}); {
 	case err != nil:
 		return Info{}, err
 	case most != info.MaxTimestamp:
@@ -177,10 +184,9 @@ func Validate(data []byte, codecs Codecs, maxBytes int) (Info, error) {
 	return info, nil
 }
 
-// checkRecords checks that plain has exactly the records that a header counts. It returns their
+// checkRecords checks that c has exactly the records that a header counts. It returns their
 // highest timestamp, and whether one has a null key.
-func checkRecords(plain []byte, info Info, at deltas) (most api.Milliseconds, keyless bool, err error) {
-	c := cursor{data: plain}
+func checkRecords(c cursor, info Info, at deltas) (most api.Milliseconds, keyless bool, err error) {
 	most = math.MinInt64
 	for i := range info.Count {
 		most = max(most, info.BaseTimestamp+c.open(at.next))

@@ -14,6 +14,8 @@ type cursor struct {
 	// current record claims to end.
 	at, end int
 	bad     bool
+	// portable refuses a number that is padded beyond five bytes, where other clients stop reading it.
+	portable bool
 }
 
 // open reads the start of the next record, which must have the given offset delta, and returns the
@@ -83,7 +85,7 @@ func (c *cursor) varint() int64 {
 
 func (c *cursor) longVarint() int64 {
 	v, n := binary.Varint(c.data[c.at:])
-	if n <= 0 {
+	if n <= 0 || c.portable && n > binary.MaxVarintLen32 && c.data[c.at+n-1] == 0 {
 		c.fail()
 		return 0
 	}

@@ -32,3 +32,19 @@ func (c *gzipCodec) AppendDecompressed(dst, src []byte, limit int) ([]byte, erro
 	}
 	return AppendAll(dst, &c.reader, limit)
 }
+
+// appendMember is AppendDecompressed for what librdkafka can read, too. That ignores all members but the
+// first, and refuses reserved flags.
+func (c *gzipCodec) appendMember(dst, src []byte, limit int) ([]byte, error) {
+	const atFlags, reserved = 3, 0xe0
+	rest := bytes.NewReader(src)
+	if c.reader.Reset(rest) != nil {
+		return dst, corruptError("gzip header")
+	}
+	c.reader.Multistream(false)
+	dst, err := AppendAll(dst, &c.reader, limit)
+	if err == nil && (rest.Len() > 0 || src[atFlags]&reserved != 0) {
+		err = invalidError("not all consumers can read this gzip; send exactly one member, without reserved flags")
+	}
+	return dst, err
+}

@@ -149,3 +149,30 @@ func TestLargeWindow(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+// surrounded puts other frames around that of the records.
+type surrounded struct {
+	batch.Codec
+	before, after string
+}
+
+func (s surrounded) Compress(dst, src []byte) []byte {
+	return append(s.Codec.Compress(append(dst, s.before...), src), s.after...)
+}
+
+func TestNewBatchHasOneFrame(t *testing.T) {
+	const skippable, empty = "\x50\x2a\x4d\x18\x00\x00\x00\x00", "\x28\xb5\x2f\xfd\x20\x00\x01\x00\x00"
+	codec := zstd.New()
+	checker := batch.Checker{Codecs: batch.NewCodecs(codec)}
+	for i, s := range []surrounded{{codec, "", ""}, {codec, skippable, ""}, {codec, "", skippable}, {codec, empty, ""}, {codec, "", empty}} {
+		for _, size := range []int{1, 300, 5000, 500_000} {
+			data, _ := batch.Encode([]batch.Record{{Value: make([]byte, size)}}, batch.NoProducer, s)
+			if _, err := checker.Check(data, len(data)); errors.Is(err, batch.ErrInvalid) != (i > 0) {
+				t.Errorf("form %d with %d bytes, from a producer: %v", i, size, err)
+			}
+			if _, err := checker.CheckStored(data, len(data)); err != nil {
+				t.Errorf("form %d with %d bytes, stored: %v", i, size, err)
+			}
+		}
+	}
+}
