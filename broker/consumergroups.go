@@ -1,11 +1,14 @@
 package broker
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/coordinator"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 )
 
@@ -57,6 +60,12 @@ func (p shardPeers) Enlist(q *api.CommitOffsetsRequest, done func(api.Transactio
 	p.group.enlist(q.GetTransactor(), proto.Size(q), func(number uint64, e *api.Error) { done(api.TransactionNumber(number), e) })
 }
 
+// shardConnections implements coordinator.Connections.
+type shardConnections struct{ host *groupHost }
+
+func (s shardConnections) IsOpen(at env.Endpoint) bool    { return s.host.shardClients[at] }
+func (s shardConnections) After(wait env.Time, do func()) { s.host.clock.callAfter(wait, do) }
+
 // clusterView implements coordinator.Cluster: it tells coordinators what this node knows of the
 // cluster.
 type clusterView struct{ host *groupHost }
@@ -87,10 +96,18 @@ func (h *handlers) consumerGroups(c caller, q *api.Request) bool {
 			p = shards[api.GroupShard(r.Group, len(shards))]
 		}
 		h.withLeader(p, func(e *api.Error) { h.relayToCoordinator(c, q, e) }, func(g *group) {
+			if isVersion1(q) {
+				g.host.shardClients[c.endpoint] = true
+			}
 			g.shard().Handle(r, c.endpoint, func(response *api.Response) { h.reply(c, h.boundedResponse(response)) })
 		})
 	})
 	return true
+}
+
+// isVersion1 reports whether a request is a producer's, in version 1 of the transaction protocol.
+func isVersion1(q *api.Request) bool {
+	return cmp.Or(q.GetAddToTransaction().GetTransactor(), q.GetCommitOffsets().GetTransactor(), q.GetEndTransaction().GetTransactor()).GetVersion1()
 }
 
 // lacksGroupsTopic reports whether a request asks for the topic that stores the consumer groups,

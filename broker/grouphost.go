@@ -39,6 +39,8 @@ type groupHost struct {
 	proposals uint64
 	// heldBytes is the size of the writes that wait in all groups; see group.enlist.
 	heldBytes int
+	// shardClients has the open connections of which coordinator.Connections has to know.
+	shardClients map[env.Endpoint]bool
 }
 
 // Changed implements replica.Host.

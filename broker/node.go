@@ -66,7 +66,7 @@ func assemble(me *self, world World) *Node {
 		disk:      files.New(world.Disk),
 		local:     &localGroups{groups: make(map[api.GroupID]*group)},
 		meta:      &metaGroup{self: me, state: meta.New()},
-		host:      &groupHost{self: me, nonce: world.Random.Uint64()},
+		host:      &groupHost{self: me, nonce: world.Random.Uint64(), shardClients: make(map[env.Endpoint]bool)},
 		directory: newDirectory(me),
 		calls:     newCalls(me, network, world.Random),
 		reader:    &fetch.Reader{Codecs: me.cfg.Codecs, After: me.clock.callAfter, MaxBytes: me.cfg.memoryShares().fetches, Limits: me.limits},
@@ -170,6 +170,7 @@ func (n *Node) Receive(from env.Endpoint, m *api.Message) {
 func (n *Node) Lost(peer env.Endpoint) {
 	n.calls.lost(peer)
 	n.handlers.dropReaders(peer)
+	delete(n.host.shardClients, peer)
 	n.host.unreachable(peer)
 }
 

@@ -19,7 +19,7 @@ type shardMachine struct {
 func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 	log := &shardLog{group: g}
 	log.shard = coordinator.New(state, coordinator.Config{
-		Log: log, Cluster: clusterView{g.host}, Peers: shardPeers{g},
+		Log: log, Cluster: clusterView{g.host}, Peers: shardPeers{g}, Connections: shardConnections{g.host},
 		MaxCommand: g.host.cfg.MaxBatchBytes, Epochs: api.Epoch(g.host.limits.TransactionEpochs),
 		Mark: g.traceMark,
 	})

@@ -32,6 +32,9 @@ const maxFences = 100_000
 // Transactions returns the transactional ids that the shard coordinates.
 func (s *State) Transactions() *transaction.State { return s.transactions }
 
+// HasEnded reports whether the shard remembers a marker of a producer.
+func (s *State) HasEnded(id api.ProducerID) bool { return s.fences.Get(id) != nil }
+
 // OpenTransaction returns the transaction in which a producer has staged offsets, or 0.
 func (s *State) OpenTransaction(p transaction.Producer) api.TransactionNumber {
 	if open := s.staging[p.ID]; open != nil && open.epoch == p.Epoch {

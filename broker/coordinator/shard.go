@@ -56,11 +56,20 @@ type Peers interface {
 	Enlist(q *api.CommitOffsetsRequest, done func(api.TransactionNumber, *api.Error))
 }
 
+// Connections lets a coordinator wait and see whether a client is still there.
+type Connections interface {
+	// IsOpen reports whether the connection of a transactional request of version 1 is still open.
+	IsOpen(env.Endpoint) bool
+	// After calls a function when some time has passed.
+	After(wait env.Time, do func())
+}
+
 // Config is what a coordinator needs from its node.
 type Config struct {
-	Log     Log
-	Cluster Cluster
-	Peers   Peers
+	Log         Log
+	Cluster     Cluster
+	Peers       Peers
+	Connections Connections
 	// Mark reports a trace event of the shard.
 	Mark func(name string)
 	// MaxCommand limits the size of a command, in bytes.
@@ -83,11 +92,12 @@ type Cluster interface {
 
 // Shard coordinates the consumer groups that one partition of the internal topic stores.
 type Shard struct {
-	log       Log
-	cluster   Cluster
-	peers     Peers
-	traceMark func(name string)
-	state     *consumergroup.State
+	log         Log
+	cluster     Cluster
+	peers       Peers
+	connections Connections
+	traceMark   func(name string)
+	state       *consumergroup.State
 	// maxCommand limits the size of a command, in bytes.
 	maxCommand int
 	epochs     api.Epoch
@@ -111,13 +121,14 @@ type Shard struct {
 	ending   held[string]
 	fetching held[api.ProducerID]
 	// holders has the connections of requests about transactional ids, and stagers those of offsets.
-	holders, stagers connections
+	holders, stagers trails
 }
 
 // New returns the coordinator of a state.
 func New(state *consumergroup.State, c Config) *Shard {
 	s := &Shard{
 		log: c.Log, cluster: c.Cluster, peers: c.Peers, traceMark: c.Mark, state: state, maxCommand: c.MaxCommand, epochs: c.Epochs,
+		connections: c.Connections, holders: trails{}, stagers: trails{},
 		waiters: make(map[string][]waiter), ending: held[string]{}, fetching: held[api.ProducerID]{},
 	}
 	s.followClock()
@@ -132,7 +143,6 @@ func (s *Shard) reset() {
 	s.topics.forget()
 	s.pause.holders = 0
 	s.deliveries, s.checking = make(map[string]*delivery), make(map[string]bool)
-	s.holders, s.stagers = connections{}, connections{}
 }
 
 // State is the shard's replicated state.

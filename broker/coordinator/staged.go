@@ -20,15 +20,24 @@ func (s *Shard) stage(c client, q *api.CommitOffsetsRequest) {
 				c.refuse(e)
 				return
 			}
-			s.proposeStage(c, q, &consumergroup.Stage{Producer: producerOf(q.GetTransactor()), Number: number, Commit: commitOf(q, offsets), Kafka: q.GetKafka()})
+			s.admitStage(c, q, &consumergroup.Stage{Producer: producerOf(q.GetTransactor()), Number: number, Commit: commitOf(q, offsets), Kafka: q.GetKafka()})
 		})
 	})
 }
 
-func (s *Shard) proposeStage(c client, q *api.CommitOffsetsRequest, stage *consumergroup.Stage) {
-	if q.GetTransactor().GetVersion1() && !s.admit(c, s.stagers, stage.Producer.ID) {
+func (s *Shard) admitStage(c client, q *api.CommitOffsetsRequest, stage *consumergroup.Stage) {
+	if !q.GetTransactor().GetVersion1() {
+		s.proposeStage(c, q, stage)
 		return
 	}
+	p := s.stagers.of(stage.Producer)
+	if s.log.Serves() && !s.state.HasEnded(stage.Producer.ID) {
+		p.trusted = s.log.Term() // there is no earlier transaction to which the request could belong
+	}
+	s.admit(c, p, func() { s.proposeStage(c, q, stage) })
+}
+
+func (s *Shard) proposeStage(c client, q *api.CommitOffsetsRequest, stage *consumergroup.Stage) {
 	s.propose(asker{c, q.GetGroup(), stage.Member, q.GetInstance()}, func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeStage(tag, now, q.GetGroup(), stage)
 	}, func(r *api.Response) {
@@ -40,8 +49,8 @@ func (s *Shard) proposeStage(c client, q *api.CommitOffsetsRequest, stage *consu
 // settle is called on the leader when it has applied a marker.
 func (s *Shard) settle(out *consumergroup.Outcome) {
 	id := api.ProducerID(out.Marker.GetProducerId())
-	if !out.Marker.GetCommit() {
-		delete(s.stagers, id) // the producer may have aborted because its offsets are still on their way
+	if p := s.stagers[id]; p != nil && !out.Marker.GetCommit() {
+		p.trusted = 0 // the producer may have aborted because its offsets are still on their way
 	}
 	for _, name := range out.Settled {
 		if out.Topics {

@@ -26,7 +26,10 @@ func (s *Shard) initTransactor(c client, q *api.InitTransactorRequest) {
 	change := commandFrom(q.GetTransactor(), transaction.Init)
 	change.Timeout, change.Token, change.Version1 = api.Milliseconds(q.GetTimeoutMs()), q.GetToken(), false
 	s.submit(c.onSuccess(func(r *api.Response) {
-		s.holders.remember(api.ProducerID(r.GetInitTransactor().GetProducerId()), c.at)
+		given := r.GetInitTransactor()
+		if p := s.holders.of(transaction.Producer{ID: api.ProducerID(given.GetProducerId()), Epoch: api.Epoch(given.GetEpoch())}); p.moveTo(c.at) {
+			p.trusted = s.log.Term()
+		}
 	}), change)
 }
 
@@ -116,9 +119,11 @@ func (s *Shard) withTransactions(c client, then func()) {
 func (s *Shard) submit(c client, change *transaction.Command) {
 	s.withTransactions(c, func() {
 		s.afterMarkers(c, change.Name, func() {
-			holds := change.Version1 && s.state.Transactions().CheckHolder(change.Name, change.Sender) == nil
-			if !holds || s.admit(c, s.holders, change.Sender.ID) {
-				s.proposeChange(change, func(r *api.Response) { s.conclude(c, change, r) })
+			propose := func() { s.proposeChange(change, func(r *api.Response) { s.conclude(c, change, r) }) }
+			if change.Version1 && s.state.Transactions().CheckHolder(change.Name, change.Sender) == nil {
+				s.admit(c, s.holders.of(change.Sender), propose)
+			} else {
+				propose()
 			}
 		})
 	})

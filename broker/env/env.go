@@ -12,6 +12,8 @@ package env
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 )
@@ -122,8 +124,15 @@ var (
 )
 
 // Endpoint names the other end of a link: the advertised HOST:PORT of a node, or a name that the
-// network gives to a client's connection.
+// network gives to a client's connection. Such a name ends in a serial number.
 type Endpoint string
+
+// Serial returns the number of a client's connection. It is at least 1, and a node's later connections
+// have higher ones.
+func (e Endpoint) Serial() uint64 {
+	n, _ := strconv.ParseUint(string(e[len(strings.TrimRight(string(e), "0123456789")):]), 10, 64) // 0 without digits
+	return n
+}
 
 // Network carries the messages of package api.
 type Network interface {

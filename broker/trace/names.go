@@ -75,5 +75,6 @@ var names = []string{
 	"transaction marker failed",
 	"transaction opened",
 	"transaction request on another connection",
+	"transaction request on probation",
 	"transaction timed out",
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,10 +32,18 @@ func (x *exchange) transactor(id string, producer int64, epoch int16) *api.Trans
 	return &api.Transactor{TransactionalId: id, ProducerId: producer, Epoch: int32(epoch), Version1: !protocol2From.covers(x.request)}
 }
 
-// askTransaction is like askGroup, for the coordinator of a transactional id. It must not retry: the
-// coordinator tells a live connection from an abandoned one by whether the client repeats its request.
+// askTransaction is like askGroup, for the coordinator of a transactional id. It must not retry: a
+// repeat tells the coordinator that the client still uses an old connection.
 func (x *exchange) askTransaction(q api.RequestBody, done func(r *api.Response, code int16)) {
 	x.ask(q, func(r *api.Response) { done(r, transactionCode(x.request, r.GetError(), groupCode(r.GetError()))) })
+}
+
+// AwaitsCoordinator reports whether a request that changes a transaction is unanswered. The node must
+// then learn at once if the client closes the connection, because the request may be a late one.
+func (c *Conn) AwaitsCoordinator() bool {
+	return slices.ContainsFunc(c.exchanges, func(x *exchange) bool {
+		return x.key == kmsg.AddPartitionsToTxn || x.key == kmsg.AddOffsetsToTxn || x.key == kmsg.TxnOffsetCommit || x.key == kmsg.EndTxn
+	})
 }
 
 // transactionCode replaces the code of an error by a more exact one, if the request's version has one.

@@ -53,9 +53,12 @@ func (c *conn) read() {
 	if c.phase == serving && !errors.Is(err, errEnded) {
 		c.report(err)
 	}
-	if slices.ContainsFunc(c.frames, func(f frame) bool { return f.produce }) {
+	switch {
+	case c.gateway.AwaitsCoordinator():
+		c.windDown(flushing, drainTime)
+	case slices.ContainsFunc(c.frames, func(f frame) bool { return f.produce }):
 		c.windDown(draining, produceDrainTime)
-	} else {
+	default:
 		c.windDown(draining, drainTime)
 	}
 }

@@ -87,7 +87,7 @@ func (r *run) compare() {
 	want := cmp.Or(intended.answer, kafka)
 	var got string
 	repeat(func() bool {
-		got = r.attempt()
+		got = r.perform()
 		return sameAnswer(want, got) || !r.step.has("soon")
 	})
 	switch {
@@ -105,7 +105,8 @@ func sameAnswer(want, got string) bool {
 	})
 }
 
-// attempt performs the step, again after transient errors unless the step chooses its own way.
+// attempt performs the step, again after transient errors unless the step chooses its own way. It is
+// only for recording: Reprise has to give Kafka's final answer the first time.
 func (r *run) attempt() (answer string) {
 	repeat(func() bool {
 		answer = r.perform()
