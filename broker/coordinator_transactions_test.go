@@ -173,14 +173,17 @@ func TestLateRequestsOfVersion1(t *testing.T) {
 	h := newIDHolder(t, 60_000)
 	h.who.Version1 = true
 	h.expect(api.Code_INVALID_TRANSACTION_STATE, h.writing("t"))
+	for _, name := range three {
+		h.ask(name, &api.Request{}) // opens the connection
+	}
+	abandoned, refused := &cluster{Cluster: h.Cluster, t: t, client: h.client}, 0
+	h.World.Host("reconnected", world.Config{Disk: disk.Normal, Client: true}).Start(func(p world.Place) env.Process {
+		h.client = &bare{network: p.Network, answers: make(map[uint64]*api.Response)}
+		return h.client
+	})
 	h.expect(api.Code_OK, h.adding("t", "g"))
 	h.expect(api.Code_OK, h.writing("t"))
 	h.expect(api.Code_OK, h.staging(7))
-	abandoned, refused := &cluster{Cluster: h.Cluster, t: t}, 0
-	h.World.Host("abandoned", world.Config{Disk: disk.Normal, Client: true}).Start(func(p world.Place) env.Process {
-		abandoned.client = &bare{network: p.Network, answers: make(map[uint64]*api.Response)}
-		return abandoned.client
-	})
 	for _, late := range []*api.Request{h.staging(3), h.ending(false)} {
 		for _, name := range three {
 			if abandoned.ask(name, late).GetError().GetCode() == api.Code_COORDINATOR_UNAVAILABLE {

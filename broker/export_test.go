@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/limits"
 )
 
@@ -29,8 +30,8 @@ func (n *Node) EntryBytes() (bytes int) {
 }
 
 // ProposeAborted proposes a batch and its abort marker, without a coordinator.
-func (n *Node) ProposeAborted(batch []byte, marker *api.WriteMarkerRequest) {
+func (n *Node) ProposeAborted(data []byte, marker *api.WriteMarkerRequest) {
 	g := n.local.groups[api.GroupID(marker.GetGroup())]
-	g.proposeBatch(&api.ProduceRequest{Batch: batch}, marker.GetNumber(), nil)
+	g.proposeBatch(&api.ProduceRequest{Batch: data}, batch.Info{}, marker.GetNumber(), nil)
 	g.partition().writeMarker(marker, nil)
 }

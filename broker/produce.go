@@ -45,7 +45,7 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 		}
 		h.traffic.add(q.GetTopic(), len(q.GetBatch()), 0)
 		if !info.Transactional {
-			g.proposeBatch(q, 0, answer)
+			g.proposeBatch(q, info, 0, answer)
 			return
 		}
 		g.enlist(q.GetTransactor(), len(q.GetBatch()), func(number uint64, e *api.Error) {
@@ -53,15 +53,23 @@ func (h *handlers) produce(c caller, q *api.ProduceRequest) {
 				refuse(e)
 				return
 			}
-			g.proposeBatch(q, number, answer)
+			g.proposeBatch(q, info, number, answer)
 		})
 	})
 }
 
 // proposeBatch proposes the batch of a request. number is that of its transaction, or 0.
-func (g *group) proposeBatch(q *api.ProduceRequest, number uint64, answer func(*api.Response)) {
+func (g *group) proposeBatch(q *api.ProduceRequest, info batch.Info, number uint64, answer func(*api.Response)) {
+	m, write := g.partition(), partition.Write{Number: number, Batch: q.GetBatch()}
+	if q.GetPrecedence() != api.Precedence_UNSTATED {
+		answer = m.askingToRepeat(info.Producer, answer)
+	}
 	encode := func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
-		return partition.EncodeTransactional(tag, now, g.partition().age(), partition.Write{Number: number, Batch: q.GetBatch()}), nil
+		if m.resumes(info, q.GetPrecedence()) {
+			g.traceMark("forgotten producer resumed")
+			return partition.EncodeResumed(tag, now, m.age(), write), nil
+		}
+		return partition.EncodeTransactional(tag, now, m.age(), write), nil
 	}
 	if q.GetAcks() == api.Acks_NONE {
 		g.propose(encode, nil)

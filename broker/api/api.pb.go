@@ -314,6 +314,65 @@ func (Acks) EnumDescriptor() ([]byte, []int) {
 	return file_broker_api_api_proto_rawDescGZIP(), []int{1}
 }
 
+// Precedence says whether a producer may have earlier batches for the partition that are not
+// acknowledged. If it is stated, a producer that the partition has forgotten goes on at its own
+// sequence, from cluster level 8 on. Where that could reorder its batches, the answer is NOT_READY.
+type Precedence int32
+
+const (
+	// The producer handles UNKNOWN_PRODUCER itself.
+	Precedence_UNSTATED Precedence = 0
+	// An earlier batch is not acknowledged.
+	Precedence_BEHIND_OTHERS Precedence = 1
+	// No earlier batch on this connection is unacknowledged.
+	Precedence_FIRST_ON_CONNECTION Precedence = 2
+	// The producer has gone back to this batch, so it is the oldest unacknowledged one.
+	Precedence_REPEATED Precedence = 3
+)
+
+// Enum value maps for Precedence.
+var (
+	Precedence_name = map[int32]string{
+		0: "UNSTATED",
+		1: "BEHIND_OTHERS",
+		2: "FIRST_ON_CONNECTION",
+		3: "REPEATED",
+	}
+	Precedence_value = map[string]int32{
+		"UNSTATED":            0,
+		"BEHIND_OTHERS":       1,
+		"FIRST_ON_CONNECTION": 2,
+		"REPEATED":            3,
+	}
+)
+
+func (x Precedence) Enum() *Precedence {
+	p := new(Precedence)
+	*p = x
+	return p
+}
+
+func (x Precedence) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Precedence) Descriptor() protoreflect.EnumDescriptor {
+	return file_broker_api_api_proto_enumTypes[2].Descriptor()
+}
+
+func (Precedence) Type() protoreflect.EnumType {
+	return &file_broker_api_api_proto_enumTypes[2]
+}
+
+func (x Precedence) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Precedence.Descriptor instead.
+func (Precedence) EnumDescriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{2}
+}
+
 // Isolation says what a reader sees of transactions.
 type Isolation int32
 
@@ -354,11 +413,11 @@ func (x Isolation) String() string {
 }
 
 func (Isolation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[2].Descriptor()
+	return file_broker_api_api_proto_enumTypes[3].Descriptor()
 }
 
 func (Isolation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[2]
+	return &file_broker_api_api_proto_enumTypes[3]
 }
 
 func (x Isolation) Number() protoreflect.EnumNumber {
@@ -367,7 +426,7 @@ func (x Isolation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Isolation.Descriptor instead.
 func (Isolation) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{2}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{3}
 }
 
 type OffsetSpec int32
@@ -413,11 +472,11 @@ func (x OffsetSpec) String() string {
 }
 
 func (OffsetSpec) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[3].Descriptor()
+	return file_broker_api_api_proto_enumTypes[4].Descriptor()
 }
 
 func (OffsetSpec) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[3]
+	return &file_broker_api_api_proto_enumTypes[4]
 }
 
 func (x OffsetSpec) Number() protoreflect.EnumNumber {
@@ -426,7 +485,7 @@ func (x OffsetSpec) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OffsetSpec.Descriptor instead.
 func (OffsetSpec) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{3}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{4}
 }
 
 // Assignor is how partitions are spread over the members of a group.
@@ -463,11 +522,11 @@ func (x Assignor) String() string {
 }
 
 func (Assignor) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[4].Descriptor()
+	return file_broker_api_api_proto_enumTypes[5].Descriptor()
 }
 
 func (Assignor) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[4]
+	return &file_broker_api_api_proto_enumTypes[5]
 }
 
 func (x Assignor) Number() protoreflect.EnumNumber {
@@ -476,7 +535,7 @@ func (x Assignor) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Assignor.Descriptor instead.
 func (Assignor) EnumDescriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{4}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{5}
 }
 
 type ClassicJoinRequest_Admission int32
@@ -515,11 +574,11 @@ func (x ClassicJoinRequest_Admission) String() string {
 }
 
 func (ClassicJoinRequest_Admission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[5].Descriptor()
+	return file_broker_api_api_proto_enumTypes[6].Descriptor()
 }
 
 func (ClassicJoinRequest_Admission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[5]
+	return &file_broker_api_api_proto_enumTypes[6]
 }
 
 func (x ClassicJoinRequest_Admission) Number() protoreflect.EnumNumber {
@@ -594,11 +653,11 @@ func (x Acl_Operation) String() string {
 }
 
 func (Acl_Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[6].Descriptor()
+	return file_broker_api_api_proto_enumTypes[7].Descriptor()
 }
 
 func (Acl_Operation) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[6]
+	return &file_broker_api_api_proto_enumTypes[7]
 }
 
 func (x Acl_Operation) Number() protoreflect.EnumNumber {
@@ -650,11 +709,11 @@ func (x Acl_Resource) String() string {
 }
 
 func (Acl_Resource) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[7].Descriptor()
+	return file_broker_api_api_proto_enumTypes[8].Descriptor()
 }
 
 func (Acl_Resource) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[7]
+	return &file_broker_api_api_proto_enumTypes[8]
 }
 
 func (x Acl_Resource) Number() protoreflect.EnumNumber {
@@ -705,11 +764,11 @@ func (x Acl_Pattern) String() string {
 }
 
 func (Acl_Pattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[8].Descriptor()
+	return file_broker_api_api_proto_enumTypes[9].Descriptor()
 }
 
 func (Acl_Pattern) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[8]
+	return &file_broker_api_api_proto_enumTypes[9]
 }
 
 func (x Acl_Pattern) Number() protoreflect.EnumNumber {
@@ -754,11 +813,11 @@ func (x Acl_Permission) String() string {
 }
 
 func (Acl_Permission) Descriptor() protoreflect.EnumDescriptor {
-	return file_broker_api_api_proto_enumTypes[9].Descriptor()
+	return file_broker_api_api_proto_enumTypes[10].Descriptor()
 }
 
 func (Acl_Permission) Type() protoreflect.EnumType {
-	return &file_broker_api_api_proto_enumTypes[9]
+	return &file_broker_api_api_proto_enumTypes[10]
 }
 
 func (x Acl_Permission) Number() protoreflect.EnumNumber {
@@ -4159,6 +4218,7 @@ type ProduceRequest struct {
 	KafkaRules bool `protobuf:"varint,155,opt,name=kafka_rules,json=kafkaRules,proto3" json:"kafka_rules,omitempty"`
 	// The sender of a transactional batch. Its producer id and epoch must be those of the batch.
 	Transactor    *Transactor `protobuf:"bytes,170,opt,name=transactor,proto3" json:"transactor,omitempty"`
+	Precedence    Precedence  `protobuf:"varint,186,opt,name=precedence,proto3,enum=reprise.api.v1.Precedence" json:"precedence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4233,6 +4293,13 @@ func (x *ProduceRequest) GetTransactor() *Transactor {
 		return x.Transactor
 	}
 	return nil
+}
+
+func (x *ProduceRequest) GetPrecedence() Precedence {
+	if x != nil {
+		return x.Precedence
+	}
+	return Precedence_UNSTATED
 }
 
 type ProduceResponse struct {
@@ -13432,7 +13499,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"partitions\x12=\n" +
 	"\vassignments\x18\x82\x01 \x03(\v2\x1a.reprise.api.v1.AssignmentR\vassignments\x12$\n" +
 	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\"\x17\n" +
-	"\x15AddPartitionsResponse\"\xfd\x01\n" +
+	"\x15AddPartitionsResponse\"\xba\x02\n" +
 	"\x0eProduceRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12(\n" +
@@ -13442,7 +13509,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"kafkaRules\x12;\n" +
 	"\n" +
 	"transactor\x18\xaa\x01 \x01(\v2\x1a.reprise.api.v1.TransactorR\n" +
-	"transactor\"O\n" +
+	"transactor\x12;\n" +
+	"\n" +
+	"precedence\x18\xba\x01 \x01(\x0e2\x1a.reprise.api.v1.PrecedenceR\n" +
+	"precedence\"O\n" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
@@ -14249,7 +14319,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x10RESTORE_CONFLICT\x10\xc8\x01*\x19\n" +
 	"\x04Acks\x12\a\n" +
 	"\x03ALL\x10\x00\x12\b\n" +
-	"\x04NONE\x10\x01*L\n" +
+	"\x04NONE\x10\x01*T\n" +
+	"\n" +
+	"Precedence\x12\f\n" +
+	"\bUNSTATED\x10\x00\x12\x11\n" +
+	"\rBEHIND_OTHERS\x10\x01\x12\x17\n" +
+	"\x13FIRST_ON_CONNECTION\x10\x02\x12\f\n" +
+	"\bREPEATED\x10\x03*L\n" +
 	"\tIsolation\x12\x15\n" +
 	"\x11COMMITTED_RECORDS\x10\x00\x12\x12\n" +
 	"\x0eREAD_COMMITTED\x10\x01\x12\x14\n" +
@@ -14280,452 +14356,454 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 	return file_broker_api_api_proto_rawDescData
 }
 
-var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
+var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
 var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 160)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
-	(Isolation)(0),                       // 2: reprise.api.v1.Isolation
-	(OffsetSpec)(0),                      // 3: reprise.api.v1.OffsetSpec
-	(Assignor)(0),                        // 4: reprise.api.v1.Assignor
-	(ClassicJoinRequest_Admission)(0),    // 5: reprise.api.v1.ClassicJoinRequest.Admission
-	(Acl_Operation)(0),                   // 6: reprise.api.v1.Acl.Operation
-	(Acl_Resource)(0),                    // 7: reprise.api.v1.Acl.Resource
-	(Acl_Pattern)(0),                     // 8: reprise.api.v1.Acl.Pattern
-	(Acl_Permission)(0),                  // 9: reprise.api.v1.Acl.Permission
-	(*Message)(nil),                      // 10: reprise.api.v1.Message
-	(*Request)(nil),                      // 11: reprise.api.v1.Request
-	(*Response)(nil),                     // 12: reprise.api.v1.Response
-	(*Error)(nil),                        // 13: reprise.api.v1.Error
-	(*TopicRef)(nil),                     // 14: reprise.api.v1.TopicRef
-	(*MetadataRequest)(nil),              // 15: reprise.api.v1.MetadataRequest
-	(*MetadataResponse)(nil),             // 16: reprise.api.v1.MetadataResponse
-	(*NodeInfo)(nil),                     // 17: reprise.api.v1.NodeInfo
-	(*TopicInfo)(nil),                    // 18: reprise.api.v1.TopicInfo
-	(*TopicConfig)(nil),                  // 19: reprise.api.v1.TopicConfig
-	(*PartitionInfo)(nil),                // 20: reprise.api.v1.PartitionInfo
-	(*ReplicaInfo)(nil),                  // 21: reprise.api.v1.ReplicaInfo
-	(*CreateTopicRequest)(nil),           // 22: reprise.api.v1.CreateTopicRequest
-	(*Assignment)(nil),                   // 23: reprise.api.v1.Assignment
-	(*CreateTopicResponse)(nil),          // 24: reprise.api.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),           // 25: reprise.api.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),          // 26: reprise.api.v1.DeleteTopicResponse
-	(*AlterTopicRequest)(nil),            // 27: reprise.api.v1.AlterTopicRequest
-	(*AlterTopicResponse)(nil),           // 28: reprise.api.v1.AlterTopicResponse
-	(*AddPartitionsRequest)(nil),         // 29: reprise.api.v1.AddPartitionsRequest
-	(*AddPartitionsResponse)(nil),        // 30: reprise.api.v1.AddPartitionsResponse
-	(*ProduceRequest)(nil),               // 31: reprise.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),              // 32: reprise.api.v1.ProduceResponse
-	(*FetchRequest)(nil),                 // 33: reprise.api.v1.FetchRequest
-	(*FetchResponse)(nil),                // 34: reprise.api.v1.FetchResponse
-	(*LogBounds)(nil),                    // 35: reprise.api.v1.LogBounds
-	(*AbortedTransaction)(nil),           // 36: reprise.api.v1.AbortedTransaction
-	(*AwaitRecordsRequest)(nil),          // 37: reprise.api.v1.AwaitRecordsRequest
-	(*AwaitRecordsResponse)(nil),         // 38: reprise.api.v1.AwaitRecordsResponse
-	(*ListOffsetsRequest)(nil),           // 39: reprise.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),          // 40: reprise.api.v1.ListOffsetsResponse
-	(*DeleteRecordsRequest)(nil),         // 41: reprise.api.v1.DeleteRecordsRequest
-	(*DeleteRecordsResponse)(nil),        // 42: reprise.api.v1.DeleteRecordsResponse
-	(*RestoreRecordsRequest)(nil),        // 43: reprise.api.v1.RestoreRecordsRequest
-	(*RestoreRecordsResponse)(nil),       // 44: reprise.api.v1.RestoreRecordsResponse
-	(*DescribeProducersRequest)(nil),     // 45: reprise.api.v1.DescribeProducersRequest
-	(*DescribeProducersResponse)(nil),    // 46: reprise.api.v1.DescribeProducersResponse
-	(*ProducerState)(nil),                // 47: reprise.api.v1.ProducerState
-	(*InitProducerRequest)(nil),          // 48: reprise.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),         // 49: reprise.api.v1.InitProducerResponse
-	(*JoinRequest)(nil),                  // 50: reprise.api.v1.JoinRequest
-	(*JoinResponse)(nil),                 // 51: reprise.api.v1.JoinResponse
-	(*UpdateNodeRequest)(nil),            // 52: reprise.api.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),           // 53: reprise.api.v1.UpdateNodeResponse
-	(*NodeAddress)(nil),                  // 54: reprise.api.v1.NodeAddress
-	(*MoveReplicaRequest)(nil),           // 55: reprise.api.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 56: reprise.api.v1.MoveReplicaResponse
-	(*ReassignRequest)(nil),              // 57: reprise.api.v1.ReassignRequest
-	(*ReassignResponse)(nil),             // 58: reprise.api.v1.ReassignResponse
-	(*ElectLeaderRequest)(nil),           // 59: reprise.api.v1.ElectLeaderRequest
-	(*ElectLeaderResponse)(nil),          // 60: reprise.api.v1.ElectLeaderResponse
-	(*RemoveNodeRequest)(nil),            // 61: reprise.api.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),           // 62: reprise.api.v1.RemoveNodeResponse
-	(*DrainNodeRequest)(nil),             // 63: reprise.api.v1.DrainNodeRequest
-	(*DrainNodeResponse)(nil),            // 64: reprise.api.v1.DrainNodeResponse
-	(*RecoverPartitionRequest)(nil),      // 65: reprise.api.v1.RecoverPartitionRequest
-	(*RecoverPartitionResponse)(nil),     // 66: reprise.api.v1.RecoverPartitionResponse
-	(*RecoveryPlan)(nil),                 // 67: reprise.api.v1.RecoveryPlan
-	(*EndRecoveryRequest)(nil),           // 68: reprise.api.v1.EndRecoveryRequest
-	(*EndRecoveryResponse)(nil),          // 69: reprise.api.v1.EndRecoveryResponse
-	(*ResolveRequest)(nil),               // 70: reprise.api.v1.ResolveRequest
-	(*ResolveResponse)(nil),              // 71: reprise.api.v1.ResolveResponse
-	(*DescribeNodeRequest)(nil),          // 72: reprise.api.v1.DescribeNodeRequest
-	(*DescribeNodeResponse)(nil),         // 73: reprise.api.v1.DescribeNodeResponse
-	(*GroupStatus)(nil),                  // 74: reprise.api.v1.GroupStatus
-	(*CompactionStatus)(nil),             // 75: reprise.api.v1.CompactionStatus
-	(*PeerProgress)(nil),                 // 76: reprise.api.v1.PeerProgress
-	(*ReplicaChangedRequest)(nil),        // 77: reprise.api.v1.ReplicaChangedRequest
-	(*ReplicaChangedResponse)(nil),       // 78: reprise.api.v1.ReplicaChangedResponse
-	(*GroupPartition)(nil),               // 79: reprise.api.v1.GroupPartition
-	(*JoinGroupRequest)(nil),             // 80: reprise.api.v1.JoinGroupRequest
-	(*BeatRequest)(nil),                  // 81: reprise.api.v1.BeatRequest
-	(*MembershipResponse)(nil),           // 82: reprise.api.v1.MembershipResponse
-	(*LeaveGroupRequest)(nil),            // 83: reprise.api.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),           // 84: reprise.api.v1.LeaveGroupResponse
-	(*GroupOffset)(nil),                  // 85: reprise.api.v1.GroupOffset
-	(*CommitOffsetsRequest)(nil),         // 86: reprise.api.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil),        // 87: reprise.api.v1.CommitOffsetsResponse
-	(*FetchOffsetsRequest)(nil),          // 88: reprise.api.v1.FetchOffsetsRequest
-	(*FetchOffsetsResponse)(nil),         // 89: reprise.api.v1.FetchOffsetsResponse
-	(*ResetOffsetsRequest)(nil),          // 90: reprise.api.v1.ResetOffsetsRequest
-	(*ResetOffsetsResponse)(nil),         // 91: reprise.api.v1.ResetOffsetsResponse
-	(*DeleteGroupRequest)(nil),           // 92: reprise.api.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 93: reprise.api.v1.DeleteGroupResponse
-	(*DescribeGroupRequest)(nil),         // 94: reprise.api.v1.DescribeGroupRequest
-	(*DescribeGroupResponse)(nil),        // 95: reprise.api.v1.DescribeGroupResponse
-	(*GroupMember)(nil),                  // 96: reprise.api.v1.GroupMember
-	(*ListGroupsRequest)(nil),            // 97: reprise.api.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 98: reprise.api.v1.ListGroupsResponse
-	(*GroupSummary)(nil),                 // 99: reprise.api.v1.GroupSummary
-	(*GroupMode)(nil),                    // 100: reprise.api.v1.GroupMode
-	(*KafkaMember)(nil),                  // 101: reprise.api.v1.KafkaMember
-	(*KafkaClient)(nil),                  // 102: reprise.api.v1.KafkaClient
-	(*KafkaMemberInfo)(nil),              // 103: reprise.api.v1.KafkaMemberInfo
-	(*NamedBytes)(nil),                   // 104: reprise.api.v1.NamedBytes
-	(*ClassicJoinRequest)(nil),           // 105: reprise.api.v1.ClassicJoinRequest
-	(*ClassicJoinResponse)(nil),          // 106: reprise.api.v1.ClassicJoinResponse
-	(*ClassicSyncRequest)(nil),           // 107: reprise.api.v1.ClassicSyncRequest
-	(*ClassicSyncResponse)(nil),          // 108: reprise.api.v1.ClassicSyncResponse
-	(*ClassicBeatRequest)(nil),           // 109: reprise.api.v1.ClassicBeatRequest
-	(*ClassicBeatResponse)(nil),          // 110: reprise.api.v1.ClassicBeatResponse
-	(*ConsumerBeatRequest)(nil),          // 111: reprise.api.v1.ConsumerBeatRequest
-	(*ConsumerBeatResponse)(nil),         // 112: reprise.api.v1.ConsumerBeatResponse
-	(*RemoveMembersRequest)(nil),         // 113: reprise.api.v1.RemoveMembersRequest
-	(*RemoveMembersResponse)(nil),        // 114: reprise.api.v1.RemoveMembersResponse
-	(*DeleteOffsetsRequest)(nil),         // 115: reprise.api.v1.DeleteOffsetsRequest
-	(*DeleteOffsetsResponse)(nil),        // 116: reprise.api.v1.DeleteOffsetsResponse
-	(*Transactor)(nil),                   // 117: reprise.api.v1.Transactor
-	(*InitTransactorRequest)(nil),        // 118: reprise.api.v1.InitTransactorRequest
-	(*InitTransactorResponse)(nil),       // 119: reprise.api.v1.InitTransactorResponse
-	(*AddToTransactionRequest)(nil),      // 120: reprise.api.v1.AddToTransactionRequest
-	(*AddToTransactionResponse)(nil),     // 121: reprise.api.v1.AddToTransactionResponse
-	(*EndTransactionRequest)(nil),        // 122: reprise.api.v1.EndTransactionRequest
-	(*EndTransactionResponse)(nil),       // 123: reprise.api.v1.EndTransactionResponse
-	(*EnlistRequest)(nil),                // 124: reprise.api.v1.EnlistRequest
-	(*EnlistResponse)(nil),               // 125: reprise.api.v1.EnlistResponse
-	(*WriteMarkerRequest)(nil),           // 126: reprise.api.v1.WriteMarkerRequest
-	(*WriteMarkerResponse)(nil),          // 127: reprise.api.v1.WriteMarkerResponse
-	(*TransactionInfo)(nil),              // 128: reprise.api.v1.TransactionInfo
-	(*PauseCommitsRequest)(nil),          // 129: reprise.api.v1.PauseCommitsRequest
-	(*PauseCommitsResponse)(nil),         // 130: reprise.api.v1.PauseCommitsResponse
-	(*CommitPause)(nil),                  // 131: reprise.api.v1.CommitPause
-	(*ListTransactionsRequest)(nil),      // 132: reprise.api.v1.ListTransactionsRequest
-	(*ListTransactionsResponse)(nil),     // 133: reprise.api.v1.ListTransactionsResponse
-	(*DescribeTransactionRequest)(nil),   // 134: reprise.api.v1.DescribeTransactionRequest
-	(*DescribeTransactionResponse)(nil),  // 135: reprise.api.v1.DescribeTransactionResponse
-	(*AbortTransactionRequest)(nil),      // 136: reprise.api.v1.AbortTransactionRequest
-	(*AbortTransactionResponse)(nil),     // 137: reprise.api.v1.AbortTransactionResponse
-	(*CopySegmentRequest)(nil),           // 138: reprise.api.v1.CopySegmentRequest
-	(*CopySegmentResponse)(nil),          // 139: reprise.api.v1.CopySegmentResponse
-	(*ScramCredential)(nil),              // 140: reprise.api.v1.ScramCredential
-	(*PutUserRequest)(nil),               // 141: reprise.api.v1.PutUserRequest
-	(*PutUserResponse)(nil),              // 142: reprise.api.v1.PutUserResponse
-	(*AlterCredentialRequest)(nil),       // 143: reprise.api.v1.AlterCredentialRequest
-	(*AlterCredentialResponse)(nil),      // 144: reprise.api.v1.AlterCredentialResponse
-	(*SaslRequest)(nil),                  // 145: reprise.api.v1.SaslRequest
-	(*SaslResponse)(nil),                 // 146: reprise.api.v1.SaslResponse
-	(*AuthorizeRequest)(nil),             // 147: reprise.api.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),            // 148: reprise.api.v1.AuthorizeResponse
-	(*Authorized)(nil),                   // 149: reprise.api.v1.Authorized
-	(*DeleteUserRequest)(nil),            // 150: reprise.api.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),           // 151: reprise.api.v1.DeleteUserResponse
-	(*DescribeUsersRequest)(nil),         // 152: reprise.api.v1.DescribeUsersRequest
-	(*DescribeUsersResponse)(nil),        // 153: reprise.api.v1.DescribeUsersResponse
-	(*UserInfo)(nil),                     // 154: reprise.api.v1.UserInfo
-	(*Acl)(nil),                          // 155: reprise.api.v1.Acl
-	(*CreateAclsRequest)(nil),            // 156: reprise.api.v1.CreateAclsRequest
-	(*CreateAclsResponse)(nil),           // 157: reprise.api.v1.CreateAclsResponse
-	(*DeleteAclsRequest)(nil),            // 158: reprise.api.v1.DeleteAclsRequest
-	(*DeleteAclsResponse)(nil),           // 159: reprise.api.v1.DeleteAclsResponse
-	(*DescribeAclsRequest)(nil),          // 160: reprise.api.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),         // 161: reprise.api.v1.DescribeAclsResponse
-	(*PeerBatch)(nil),                    // 162: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 163: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 164: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 165: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 166: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 167: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 168: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 169: reprise.api.v1.ConsumerBeatRequest.Owned
+	(Precedence)(0),                      // 2: reprise.api.v1.Precedence
+	(Isolation)(0),                       // 3: reprise.api.v1.Isolation
+	(OffsetSpec)(0),                      // 4: reprise.api.v1.OffsetSpec
+	(Assignor)(0),                        // 5: reprise.api.v1.Assignor
+	(ClassicJoinRequest_Admission)(0),    // 6: reprise.api.v1.ClassicJoinRequest.Admission
+	(Acl_Operation)(0),                   // 7: reprise.api.v1.Acl.Operation
+	(Acl_Resource)(0),                    // 8: reprise.api.v1.Acl.Resource
+	(Acl_Pattern)(0),                     // 9: reprise.api.v1.Acl.Pattern
+	(Acl_Permission)(0),                  // 10: reprise.api.v1.Acl.Permission
+	(*Message)(nil),                      // 11: reprise.api.v1.Message
+	(*Request)(nil),                      // 12: reprise.api.v1.Request
+	(*Response)(nil),                     // 13: reprise.api.v1.Response
+	(*Error)(nil),                        // 14: reprise.api.v1.Error
+	(*TopicRef)(nil),                     // 15: reprise.api.v1.TopicRef
+	(*MetadataRequest)(nil),              // 16: reprise.api.v1.MetadataRequest
+	(*MetadataResponse)(nil),             // 17: reprise.api.v1.MetadataResponse
+	(*NodeInfo)(nil),                     // 18: reprise.api.v1.NodeInfo
+	(*TopicInfo)(nil),                    // 19: reprise.api.v1.TopicInfo
+	(*TopicConfig)(nil),                  // 20: reprise.api.v1.TopicConfig
+	(*PartitionInfo)(nil),                // 21: reprise.api.v1.PartitionInfo
+	(*ReplicaInfo)(nil),                  // 22: reprise.api.v1.ReplicaInfo
+	(*CreateTopicRequest)(nil),           // 23: reprise.api.v1.CreateTopicRequest
+	(*Assignment)(nil),                   // 24: reprise.api.v1.Assignment
+	(*CreateTopicResponse)(nil),          // 25: reprise.api.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),           // 26: reprise.api.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),          // 27: reprise.api.v1.DeleteTopicResponse
+	(*AlterTopicRequest)(nil),            // 28: reprise.api.v1.AlterTopicRequest
+	(*AlterTopicResponse)(nil),           // 29: reprise.api.v1.AlterTopicResponse
+	(*AddPartitionsRequest)(nil),         // 30: reprise.api.v1.AddPartitionsRequest
+	(*AddPartitionsResponse)(nil),        // 31: reprise.api.v1.AddPartitionsResponse
+	(*ProduceRequest)(nil),               // 32: reprise.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),              // 33: reprise.api.v1.ProduceResponse
+	(*FetchRequest)(nil),                 // 34: reprise.api.v1.FetchRequest
+	(*FetchResponse)(nil),                // 35: reprise.api.v1.FetchResponse
+	(*LogBounds)(nil),                    // 36: reprise.api.v1.LogBounds
+	(*AbortedTransaction)(nil),           // 37: reprise.api.v1.AbortedTransaction
+	(*AwaitRecordsRequest)(nil),          // 38: reprise.api.v1.AwaitRecordsRequest
+	(*AwaitRecordsResponse)(nil),         // 39: reprise.api.v1.AwaitRecordsResponse
+	(*ListOffsetsRequest)(nil),           // 40: reprise.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),          // 41: reprise.api.v1.ListOffsetsResponse
+	(*DeleteRecordsRequest)(nil),         // 42: reprise.api.v1.DeleteRecordsRequest
+	(*DeleteRecordsResponse)(nil),        // 43: reprise.api.v1.DeleteRecordsResponse
+	(*RestoreRecordsRequest)(nil),        // 44: reprise.api.v1.RestoreRecordsRequest
+	(*RestoreRecordsResponse)(nil),       // 45: reprise.api.v1.RestoreRecordsResponse
+	(*DescribeProducersRequest)(nil),     // 46: reprise.api.v1.DescribeProducersRequest
+	(*DescribeProducersResponse)(nil),    // 47: reprise.api.v1.DescribeProducersResponse
+	(*ProducerState)(nil),                // 48: reprise.api.v1.ProducerState
+	(*InitProducerRequest)(nil),          // 49: reprise.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),         // 50: reprise.api.v1.InitProducerResponse
+	(*JoinRequest)(nil),                  // 51: reprise.api.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 52: reprise.api.v1.JoinResponse
+	(*UpdateNodeRequest)(nil),            // 53: reprise.api.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),           // 54: reprise.api.v1.UpdateNodeResponse
+	(*NodeAddress)(nil),                  // 55: reprise.api.v1.NodeAddress
+	(*MoveReplicaRequest)(nil),           // 56: reprise.api.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 57: reprise.api.v1.MoveReplicaResponse
+	(*ReassignRequest)(nil),              // 58: reprise.api.v1.ReassignRequest
+	(*ReassignResponse)(nil),             // 59: reprise.api.v1.ReassignResponse
+	(*ElectLeaderRequest)(nil),           // 60: reprise.api.v1.ElectLeaderRequest
+	(*ElectLeaderResponse)(nil),          // 61: reprise.api.v1.ElectLeaderResponse
+	(*RemoveNodeRequest)(nil),            // 62: reprise.api.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),           // 63: reprise.api.v1.RemoveNodeResponse
+	(*DrainNodeRequest)(nil),             // 64: reprise.api.v1.DrainNodeRequest
+	(*DrainNodeResponse)(nil),            // 65: reprise.api.v1.DrainNodeResponse
+	(*RecoverPartitionRequest)(nil),      // 66: reprise.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil),     // 67: reprise.api.v1.RecoverPartitionResponse
+	(*RecoveryPlan)(nil),                 // 68: reprise.api.v1.RecoveryPlan
+	(*EndRecoveryRequest)(nil),           // 69: reprise.api.v1.EndRecoveryRequest
+	(*EndRecoveryResponse)(nil),          // 70: reprise.api.v1.EndRecoveryResponse
+	(*ResolveRequest)(nil),               // 71: reprise.api.v1.ResolveRequest
+	(*ResolveResponse)(nil),              // 72: reprise.api.v1.ResolveResponse
+	(*DescribeNodeRequest)(nil),          // 73: reprise.api.v1.DescribeNodeRequest
+	(*DescribeNodeResponse)(nil),         // 74: reprise.api.v1.DescribeNodeResponse
+	(*GroupStatus)(nil),                  // 75: reprise.api.v1.GroupStatus
+	(*CompactionStatus)(nil),             // 76: reprise.api.v1.CompactionStatus
+	(*PeerProgress)(nil),                 // 77: reprise.api.v1.PeerProgress
+	(*ReplicaChangedRequest)(nil),        // 78: reprise.api.v1.ReplicaChangedRequest
+	(*ReplicaChangedResponse)(nil),       // 79: reprise.api.v1.ReplicaChangedResponse
+	(*GroupPartition)(nil),               // 80: reprise.api.v1.GroupPartition
+	(*JoinGroupRequest)(nil),             // 81: reprise.api.v1.JoinGroupRequest
+	(*BeatRequest)(nil),                  // 82: reprise.api.v1.BeatRequest
+	(*MembershipResponse)(nil),           // 83: reprise.api.v1.MembershipResponse
+	(*LeaveGroupRequest)(nil),            // 84: reprise.api.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),           // 85: reprise.api.v1.LeaveGroupResponse
+	(*GroupOffset)(nil),                  // 86: reprise.api.v1.GroupOffset
+	(*CommitOffsetsRequest)(nil),         // 87: reprise.api.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil),        // 88: reprise.api.v1.CommitOffsetsResponse
+	(*FetchOffsetsRequest)(nil),          // 89: reprise.api.v1.FetchOffsetsRequest
+	(*FetchOffsetsResponse)(nil),         // 90: reprise.api.v1.FetchOffsetsResponse
+	(*ResetOffsetsRequest)(nil),          // 91: reprise.api.v1.ResetOffsetsRequest
+	(*ResetOffsetsResponse)(nil),         // 92: reprise.api.v1.ResetOffsetsResponse
+	(*DeleteGroupRequest)(nil),           // 93: reprise.api.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 94: reprise.api.v1.DeleteGroupResponse
+	(*DescribeGroupRequest)(nil),         // 95: reprise.api.v1.DescribeGroupRequest
+	(*DescribeGroupResponse)(nil),        // 96: reprise.api.v1.DescribeGroupResponse
+	(*GroupMember)(nil),                  // 97: reprise.api.v1.GroupMember
+	(*ListGroupsRequest)(nil),            // 98: reprise.api.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 99: reprise.api.v1.ListGroupsResponse
+	(*GroupSummary)(nil),                 // 100: reprise.api.v1.GroupSummary
+	(*GroupMode)(nil),                    // 101: reprise.api.v1.GroupMode
+	(*KafkaMember)(nil),                  // 102: reprise.api.v1.KafkaMember
+	(*KafkaClient)(nil),                  // 103: reprise.api.v1.KafkaClient
+	(*KafkaMemberInfo)(nil),              // 104: reprise.api.v1.KafkaMemberInfo
+	(*NamedBytes)(nil),                   // 105: reprise.api.v1.NamedBytes
+	(*ClassicJoinRequest)(nil),           // 106: reprise.api.v1.ClassicJoinRequest
+	(*ClassicJoinResponse)(nil),          // 107: reprise.api.v1.ClassicJoinResponse
+	(*ClassicSyncRequest)(nil),           // 108: reprise.api.v1.ClassicSyncRequest
+	(*ClassicSyncResponse)(nil),          // 109: reprise.api.v1.ClassicSyncResponse
+	(*ClassicBeatRequest)(nil),           // 110: reprise.api.v1.ClassicBeatRequest
+	(*ClassicBeatResponse)(nil),          // 111: reprise.api.v1.ClassicBeatResponse
+	(*ConsumerBeatRequest)(nil),          // 112: reprise.api.v1.ConsumerBeatRequest
+	(*ConsumerBeatResponse)(nil),         // 113: reprise.api.v1.ConsumerBeatResponse
+	(*RemoveMembersRequest)(nil),         // 114: reprise.api.v1.RemoveMembersRequest
+	(*RemoveMembersResponse)(nil),        // 115: reprise.api.v1.RemoveMembersResponse
+	(*DeleteOffsetsRequest)(nil),         // 116: reprise.api.v1.DeleteOffsetsRequest
+	(*DeleteOffsetsResponse)(nil),        // 117: reprise.api.v1.DeleteOffsetsResponse
+	(*Transactor)(nil),                   // 118: reprise.api.v1.Transactor
+	(*InitTransactorRequest)(nil),        // 119: reprise.api.v1.InitTransactorRequest
+	(*InitTransactorResponse)(nil),       // 120: reprise.api.v1.InitTransactorResponse
+	(*AddToTransactionRequest)(nil),      // 121: reprise.api.v1.AddToTransactionRequest
+	(*AddToTransactionResponse)(nil),     // 122: reprise.api.v1.AddToTransactionResponse
+	(*EndTransactionRequest)(nil),        // 123: reprise.api.v1.EndTransactionRequest
+	(*EndTransactionResponse)(nil),       // 124: reprise.api.v1.EndTransactionResponse
+	(*EnlistRequest)(nil),                // 125: reprise.api.v1.EnlistRequest
+	(*EnlistResponse)(nil),               // 126: reprise.api.v1.EnlistResponse
+	(*WriteMarkerRequest)(nil),           // 127: reprise.api.v1.WriteMarkerRequest
+	(*WriteMarkerResponse)(nil),          // 128: reprise.api.v1.WriteMarkerResponse
+	(*TransactionInfo)(nil),              // 129: reprise.api.v1.TransactionInfo
+	(*PauseCommitsRequest)(nil),          // 130: reprise.api.v1.PauseCommitsRequest
+	(*PauseCommitsResponse)(nil),         // 131: reprise.api.v1.PauseCommitsResponse
+	(*CommitPause)(nil),                  // 132: reprise.api.v1.CommitPause
+	(*ListTransactionsRequest)(nil),      // 133: reprise.api.v1.ListTransactionsRequest
+	(*ListTransactionsResponse)(nil),     // 134: reprise.api.v1.ListTransactionsResponse
+	(*DescribeTransactionRequest)(nil),   // 135: reprise.api.v1.DescribeTransactionRequest
+	(*DescribeTransactionResponse)(nil),  // 136: reprise.api.v1.DescribeTransactionResponse
+	(*AbortTransactionRequest)(nil),      // 137: reprise.api.v1.AbortTransactionRequest
+	(*AbortTransactionResponse)(nil),     // 138: reprise.api.v1.AbortTransactionResponse
+	(*CopySegmentRequest)(nil),           // 139: reprise.api.v1.CopySegmentRequest
+	(*CopySegmentResponse)(nil),          // 140: reprise.api.v1.CopySegmentResponse
+	(*ScramCredential)(nil),              // 141: reprise.api.v1.ScramCredential
+	(*PutUserRequest)(nil),               // 142: reprise.api.v1.PutUserRequest
+	(*PutUserResponse)(nil),              // 143: reprise.api.v1.PutUserResponse
+	(*AlterCredentialRequest)(nil),       // 144: reprise.api.v1.AlterCredentialRequest
+	(*AlterCredentialResponse)(nil),      // 145: reprise.api.v1.AlterCredentialResponse
+	(*SaslRequest)(nil),                  // 146: reprise.api.v1.SaslRequest
+	(*SaslResponse)(nil),                 // 147: reprise.api.v1.SaslResponse
+	(*AuthorizeRequest)(nil),             // 148: reprise.api.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),            // 149: reprise.api.v1.AuthorizeResponse
+	(*Authorized)(nil),                   // 150: reprise.api.v1.Authorized
+	(*DeleteUserRequest)(nil),            // 151: reprise.api.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),           // 152: reprise.api.v1.DeleteUserResponse
+	(*DescribeUsersRequest)(nil),         // 153: reprise.api.v1.DescribeUsersRequest
+	(*DescribeUsersResponse)(nil),        // 154: reprise.api.v1.DescribeUsersResponse
+	(*UserInfo)(nil),                     // 155: reprise.api.v1.UserInfo
+	(*Acl)(nil),                          // 156: reprise.api.v1.Acl
+	(*CreateAclsRequest)(nil),            // 157: reprise.api.v1.CreateAclsRequest
+	(*CreateAclsResponse)(nil),           // 158: reprise.api.v1.CreateAclsResponse
+	(*DeleteAclsRequest)(nil),            // 159: reprise.api.v1.DeleteAclsRequest
+	(*DeleteAclsResponse)(nil),           // 160: reprise.api.v1.DeleteAclsResponse
+	(*DescribeAclsRequest)(nil),          // 161: reprise.api.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),         // 162: reprise.api.v1.DescribeAclsResponse
+	(*PeerBatch)(nil),                    // 163: reprise.api.v1.PeerBatch
+	(*RaftMessage)(nil),                  // 164: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 165: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 166: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 167: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 168: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 169: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 170: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
-	11,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
-	12,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
-	162, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
-	15,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
-	22,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
-	25,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
-	31,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
-	33,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
-	37,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
-	39,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
-	41,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
-	43,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
-	48,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
-	50,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
-	55,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
-	57,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
-	59,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
-	61,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
-	63,  // 18: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
-	65,  // 19: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
-	68,  // 20: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
-	70,  // 21: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
-	72,  // 22: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
-	138, // 23: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
-	77,  // 24: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
-	52,  // 25: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
-	80,  // 26: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
-	81,  // 27: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
-	83,  // 28: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
-	86,  // 29: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
-	88,  // 30: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
-	90,  // 31: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
-	92,  // 32: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
-	105, // 33: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
-	107, // 34: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
-	109, // 35: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
-	111, // 36: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
-	113, // 37: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
-	115, // 38: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
-	94,  // 39: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
-	97,  // 40: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
-	27,  // 41: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
-	29,  // 42: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
-	141, // 43: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
-	150, // 44: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
-	152, // 45: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
-	156, // 46: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
-	158, // 47: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
-	160, // 48: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
-	145, // 49: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
-	147, // 50: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
-	143, // 51: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
-	45,  // 52: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
-	118, // 53: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
-	120, // 54: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
-	122, // 55: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
-	124, // 56: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
-	126, // 57: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
-	132, // 58: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
-	134, // 59: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
-	136, // 60: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
-	129, // 61: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
-	13,  // 62: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
-	16,  // 63: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
-	24,  // 64: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
-	26,  // 65: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
-	32,  // 66: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
-	34,  // 67: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
-	38,  // 68: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
-	40,  // 69: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
-	42,  // 70: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
-	44,  // 71: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
-	49,  // 72: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
-	51,  // 73: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
-	56,  // 74: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
-	58,  // 75: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
-	60,  // 76: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
-	62,  // 77: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
-	64,  // 78: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
-	66,  // 79: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
-	69,  // 80: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
-	71,  // 81: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
-	73,  // 82: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
-	139, // 83: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
-	78,  // 84: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
-	53,  // 85: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
-	82,  // 86: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
-	84,  // 87: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
-	87,  // 88: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
-	89,  // 89: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
-	91,  // 90: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
-	93,  // 91: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
-	106, // 92: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
-	108, // 93: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
-	110, // 94: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
-	112, // 95: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
-	114, // 96: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
-	116, // 97: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
-	95,  // 98: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
-	98,  // 99: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
-	28,  // 100: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
-	30,  // 101: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
-	142, // 102: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
-	151, // 103: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
-	153, // 104: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
-	157, // 105: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
-	159, // 106: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
-	161, // 107: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
-	146, // 108: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
-	148, // 109: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
-	144, // 110: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
-	46,  // 111: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
-	119, // 112: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
-	121, // 113: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
-	123, // 114: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
-	125, // 115: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
-	127, // 116: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
-	133, // 117: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
-	135, // 118: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
-	137, // 119: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
-	130, // 120: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
+	12,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
+	13,  // 1: reprise.api.v1.Message.response:type_name -> reprise.api.v1.Response
+	163, // 2: reprise.api.v1.Message.peer:type_name -> reprise.api.v1.PeerBatch
+	16,  // 3: reprise.api.v1.Request.metadata:type_name -> reprise.api.v1.MetadataRequest
+	23,  // 4: reprise.api.v1.Request.create_topic:type_name -> reprise.api.v1.CreateTopicRequest
+	26,  // 5: reprise.api.v1.Request.delete_topic:type_name -> reprise.api.v1.DeleteTopicRequest
+	32,  // 6: reprise.api.v1.Request.produce:type_name -> reprise.api.v1.ProduceRequest
+	34,  // 7: reprise.api.v1.Request.fetch:type_name -> reprise.api.v1.FetchRequest
+	38,  // 8: reprise.api.v1.Request.await_records:type_name -> reprise.api.v1.AwaitRecordsRequest
+	40,  // 9: reprise.api.v1.Request.list_offsets:type_name -> reprise.api.v1.ListOffsetsRequest
+	42,  // 10: reprise.api.v1.Request.delete_records:type_name -> reprise.api.v1.DeleteRecordsRequest
+	44,  // 11: reprise.api.v1.Request.restore_records:type_name -> reprise.api.v1.RestoreRecordsRequest
+	49,  // 12: reprise.api.v1.Request.init_producer:type_name -> reprise.api.v1.InitProducerRequest
+	51,  // 13: reprise.api.v1.Request.join:type_name -> reprise.api.v1.JoinRequest
+	56,  // 14: reprise.api.v1.Request.move_replica:type_name -> reprise.api.v1.MoveReplicaRequest
+	58,  // 15: reprise.api.v1.Request.reassign:type_name -> reprise.api.v1.ReassignRequest
+	60,  // 16: reprise.api.v1.Request.elect_leader:type_name -> reprise.api.v1.ElectLeaderRequest
+	62,  // 17: reprise.api.v1.Request.remove_node:type_name -> reprise.api.v1.RemoveNodeRequest
+	64,  // 18: reprise.api.v1.Request.drain_node:type_name -> reprise.api.v1.DrainNodeRequest
+	66,  // 19: reprise.api.v1.Request.recover_partition:type_name -> reprise.api.v1.RecoverPartitionRequest
+	69,  // 20: reprise.api.v1.Request.end_recovery:type_name -> reprise.api.v1.EndRecoveryRequest
+	71,  // 21: reprise.api.v1.Request.resolve:type_name -> reprise.api.v1.ResolveRequest
+	73,  // 22: reprise.api.v1.Request.describe_node:type_name -> reprise.api.v1.DescribeNodeRequest
+	139, // 23: reprise.api.v1.Request.copy_segment:type_name -> reprise.api.v1.CopySegmentRequest
+	78,  // 24: reprise.api.v1.Request.replica_changed:type_name -> reprise.api.v1.ReplicaChangedRequest
+	53,  // 25: reprise.api.v1.Request.update_node:type_name -> reprise.api.v1.UpdateNodeRequest
+	81,  // 26: reprise.api.v1.Request.join_group:type_name -> reprise.api.v1.JoinGroupRequest
+	82,  // 27: reprise.api.v1.Request.beat:type_name -> reprise.api.v1.BeatRequest
+	84,  // 28: reprise.api.v1.Request.leave_group:type_name -> reprise.api.v1.LeaveGroupRequest
+	87,  // 29: reprise.api.v1.Request.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsRequest
+	89,  // 30: reprise.api.v1.Request.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsRequest
+	91,  // 31: reprise.api.v1.Request.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsRequest
+	93,  // 32: reprise.api.v1.Request.delete_group:type_name -> reprise.api.v1.DeleteGroupRequest
+	106, // 33: reprise.api.v1.Request.classic_join:type_name -> reprise.api.v1.ClassicJoinRequest
+	108, // 34: reprise.api.v1.Request.classic_sync:type_name -> reprise.api.v1.ClassicSyncRequest
+	110, // 35: reprise.api.v1.Request.classic_beat:type_name -> reprise.api.v1.ClassicBeatRequest
+	112, // 36: reprise.api.v1.Request.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatRequest
+	114, // 37: reprise.api.v1.Request.remove_members:type_name -> reprise.api.v1.RemoveMembersRequest
+	116, // 38: reprise.api.v1.Request.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsRequest
+	95,  // 39: reprise.api.v1.Request.describe_group:type_name -> reprise.api.v1.DescribeGroupRequest
+	98,  // 40: reprise.api.v1.Request.list_groups:type_name -> reprise.api.v1.ListGroupsRequest
+	28,  // 41: reprise.api.v1.Request.alter_topic:type_name -> reprise.api.v1.AlterTopicRequest
+	30,  // 42: reprise.api.v1.Request.add_partitions:type_name -> reprise.api.v1.AddPartitionsRequest
+	142, // 43: reprise.api.v1.Request.put_user:type_name -> reprise.api.v1.PutUserRequest
+	151, // 44: reprise.api.v1.Request.delete_user:type_name -> reprise.api.v1.DeleteUserRequest
+	153, // 45: reprise.api.v1.Request.describe_users:type_name -> reprise.api.v1.DescribeUsersRequest
+	157, // 46: reprise.api.v1.Request.create_acls:type_name -> reprise.api.v1.CreateAclsRequest
+	159, // 47: reprise.api.v1.Request.delete_acls:type_name -> reprise.api.v1.DeleteAclsRequest
+	161, // 48: reprise.api.v1.Request.describe_acls:type_name -> reprise.api.v1.DescribeAclsRequest
+	146, // 49: reprise.api.v1.Request.sasl:type_name -> reprise.api.v1.SaslRequest
+	148, // 50: reprise.api.v1.Request.authorize:type_name -> reprise.api.v1.AuthorizeRequest
+	144, // 51: reprise.api.v1.Request.alter_credential:type_name -> reprise.api.v1.AlterCredentialRequest
+	46,  // 52: reprise.api.v1.Request.describe_producers:type_name -> reprise.api.v1.DescribeProducersRequest
+	119, // 53: reprise.api.v1.Request.init_transactor:type_name -> reprise.api.v1.InitTransactorRequest
+	121, // 54: reprise.api.v1.Request.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionRequest
+	123, // 55: reprise.api.v1.Request.end_transaction:type_name -> reprise.api.v1.EndTransactionRequest
+	125, // 56: reprise.api.v1.Request.enlist:type_name -> reprise.api.v1.EnlistRequest
+	127, // 57: reprise.api.v1.Request.write_marker:type_name -> reprise.api.v1.WriteMarkerRequest
+	133, // 58: reprise.api.v1.Request.list_transactions:type_name -> reprise.api.v1.ListTransactionsRequest
+	135, // 59: reprise.api.v1.Request.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionRequest
+	137, // 60: reprise.api.v1.Request.abort_transaction:type_name -> reprise.api.v1.AbortTransactionRequest
+	130, // 61: reprise.api.v1.Request.pause_commits:type_name -> reprise.api.v1.PauseCommitsRequest
+	14,  // 62: reprise.api.v1.Response.error:type_name -> reprise.api.v1.Error
+	17,  // 63: reprise.api.v1.Response.metadata:type_name -> reprise.api.v1.MetadataResponse
+	25,  // 64: reprise.api.v1.Response.create_topic:type_name -> reprise.api.v1.CreateTopicResponse
+	27,  // 65: reprise.api.v1.Response.delete_topic:type_name -> reprise.api.v1.DeleteTopicResponse
+	33,  // 66: reprise.api.v1.Response.produce:type_name -> reprise.api.v1.ProduceResponse
+	35,  // 67: reprise.api.v1.Response.fetch:type_name -> reprise.api.v1.FetchResponse
+	39,  // 68: reprise.api.v1.Response.await_records:type_name -> reprise.api.v1.AwaitRecordsResponse
+	41,  // 69: reprise.api.v1.Response.list_offsets:type_name -> reprise.api.v1.ListOffsetsResponse
+	43,  // 70: reprise.api.v1.Response.delete_records:type_name -> reprise.api.v1.DeleteRecordsResponse
+	45,  // 71: reprise.api.v1.Response.restore_records:type_name -> reprise.api.v1.RestoreRecordsResponse
+	50,  // 72: reprise.api.v1.Response.init_producer:type_name -> reprise.api.v1.InitProducerResponse
+	52,  // 73: reprise.api.v1.Response.join:type_name -> reprise.api.v1.JoinResponse
+	57,  // 74: reprise.api.v1.Response.move_replica:type_name -> reprise.api.v1.MoveReplicaResponse
+	59,  // 75: reprise.api.v1.Response.reassign:type_name -> reprise.api.v1.ReassignResponse
+	61,  // 76: reprise.api.v1.Response.elect_leader:type_name -> reprise.api.v1.ElectLeaderResponse
+	63,  // 77: reprise.api.v1.Response.remove_node:type_name -> reprise.api.v1.RemoveNodeResponse
+	65,  // 78: reprise.api.v1.Response.drain_node:type_name -> reprise.api.v1.DrainNodeResponse
+	67,  // 79: reprise.api.v1.Response.recover_partition:type_name -> reprise.api.v1.RecoverPartitionResponse
+	70,  // 80: reprise.api.v1.Response.end_recovery:type_name -> reprise.api.v1.EndRecoveryResponse
+	72,  // 81: reprise.api.v1.Response.resolve:type_name -> reprise.api.v1.ResolveResponse
+	74,  // 82: reprise.api.v1.Response.describe_node:type_name -> reprise.api.v1.DescribeNodeResponse
+	140, // 83: reprise.api.v1.Response.copy_segment:type_name -> reprise.api.v1.CopySegmentResponse
+	79,  // 84: reprise.api.v1.Response.replica_changed:type_name -> reprise.api.v1.ReplicaChangedResponse
+	54,  // 85: reprise.api.v1.Response.update_node:type_name -> reprise.api.v1.UpdateNodeResponse
+	83,  // 86: reprise.api.v1.Response.membership:type_name -> reprise.api.v1.MembershipResponse
+	85,  // 87: reprise.api.v1.Response.leave_group:type_name -> reprise.api.v1.LeaveGroupResponse
+	88,  // 88: reprise.api.v1.Response.commit_offsets:type_name -> reprise.api.v1.CommitOffsetsResponse
+	90,  // 89: reprise.api.v1.Response.fetch_offsets:type_name -> reprise.api.v1.FetchOffsetsResponse
+	92,  // 90: reprise.api.v1.Response.reset_offsets:type_name -> reprise.api.v1.ResetOffsetsResponse
+	94,  // 91: reprise.api.v1.Response.delete_group:type_name -> reprise.api.v1.DeleteGroupResponse
+	107, // 92: reprise.api.v1.Response.classic_join:type_name -> reprise.api.v1.ClassicJoinResponse
+	109, // 93: reprise.api.v1.Response.classic_sync:type_name -> reprise.api.v1.ClassicSyncResponse
+	111, // 94: reprise.api.v1.Response.classic_beat:type_name -> reprise.api.v1.ClassicBeatResponse
+	113, // 95: reprise.api.v1.Response.consumer_beat:type_name -> reprise.api.v1.ConsumerBeatResponse
+	115, // 96: reprise.api.v1.Response.remove_members:type_name -> reprise.api.v1.RemoveMembersResponse
+	117, // 97: reprise.api.v1.Response.delete_offsets:type_name -> reprise.api.v1.DeleteOffsetsResponse
+	96,  // 98: reprise.api.v1.Response.describe_group:type_name -> reprise.api.v1.DescribeGroupResponse
+	99,  // 99: reprise.api.v1.Response.list_groups:type_name -> reprise.api.v1.ListGroupsResponse
+	29,  // 100: reprise.api.v1.Response.alter_topic:type_name -> reprise.api.v1.AlterTopicResponse
+	31,  // 101: reprise.api.v1.Response.add_partitions:type_name -> reprise.api.v1.AddPartitionsResponse
+	143, // 102: reprise.api.v1.Response.put_user:type_name -> reprise.api.v1.PutUserResponse
+	152, // 103: reprise.api.v1.Response.delete_user:type_name -> reprise.api.v1.DeleteUserResponse
+	154, // 104: reprise.api.v1.Response.describe_users:type_name -> reprise.api.v1.DescribeUsersResponse
+	158, // 105: reprise.api.v1.Response.create_acls:type_name -> reprise.api.v1.CreateAclsResponse
+	160, // 106: reprise.api.v1.Response.delete_acls:type_name -> reprise.api.v1.DeleteAclsResponse
+	162, // 107: reprise.api.v1.Response.describe_acls:type_name -> reprise.api.v1.DescribeAclsResponse
+	147, // 108: reprise.api.v1.Response.sasl:type_name -> reprise.api.v1.SaslResponse
+	149, // 109: reprise.api.v1.Response.authorize:type_name -> reprise.api.v1.AuthorizeResponse
+	145, // 110: reprise.api.v1.Response.alter_credential:type_name -> reprise.api.v1.AlterCredentialResponse
+	47,  // 111: reprise.api.v1.Response.describe_producers:type_name -> reprise.api.v1.DescribeProducersResponse
+	120, // 112: reprise.api.v1.Response.init_transactor:type_name -> reprise.api.v1.InitTransactorResponse
+	122, // 113: reprise.api.v1.Response.add_to_transaction:type_name -> reprise.api.v1.AddToTransactionResponse
+	124, // 114: reprise.api.v1.Response.end_transaction:type_name -> reprise.api.v1.EndTransactionResponse
+	126, // 115: reprise.api.v1.Response.enlist:type_name -> reprise.api.v1.EnlistResponse
+	128, // 116: reprise.api.v1.Response.write_marker:type_name -> reprise.api.v1.WriteMarkerResponse
+	134, // 117: reprise.api.v1.Response.list_transactions:type_name -> reprise.api.v1.ListTransactionsResponse
+	136, // 118: reprise.api.v1.Response.describe_transaction:type_name -> reprise.api.v1.DescribeTransactionResponse
+	138, // 119: reprise.api.v1.Response.abort_transaction:type_name -> reprise.api.v1.AbortTransactionResponse
+	131, // 120: reprise.api.v1.Response.pause_commits:type_name -> reprise.api.v1.PauseCommitsResponse
 	0,   // 121: reprise.api.v1.Error.code:type_name -> reprise.api.v1.Code
-	14,  // 122: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
-	17,  // 123: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
-	18,  // 124: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
-	20,  // 125: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
-	19,  // 126: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
-	21,  // 127: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
-	19,  // 128: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
-	23,  // 129: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
-	19,  // 130: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
-	14,  // 131: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 132: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
-	19,  // 133: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
-	14,  // 134: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	23,  // 135: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
-	14,  // 136: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 122: reprise.api.v1.MetadataRequest.topics:type_name -> reprise.api.v1.TopicRef
+	18,  // 123: reprise.api.v1.MetadataResponse.nodes:type_name -> reprise.api.v1.NodeInfo
+	19,  // 124: reprise.api.v1.MetadataResponse.topics:type_name -> reprise.api.v1.TopicInfo
+	21,  // 125: reprise.api.v1.TopicInfo.partitions:type_name -> reprise.api.v1.PartitionInfo
+	20,  // 126: reprise.api.v1.TopicInfo.configs:type_name -> reprise.api.v1.TopicConfig
+	22,  // 127: reprise.api.v1.PartitionInfo.replicas:type_name -> reprise.api.v1.ReplicaInfo
+	20,  // 128: reprise.api.v1.CreateTopicRequest.configs:type_name -> reprise.api.v1.TopicConfig
+	24,  // 129: reprise.api.v1.CreateTopicRequest.assignments:type_name -> reprise.api.v1.Assignment
+	20,  // 130: reprise.api.v1.CreateTopicResponse.configs:type_name -> reprise.api.v1.TopicConfig
+	15,  // 131: reprise.api.v1.DeleteTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 132: reprise.api.v1.AlterTopicRequest.topic:type_name -> reprise.api.v1.TopicRef
+	20,  // 133: reprise.api.v1.AlterTopicRequest.set:type_name -> reprise.api.v1.TopicConfig
+	15,  // 134: reprise.api.v1.AddPartitionsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	24,  // 135: reprise.api.v1.AddPartitionsRequest.assignments:type_name -> reprise.api.v1.Assignment
+	15,  // 136: reprise.api.v1.ProduceRequest.topic:type_name -> reprise.api.v1.TopicRef
 	1,   // 137: reprise.api.v1.ProduceRequest.acks:type_name -> reprise.api.v1.Acks
-	117, // 138: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 139: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
-	2,   // 140: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
-	36,  // 141: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
-	35,  // 142: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	165, // 143: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
-	2,   // 144: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	166, // 145: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
-	14,  // 146: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	3,   // 147: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
-	2,   // 148: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	35,  // 149: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	14,  // 150: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 151: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 152: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
-	47,  // 153: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
-	54,  // 154: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
-	14,  // 155: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 156: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
-	23,  // 157: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
-	14,  // 158: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
-	14,  // 159: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
-	67,  // 160: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
-	67,  // 161: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
-	126, // 162: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
-	74,  // 163: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
-	54,  // 164: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
-	76,  // 165: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
-	75,  // 166: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
-	14,  // 167: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 168: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
-	14,  // 169: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	79,  // 170: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
-	79,  // 171: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	79,  // 172: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
-	14,  // 173: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	79,  // 174: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
-	14,  // 175: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 176: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	101, // 177: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	117, // 178: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 179: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	79,  // 180: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	101, // 181: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
-	85,  // 182: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	79,  // 183: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
-	14,  // 184: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	85,  // 185: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
-	14,  // 186: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	14,  // 187: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
-	4,   // 188: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
-	96,  // 189: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
-	85,  // 190: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
-	100, // 191: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
-	79,  // 192: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
-	79,  // 193: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
-	79,  // 194: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
-	103, // 195: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 196: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	99,  // 197: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
-	100, // 198: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
-	101, // 199: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
-	102, // 200: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
-	14,  // 201: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
-	101, // 202: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
-	5,   // 203: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
-	102, // 204: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
-	104, // 205: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
-	103, // 206: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
-	14,  // 207: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
-	101, // 208: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
-	104, // 209: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
-	14,  // 210: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	101, // 211: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	14,  // 212: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
-	101, // 213: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
-	102, // 214: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
-	4,   // 215: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	167, // 216: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	168, // 217: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	169, // 218: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
-	79,  // 219: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
-	14,  // 220: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
-	101, // 221: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
-	0,   // 222: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
-	14,  // 223: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	79,  // 224: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 225: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
-	117, // 226: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
-	14,  // 227: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	117, // 228: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	79,  // 229: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 230: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	117, // 231: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
-	117, // 232: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
-	79,  // 233: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
-	14,  // 234: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	131, // 235: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
-	131, // 236: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
-	14,  // 237: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
-	128, // 238: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 239: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	128, // 240: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
-	14,  // 241: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
-	140, // 242: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	140, // 243: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	140, // 244: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
-	7,   // 245: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 246: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
-	149, // 247: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
-	7,   // 248: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
-	6,   // 249: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
-	154, // 250: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
-	140, // 251: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
-	140, // 252: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
-	6,   // 253: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
-	7,   // 254: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
-	8,   // 255: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
-	9,   // 256: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
-	155, // 257: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
-	155, // 258: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
-	155, // 259: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
-	155, // 260: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
-	155, // 261: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	163, // 262: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	164, // 263: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	14,  // 264: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	79,  // 265: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	266, // [266:266] is the sub-list for method output_type
-	266, // [266:266] is the sub-list for method input_type
-	266, // [266:266] is the sub-list for extension type_name
-	266, // [266:266] is the sub-list for extension extendee
-	0,   // [0:266] is the sub-list for field type_name
+	118, // 138: reprise.api.v1.ProduceRequest.transactor:type_name -> reprise.api.v1.Transactor
+	2,   // 139: reprise.api.v1.ProduceRequest.precedence:type_name -> reprise.api.v1.Precedence
+	15,  // 140: reprise.api.v1.FetchRequest.topic:type_name -> reprise.api.v1.TopicRef
+	3,   // 141: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
+	37,  // 142: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
+	36,  // 143: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	166, // 144: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	3,   // 145: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	167, // 146: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	15,  // 147: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	4,   // 148: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
+	3,   // 149: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
+	36,  // 150: reprise.api.v1.ListOffsetsResponse.bounds:type_name -> reprise.api.v1.LogBounds
+	15,  // 151: reprise.api.v1.DeleteRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 152: reprise.api.v1.RestoreRecordsRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 153: reprise.api.v1.DescribeProducersRequest.topic:type_name -> reprise.api.v1.TopicRef
+	48,  // 154: reprise.api.v1.DescribeProducersResponse.producers:type_name -> reprise.api.v1.ProducerState
+	55,  // 155: reprise.api.v1.UpdateNodeResponse.addresses:type_name -> reprise.api.v1.NodeAddress
+	15,  // 156: reprise.api.v1.MoveReplicaRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 157: reprise.api.v1.ReassignRequest.topic:type_name -> reprise.api.v1.TopicRef
+	24,  // 158: reprise.api.v1.ReassignRequest.target:type_name -> reprise.api.v1.Assignment
+	15,  // 159: reprise.api.v1.ElectLeaderRequest.topic:type_name -> reprise.api.v1.TopicRef
+	15,  // 160: reprise.api.v1.RecoverPartitionRequest.topic:type_name -> reprise.api.v1.TopicRef
+	68,  // 161: reprise.api.v1.RecoverPartitionRequest.plan:type_name -> reprise.api.v1.RecoveryPlan
+	68,  // 162: reprise.api.v1.RecoverPartitionResponse.plan:type_name -> reprise.api.v1.RecoveryPlan
+	127, // 163: reprise.api.v1.ResolveRequest.open:type_name -> reprise.api.v1.WriteMarkerRequest
+	75,  // 164: reprise.api.v1.DescribeNodeResponse.groups:type_name -> reprise.api.v1.GroupStatus
+	55,  // 165: reprise.api.v1.DescribeNodeResponse.heard:type_name -> reprise.api.v1.NodeAddress
+	77,  // 166: reprise.api.v1.GroupStatus.progress:type_name -> reprise.api.v1.PeerProgress
+	76,  // 167: reprise.api.v1.GroupStatus.compaction:type_name -> reprise.api.v1.CompactionStatus
+	15,  // 168: reprise.api.v1.JoinGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 169: reprise.api.v1.JoinGroupRequest.assignor:type_name -> reprise.api.v1.Assignor
+	15,  // 170: reprise.api.v1.BeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 171: reprise.api.v1.BeatRequest.given:type_name -> reprise.api.v1.GroupPartition
+	80,  // 172: reprise.api.v1.MembershipResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	80,  // 173: reprise.api.v1.MembershipResponse.gives:type_name -> reprise.api.v1.GroupPartition
+	15,  // 174: reprise.api.v1.LeaveGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 175: reprise.api.v1.GroupOffset.partition:type_name -> reprise.api.v1.GroupPartition
+	15,  // 176: reprise.api.v1.CommitOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 177: reprise.api.v1.CommitOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	102, // 178: reprise.api.v1.CommitOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	118, // 179: reprise.api.v1.CommitOffsetsRequest.transactor:type_name -> reprise.api.v1.Transactor
+	15,  // 180: reprise.api.v1.FetchOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 181: reprise.api.v1.FetchOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	102, // 182: reprise.api.v1.FetchOffsetsRequest.kafka:type_name -> reprise.api.v1.KafkaMember
+	86,  // 183: reprise.api.v1.FetchOffsetsResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	80,  // 184: reprise.api.v1.FetchOffsetsResponse.staged:type_name -> reprise.api.v1.GroupPartition
+	15,  // 185: reprise.api.v1.ResetOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	86,  // 186: reprise.api.v1.ResetOffsetsRequest.offsets:type_name -> reprise.api.v1.GroupOffset
+	15,  // 187: reprise.api.v1.DeleteGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	15,  // 188: reprise.api.v1.DescribeGroupRequest.shard:type_name -> reprise.api.v1.TopicRef
+	5,   // 189: reprise.api.v1.DescribeGroupResponse.assignor:type_name -> reprise.api.v1.Assignor
+	97,  // 190: reprise.api.v1.DescribeGroupResponse.members:type_name -> reprise.api.v1.GroupMember
+	86,  // 191: reprise.api.v1.DescribeGroupResponse.offsets:type_name -> reprise.api.v1.GroupOffset
+	101, // 192: reprise.api.v1.DescribeGroupResponse.mode:type_name -> reprise.api.v1.GroupMode
+	80,  // 193: reprise.api.v1.GroupMember.keeps:type_name -> reprise.api.v1.GroupPartition
+	80,  // 194: reprise.api.v1.GroupMember.gives:type_name -> reprise.api.v1.GroupPartition
+	80,  // 195: reprise.api.v1.GroupMember.target:type_name -> reprise.api.v1.GroupPartition
+	104, // 196: reprise.api.v1.GroupMember.kafka:type_name -> reprise.api.v1.KafkaMemberInfo
+	15,  // 197: reprise.api.v1.ListGroupsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	100, // 198: reprise.api.v1.ListGroupsResponse.groups:type_name -> reprise.api.v1.GroupSummary
+	101, // 199: reprise.api.v1.GroupSummary.mode:type_name -> reprise.api.v1.GroupMode
+	102, // 200: reprise.api.v1.KafkaMemberInfo.member:type_name -> reprise.api.v1.KafkaMember
+	103, // 201: reprise.api.v1.KafkaMemberInfo.client:type_name -> reprise.api.v1.KafkaClient
+	15,  // 202: reprise.api.v1.ClassicJoinRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 203: reprise.api.v1.ClassicJoinRequest.member:type_name -> reprise.api.v1.KafkaMember
+	6,   // 204: reprise.api.v1.ClassicJoinRequest.admission:type_name -> reprise.api.v1.ClassicJoinRequest.Admission
+	103, // 205: reprise.api.v1.ClassicJoinRequest.client:type_name -> reprise.api.v1.KafkaClient
+	105, // 206: reprise.api.v1.ClassicJoinRequest.protocols:type_name -> reprise.api.v1.NamedBytes
+	104, // 207: reprise.api.v1.ClassicJoinResponse.members:type_name -> reprise.api.v1.KafkaMemberInfo
+	15,  // 208: reprise.api.v1.ClassicSyncRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 209: reprise.api.v1.ClassicSyncRequest.member:type_name -> reprise.api.v1.KafkaMember
+	105, // 210: reprise.api.v1.ClassicSyncRequest.assignments:type_name -> reprise.api.v1.NamedBytes
+	15,  // 211: reprise.api.v1.ClassicBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 212: reprise.api.v1.ClassicBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	15,  // 213: reprise.api.v1.ConsumerBeatRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 214: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
+	103, // 215: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
+	5,   // 216: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
+	168, // 217: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	169, // 218: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	170, // 219: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	80,  // 220: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
+	15,  // 221: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
+	102, // 222: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
+	0,   // 223: reprise.api.v1.RemoveMembersResponse.codes:type_name -> reprise.api.v1.Code
+	15,  // 224: reprise.api.v1.DeleteOffsetsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	80,  // 225: reprise.api.v1.DeleteOffsetsRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 226: reprise.api.v1.InitTransactorRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 227: reprise.api.v1.InitTransactorRequest.transactor:type_name -> reprise.api.v1.Transactor
+	15,  // 228: reprise.api.v1.AddToTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 229: reprise.api.v1.AddToTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	80,  // 230: reprise.api.v1.AddToTransactionRequest.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 231: reprise.api.v1.EndTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	118, // 232: reprise.api.v1.EndTransactionRequest.transactor:type_name -> reprise.api.v1.Transactor
+	118, // 233: reprise.api.v1.EnlistRequest.transactor:type_name -> reprise.api.v1.Transactor
+	80,  // 234: reprise.api.v1.TransactionInfo.partitions:type_name -> reprise.api.v1.GroupPartition
+	15,  // 235: reprise.api.v1.PauseCommitsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	132, // 236: reprise.api.v1.PauseCommitsRequest.resume:type_name -> reprise.api.v1.CommitPause
+	132, // 237: reprise.api.v1.PauseCommitsResponse.pause:type_name -> reprise.api.v1.CommitPause
+	15,  // 238: reprise.api.v1.ListTransactionsRequest.shard:type_name -> reprise.api.v1.TopicRef
+	129, // 239: reprise.api.v1.ListTransactionsResponse.transactions:type_name -> reprise.api.v1.TransactionInfo
+	15,  // 240: reprise.api.v1.DescribeTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	129, // 241: reprise.api.v1.DescribeTransactionResponse.transaction:type_name -> reprise.api.v1.TransactionInfo
+	15,  // 242: reprise.api.v1.AbortTransactionRequest.shard:type_name -> reprise.api.v1.TopicRef
+	141, // 243: reprise.api.v1.PutUserRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	141, // 244: reprise.api.v1.PutUserRequest.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	141, // 245: reprise.api.v1.AlterCredentialRequest.credential:type_name -> reprise.api.v1.ScramCredential
+	8,   // 246: reprise.api.v1.AuthorizeRequest.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 247: reprise.api.v1.AuthorizeRequest.operation:type_name -> reprise.api.v1.Acl.Operation
+	150, // 248: reprise.api.v1.AuthorizeResponse.resources:type_name -> reprise.api.v1.Authorized
+	8,   // 249: reprise.api.v1.Authorized.resource:type_name -> reprise.api.v1.Acl.Resource
+	7,   // 250: reprise.api.v1.Authorized.operations:type_name -> reprise.api.v1.Acl.Operation
+	155, // 251: reprise.api.v1.DescribeUsersResponse.users:type_name -> reprise.api.v1.UserInfo
+	141, // 252: reprise.api.v1.UserInfo.credential:type_name -> reprise.api.v1.ScramCredential
+	141, // 253: reprise.api.v1.UserInfo.credential_sha512:type_name -> reprise.api.v1.ScramCredential
+	7,   // 254: reprise.api.v1.Acl.operation:type_name -> reprise.api.v1.Acl.Operation
+	8,   // 255: reprise.api.v1.Acl.resource:type_name -> reprise.api.v1.Acl.Resource
+	9,   // 256: reprise.api.v1.Acl.pattern:type_name -> reprise.api.v1.Acl.Pattern
+	10,  // 257: reprise.api.v1.Acl.permission:type_name -> reprise.api.v1.Acl.Permission
+	156, // 258: reprise.api.v1.CreateAclsRequest.acls:type_name -> reprise.api.v1.Acl
+	156, // 259: reprise.api.v1.DeleteAclsRequest.filters:type_name -> reprise.api.v1.Acl
+	156, // 260: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
+	156, // 261: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
+	156, // 262: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
+	164, // 263: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	165, // 264: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	15,  // 265: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	80,  // 266: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	267, // [267:267] is the sub-list for method output_type
+	267, // [267:267] is the sub-list for method input_type
+	267, // [267:267] is the sub-list for extension type_name
+	267, // [267:267] is the sub-list for extension extendee
+	0,   // [0:267] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -14871,7 +14949,7 @@ func file_broker_api_api_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
-			NumEnums:      10,
+			NumEnums:      11,
 			NumMessages:   160,
 			NumExtensions: 0,
 			NumServices:   0,

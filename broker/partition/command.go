@@ -21,6 +21,7 @@ const (
 	kindPiece         = 9
 	kindStamp         = 10
 	kindRange         = 11
+	kindResumed       = 12
 )
 
 // RollLevel is the cluster level from which a log may hold the command of EncodeRoll.
@@ -56,6 +57,13 @@ func EncodeTransactional(tag Tag, now, age api.Milliseconds, w Write) []byte {
 	}
 	b = codec.AppendUvarint(b, uint64(age))
 	return codec.AppendBytes(b, w.Batch)
+}
+
+// EncodeResumed is EncodeTransactional for a batch that need not follow its producer's last one,
+// because the partition may have forgotten that. It needs api.IntegrityLevel.
+func EncodeResumed(tag Tag, now, age api.Milliseconds, w Write) []byte {
+	b := codec.AppendUvarint(command.Append(nil, command.Head{Kind: kindResumed, Tag: tag, Now: now}), w.Number)
+	return codec.AppendBytes(codec.AppendUvarint(b, uint64(age)), w.Batch)
 }
 
 // EncodeTrim makes the command that deletes the records below an offset. -1 deletes all records
@@ -94,14 +102,14 @@ func (s *State) Rolls(data []byte) bool {
 // OnlyAppends reports whether data is a command with a batch, a marker, a piece or a restored range.
 func OnlyAppends(data []byte) bool {
 	c, ok := decode(data)
-	return ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional || c.head.Kind == kindPiece || c.head.Kind == kindRange)
+	return ok && (c.hasBatch() || c.head.Kind == kindPiece || c.head.Kind == kindRange)
 }
 
 // Batch returns the record batch or the marker of a command. It returns false if data has neither.
 // The batch is a part of data, not a copy.
 func Batch(data []byte) ([]byte, bool) {
 	c, ok := decode(data)
-	return c.batch, ok && (c.head.Kind == kindProduce || c.head.Kind == kindTransactional)
+	return c.batch, ok && c.hasBatch()
 }
 
 // TransactionNumber returns the number of the transaction to which a command belongs, or 0.
@@ -123,6 +131,10 @@ type decoded struct {
 	restored Range
 }
 
+func (c *decoded) hasBatch() bool {
+	return c.head.Kind == kindProduce || c.head.Kind == kindTransactional || c.head.Kind == kindResumed
+}
+
 // decode reads a command. It returns the head even if the rest is malformed, because the proposer
 // still needs an answer.
 func decode(data []byte) (decoded, bool) {
@@ -132,9 +144,9 @@ func decode(data []byte) (decoded, bool) {
 	switch head.Kind {
 	case kindProduce:
 		c.age, c.batch = api.Milliseconds(r.Uvarint()), r.Bytes()
-	case kindTransactional:
+	case kindTransactional, kindResumed:
 		c.number, c.age, c.batch = r.Uvarint(), api.Milliseconds(r.Uvarint()), r.Bytes()
-		ok = ok && c.number != 0
+		ok = ok && (c.number != 0 || head.Kind == kindResumed)
 	case kindTrim:
 		c.before = api.Offset(r.Uvarint()) - 1
 	case kindAge:
@@ -172,6 +184,8 @@ func levelOf(kind byte) api.Level {
 		return api.CompactionLevel
 	case kindRange:
 		return api.OperationsLevel
+	case kindResumed:
+		return api.IntegrityLevel
 	}
 	return 0
 }

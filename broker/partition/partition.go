@@ -38,6 +38,8 @@
 //	11 range    of a restore, from cluster level 7 on
 //	            uvarint  age of the log, source, from, to, log start (5 numbers)
 //	            bytes    record batches with their base offsets, or one marker
+//	12 resumed  from cluster level 8 on: as 6, with the number 0 for a plain batch. The batch may
+//	            leave a gap in its producer's sequence
 //	200 level   see package command
 //
 // A saved state is
@@ -213,7 +215,7 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 		return
 	}
 	s.clock.Advance(c.head.Now)
-	s.producers.Expire(s.clock.Elapsed())
+	s.expireProducers()
 	s.fences.Expire(s.clock.Elapsed())
 	s.ledger.archive()
 	s.age = max(s.age, c.age)
@@ -221,7 +223,7 @@ func (s *State) apply(index api.Index, data []byte, sum uint32, out *Outcome) {
 	switch c.head.Kind {
 	case kindTrim:
 		s.trim(c.before, out)
-	case kindProduce, kindTransactional:
+	case kindProduce, kindTransactional, kindResumed:
 		s.produce(&c, data, sum, out)
 	case kindRoll:
 		s.ledger.rolled = len(s.ledger.aborted) > 0
@@ -290,7 +292,7 @@ func (s *State) produce(c *decoded, data []byte, sum uint32, out *Outcome) {
 	if info.Producer != 0 && !s.fitsTransaction(info, c.number, out) {
 		return
 	}
-	if info.Producer != 0 && !s.producers.admit(info, s.clock.Elapsed(), out) {
+	if info.Producer != 0 && !s.producers.admit(info, c.head.Kind == kindResumed, s.clock.Elapsed(), out) {
 		return
 	}
 	s.assignOffsets(info, out)

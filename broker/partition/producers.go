@@ -99,10 +99,31 @@ func (s *State) Producers(limit int, now api.Milliseconds) []Producer {
 // KnownProducers is how many producers are known, up to MaxProducers.
 func (s *State) KnownProducers() int { return s.producers.Len() }
 
+// Knows reports whether the partition remembers a producer.
+func (s *State) Knows(id api.ProducerID) bool { return s.producers.Get(id) != nil }
+
+// EvictsProducers reports whether the table is so full that each new producer displaces another.
+func (s *State) EvictsProducers() bool { return s.producers.Len() >= MaxProducers-1 }
+
+// expireProducers forgets idle producers, and makes space for one more. A producer with an open
+// transaction is not idle. The loop ends because MaxOpenTransactions is below MaxProducers.
+func (s *State) expireProducers() {
+	for full := true; full; full = s.producers.Len() == MaxProducers {
+		for _, e := range s.producers.Expire(s.clock.Elapsed()) {
+			if s.level >= api.IntegrityLevel && s.ledger.openOf(e.Key) != nil {
+				*s.producers.Use(e.Key, s.clock.Elapsed()) = e.Value
+			}
+		}
+	}
+}
+
 // admit reports whether a batch is new and is the producer's next one. If not, out gets the reason.
-// For a duplicate, out gets the offset of the batch in the log.
-func (t *producers) admit(info batch.Info, now api.Milliseconds, out *Outcome) bool {
+// For a duplicate, out gets the offset of the batch in the log. A resumed batch may leave a gap.
+func (t *producers) admit(info batch.Info, resumed bool, now api.Milliseconds, out *Outcome) bool {
 	p := t.Get(info.Producer)
+	if resumed {
+		return p == nil || !p.hasPassed(info, out)
+	}
 	if p == nil {
 		if info.Sequence != 0 {
 			out.refuse(api.Code_UNKNOWN_PRODUCER,
@@ -182,7 +203,7 @@ func (b appended) next() api.Sequence {
 // record adds an accepted batch to its producer's recent batches, for duplicate detection.
 func (t *producers) record(info batch.Info, base api.Offset, now api.Milliseconds) {
 	p := t.Use(info.Producer, now)
-	if p.epoch != info.Epoch {
+	if p.epoch != info.Epoch || len(p.batches) > 0 && p.next() != info.Sequence {
 		*p = producer{epoch: info.Epoch}
 	}
 	if len(p.batches) == knownBatches {

@@ -27,6 +27,7 @@ var names = []string{
 	"direct writes recovered",
 	"disk has room again",
 	"disk is nearly full, produces are refused",
+	"forgotten producer resumed",
 	"group quiesced",
 	"journal sync stalled, group frozen",
 	"journal sync stalled, leadership handed over",

@@ -29,10 +29,11 @@ func produce(x *exchange, q *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			answer := &answers[j]
 			answer.Partition, answer.BaseOffset = p.Partition, -1
 			answer.ErrorCode, answer.ErrorMessage = checkProduce(q, topic, named[topicPartition{t.Topic, p.Partition}], p.Records)
-			if answer.ErrorCode == codeNone {
-				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true}
+			at := placeOf(t.Topic, p.Partition, p.Records)
+			if precedence := x.conn.pipelines.received(at); answer.ErrorCode == codeNone {
+				request := &api.ProduceRequest{Topic: topic, Partition: p.Partition, Batch: p.Records, KafkaRules: true, Precedence: precedence}
 				request.Transactor = x.senderOf(q.TransactionID, p.Records)
-				x.ask(request, func(r *api.Response) { x.produced(r, request, answer) })
+				x.ask(request, func(r *api.Response) { x.produced(r, request, at, answer) })
 			}
 		}
 	}
@@ -57,7 +58,7 @@ func checkProduce(q *kmsg.ProduceRequest, topic *api.TopicRef, times int, record
 	return checkBatch(records, q.Version)
 }
 
-func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, out *kmsg.ProduceResponseTopicPartition) {
+func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, at place, out *kmsg.ProduceResponseTopicPartition) {
 	e := r.GetError()
 	out.ErrorCode, out.ErrorMessage = produceCode(e, x.request.GetVersion()), errorMessage(e)
 	if q.Transactor != nil && (out.ErrorCode == codeInvalidProducerEpoch || out.ErrorCode == codeInvalidTxnState || out.ErrorCode == codePolicyViolation) {
@@ -66,6 +67,7 @@ func (x *exchange) produced(r *api.Response, q *api.ProduceRequest, out *kmsg.Pr
 	}
 	switch out.ErrorCode {
 	case codeNone:
+		x.conn.pipelines.acknowledged(at)
 		out.BaseOffset, out.LogStartOffset = r.GetProduce().GetBaseOffset(), r.GetProduce().GetLogStart()
 	case codeUnknownProducerID, codeOutOfOrderSequenceNumber, codeInvalidProducerEpoch, codeInvalidTxnState, codeInvalidRecord, codeInvalidTimestamp:
 		// The log start tells a producer whether retention has taken its records. It is 0 if the node

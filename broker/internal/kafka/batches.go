@@ -10,8 +10,8 @@ const allCodecs = 1<<batch.Gzip | 1<<batch.Snappy | 1<<batch.LZ4 | 1<<batch.Zstd
 
 // Positions in the header of a batch, and two of its flags.
 const (
-	atMagic, atFlags, atProducer, atEpoch = 16, 22, 43, 51
-	appendTime, transactional             = 1 << 3, 1 << 4
+	atMagic, atFlags, atProducer, atEpoch, atSequence = 16, 22, 43, 51, 53
+	appendTime, transactional                         = 1 << 3, 1 << 4
 )
 
 func isTransactional(records []byte) bool {

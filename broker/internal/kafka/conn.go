@@ -55,6 +55,7 @@ type Conn struct {
 	login   login
 	// oldVersions: the client was told the versions of a cluster without transactions.
 	oldVersions bool
+	pipelines   pipelines
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int

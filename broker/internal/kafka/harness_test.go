@@ -69,6 +69,7 @@ type testClient struct {
 	env.Process // nil: there is no disk
 	cluster     *testCluster
 	node        int32
+	host        *world.Host
 	place       world.Place
 	conn        *Conn
 	// sent are the requests whose answers were not read yet. read counts the others.
@@ -86,8 +87,8 @@ func (c *testCluster) connect(node int32, cfg Config) *testClient {
 	c.clients++
 	cfg.Random = prng.New(c.clients)
 	k := &testClient{cluster: c, node: node, conn: NewConn(cfg)}
-	host := c.World.Host(env.Endpoint(fmt.Sprint("client", c.clients)), world.Config{Disk: disk.Normal, Client: true})
-	host.Start(func(p world.Place) env.Process { k.place = p; return k })
+	k.host = c.World.Host(env.Endpoint(fmt.Sprint("client", c.clients)), world.Config{Disk: disk.Normal, Client: true})
+	k.host.Start(func(p world.Place) env.Process { k.place = p; return k })
 	c.Run(env.Millisecond)
 	return k
 }

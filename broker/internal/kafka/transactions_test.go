@@ -28,14 +28,20 @@ func (c *testCluster) beginTransaction() holder {
 	k := c.connect(roundTrip[*kmsg.FindCoordinatorResponse](c.connect(1, Config{}), find).NodeID, Config{})
 	c.Run(env.Second)
 	got := roundTrip[*kmsg.InitProducerIDResponse](k, takeID)
-	added := roundTrip[*kmsg.AddPartitionsToTxnResponse](k, &kmsg.AddPartitionsToTxnRequest{
-		TransactionalID: "x", ProducerID: got.ProducerID, ProducerEpoch: got.ProducerEpoch,
+	h := holder{k, got.ProducerID, got.ProducerEpoch}
+	h.add(k)
+	return h
+}
+
+func (h holder) add(on *testClient) {
+	h.cluster.t.Helper()
+	added := roundTrip[*kmsg.AddPartitionsToTxnResponse](on, &kmsg.AddPartitionsToTxnRequest{
+		TransactionalID: "x", ProducerID: h.id, ProducerEpoch: h.epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
 	})
 	if added.Topics[0].Partitions[0].ErrorCode != codeNone {
-		c.t.Fatalf("%+v, %+v", got, added)
+		h.cluster.t.Fatalf("producer %d: %+v", h.id, added)
 	}
-	return holder{k, got.ProducerID, got.ProducerEpoch}
 }
 
 func (h holder) produce() *kmsg.ProduceRequest {
@@ -52,9 +58,36 @@ func TestLateEndOnAnAbandonedConnectionEndsNothing(t *testing.T) {
 	c := newTestCluster(t)
 	c.createTopic("orders", 1)
 	h := c.beginTransaction()
-	got := []int16{h.end(c.connect(h.node, Config{}), false), h.end(h.testClient, true), h.end(h.testClient, true)}
-	if got[0] != codeCoordinatorLoadInProgress || got[2] != codeNone {
-		t.Errorf("a late abort and two commits got %v", got)
+	next := c.connect(h.node, Config{})
+	aborted := h.end(next, false)
+	h.add(next)
+	if got := [3]int16{aborted, h.end(h.testClient, false), h.end(next, true)}; got != [3]int16{1: codeCoordinatorLoadInProgress} {
+		t.Errorf("an abort, its late original and the next commit got %v", got)
+	}
+	h.add(h.testClient) // the second request shows that the old connection is in use after all
+}
+
+// The coordinator moves away and back, so its node has not seen the producer's newer connection.
+func TestEndAfterTheCoordinatorHasReturned(t *testing.T) {
+	for _, abandoned := range []bool{false, true} {
+		c := newTestCluster(t)
+		c.createTopic("orders", 1)
+		h, shard := c.beginTransaction(), int32(api.GroupShard("x", 8))
+		live, other := h.testClient, c.connect(h.node%3+1, Config{})
+		c.handOver(api.GroupsTopic, shard, other.node)
+		aborted := h.end(other, false)
+		h.add(other)
+		c.handOver(api.GroupsTopic, shard, h.node)
+		if abandoned {
+			h.send(&kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: h.id, ProducerEpoch: h.epoch})
+			c.Run(20 * env.Millisecond)
+			h.host.Kill()
+			c.Run(env.Second)
+			live = c.connect(h.node, Config{})
+		}
+		if committed := h.end(live, true); aborted != codeNone || committed != codeNone {
+			t.Errorf("abandoned %t: the abort got %d, and the next commit %d", abandoned, aborted, committed)
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ type bench struct {
 	gate    *session.Gate
 	log     logged
 	records []byte
-	// syncTime is how long a produce takes.
+	// syncTime is how long a produce or the end of a transaction takes.
 	syncTime time.Duration
 }
 
@@ -53,6 +53,8 @@ func (b *bench) Receive(from env.Endpoint, m *api.Message, _ int) bool {
 	case q.GetProduce() != nil:
 		fmt.Fprintln(&b.log, "appended")
 		r, wait = api.NewResponse(&api.ProduceResponse{}), b.syncTime
+	case q.GetEndTransaction() != nil:
+		wait = b.syncTime
 	case await != nil:
 		log := &api.AwaitRecordsResponse_Log{HighWatermark: 1, AtEnd: await.Positions[0].Offset == 1}
 		r, wait = api.NewResponse(&api.AwaitRecordsResponse{Logs: []*api.AwaitRecordsResponse_Log{log}}), time.Duration(await.MaxWaitMs)*time.Millisecond
@@ -228,4 +230,14 @@ func TestATrickleIsAStall(t *testing.T) {
 			b.expectLogged("appended", appended)
 		})
 	}
+}
+
+func TestCoordinatorLearnsOfACloseAtOnce(t *testing.T) {
+	onBench(t, func(t *testing.T, b *bench) {
+		b.syncTime = time.Second
+		check(t, b.dial(encode(&kmsg.EndTxnRequest{TransactionalID: "x"})).Close())
+		if synctest.Wait(); b.gate.Len() != 0 {
+			t.Error("the session outlasts its connection")
+		}
+	})
 }

@@ -106,6 +106,15 @@ func (r *producer) writer(partition int32) *writer {
 	return r.writers[partition]
 }
 
+// firstSequence is where an epoch's sequences begin. Every other producer acts as one that all
+// partitions have forgotten, because no run is long enough for that to happen.
+func (r *producer) firstSequence(epoch api.Epoch) api.Sequence {
+	if epoch > 0 || r.id%2 == 0 || r.Run.Plan.Config.Older {
+		return 0
+	}
+	return 1000
+}
+
 // repeat sends the last batches of each idle partition again, as if their answers had been lost.
 func (r *producer) repeat(done func()) {
 	each := countdown(len(r.writers)+1, done)

@@ -96,6 +96,7 @@ func (w *writer) nextConn() *conn {
 func (w *writer) take() attempt {
 	b := w.queue[w.inflight]
 	if b.data == nil {
+		w.sequence = max(w.sequence, w.firstSequence(w.epoch))
 		b.data, b.sequence = w.encode(b, batch.Producer{ID: w.id, Epoch: w.epoch, Sequence: w.sequence}), w.sequence
 		w.sequence += api.Sequence(len(b.records))
 	}
