@@ -67,23 +67,28 @@ func (c *Client) Rebalance(ctx context.Context, r ReplicaRebalance) error {
 }
 
 // fullNodes returns the nodes that say that they are low on disk space.
-func (c *Client) fullNodes(ctx context.Context, m *api.MetadataResponse) []uint64 {
+func (c *Client) fullNodes(ctx context.Context, m *api.MetadataResponse) (full []uint64) {
+	for _, node := range c.describeNodes(ctx, m) {
+		if node.GetLowSpace() {
+			full = append(full, node.GetNodeId())
+		}
+	}
+	return full
+}
+
+// describeNodes asks all nodes at once. Those that are down or do not answer are nil in the result.
+func (c *Client) describeNodes(ctx context.Context, m *api.MetadataResponse) []*api.DescribeNodeResponse {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	full := make([]uint64, len(m.GetNodes()))
+	nodes := make([]*api.DescribeNodeResponse, len(m.GetNodes()))
 	var probes sync.WaitGroup
 	for i, n := range m.GetNodes() {
-		if n.GetDown() {
-			continue
+		if !n.GetDown() {
+			probes.Go(func() { nodes[i], _ = c.DescribeNode(ctx, n.GetAddress()) })
 		}
-		probes.Go(func() {
-			if node, err := c.DescribeNode(ctx, n.GetAddress()); err == nil && node.GetLowSpace() {
-				full[i] = n.GetId()
-			}
-		})
 	}
 	probes.Wait()
-	return slices.DeleteFunc(full, func(id uint64) bool { return id == 0 })
+	return nodes
 }
 
 // probeNodes returns the topics and nodes of m. The chosen nodes are down if they do not answer

@@ -26,9 +26,10 @@ func (c *Client) PlanRecovery(ctx context.Context, chosen func(topic string, p *
 	if err != nil {
 		return nil, err
 	}
+	led := ledReplicas(c.describeNodes(ctx, m))
 	for _, t := range m.GetTopics() {
 		for _, p := range t.GetPartitions() {
-			if chosen != nil && !chosen(t.GetName(), p) {
+			if chosen != nil && !chosen(t.GetName(), p) || hasPlainMajority(p, led[p.GetGroup()]) {
 				continue
 			}
 			r := Recovery{Topic: t.GetName(), TopicID: t.GetId(), Partition: p.GetPartition()}
@@ -41,6 +42,34 @@ func (c *Client) PlanRecovery(ctx context.Context, chosen func(topic string, p *
 		}
 	}
 	return plans, nil
+}
+
+// ledReplicas returns the ids of the replicas that know a leader, by raft group.
+func ledReplicas(nodes []*api.DescribeNodeResponse) map[uint64][]uint64 {
+	led := make(map[uint64][]uint64)
+	for _, node := range nodes {
+		for _, g := range node.GetGroups() {
+			if g.GetLeaderReplica() != 0 {
+				led[g.GetGroup()] = append(led[g.GetGroup()], g.GetReplica())
+			}
+		}
+	}
+	return led
+}
+
+// hasPlainMajority reports whether a partition's replicas are at rest, and most of them are led. It saves
+// a request for each healthy partition; the cluster judges the others.
+func hasPlainMajority(p *api.PartitionInfo, led []uint64) bool {
+	present := 0
+	for _, r := range p.GetReplicas() {
+		if r.GetAdding() || r.GetRemoving() {
+			return false
+		}
+		if slices.Contains(led, r.GetReplica()) {
+			present++
+		}
+	}
+	return present > len(p.GetReplicas())/2
 }
 
 // Recover carries out plans, and returns when no recovery is under way. What only the lost replicas

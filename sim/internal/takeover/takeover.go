@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -32,6 +33,8 @@ const (
 	// moving gets a move from a to e just before the loss.
 	moving layout = "bac"
 )
+
+func (l layout) topic() *api.TopicRef { return &api.TopicRef{Name: "on-" + string(l)} }
 
 type drill struct {
 	*stage
@@ -74,7 +77,7 @@ func (d *drill) idsOf(l layout) (ids []uint64) {
 // place creates a topic of each layout, and draws a layout for each shard.
 func (d *drill) place() {
 	for _, l := range []layout{untouched, behind, bestOfTwo, destroyed, moving, pair} {
-		t := &topic{layout: l, ref: &api.TopicRef{Name: "on-" + string(l)}}
+		t := &topic{layout: l, ref: l.topic()}
 		d.ask(&api.CreateTopicRequest{Name: t.ref.Name, Partitions: 1, Assignments: []*api.Assignment{{Nodes: d.idsOf(l)}}})
 		t.ref.Id = d.describe(t.ref).GetId() // fails unless an attempt has created the topic
 		d.topics = append(d.topics, t)
@@ -103,7 +106,7 @@ func (d *drill) writeAndLose() (open, orphan *transaction) {
 	d.commitPositions(withoutC)
 	orphan = d.begin("orphan", d.topics[:1])
 	way := d.idsOf("ae")
-	d.ask(&api.MoveReplicaRequest{Topic: &api.TopicRef{Name: "on-" + string(moving)}, From: way[0], To: way[1]})
+	d.ask(&api.MoveReplicaRequest{Topic: moving.topic(), From: way[0], To: way[1]})
 	d.pause(800)
 	d.crash(d.nodes[:2]...)
 	d.start(d.nodes[2])
@@ -166,7 +169,7 @@ func (d *drill) recoverOne(name string, partition int32) bool {
 	q.Plan = d.must(q).GetRecoverPartition().GetPlan()
 	survives := func(id uint64) bool { return slices.Contains(d.idsOf(untouched), id) }
 	if q.Plan != nil && !slices.ContainsFunc(q.Plan.Lost, survives) {
-		if name == "on-"+string(untouched) {
+		if name == untouched.topic().Name {
 			d.run.Fail(disaster.FalsePreview, "%s has all its replicas, and gets a plan of recovery", name)
 		}
 		d.run.LogEvent("", "an operator recovers %s/%d from replica %d", name, partition, q.Plan.Replica)
@@ -201,6 +204,7 @@ func (d *drill) bringBack() {
 	d.run.World.StartFault(cut, netsim.Fault{Sides: [][]string{names[:2], names[3:]}, Cut: true})
 	d.start(d.nodes[:2]...)
 	d.pause(6_000)
+	d.checkFence()
 	d.run.World.HealFault(cut)
 	d.awaitAll("return of all replicas", isWhole)
 	d.asked = slices.Clone(d.nodes)
@@ -213,6 +217,20 @@ func (d *drill) bringBack() {
 		}
 	}
 	d.sleep(2 * env.Second)
+}
+
+// checkFence fails if a's old replica has learned the recovered term, in which it could depose the survivor.
+func (d *drill) checkFence() {
+	survivors := d.asked
+	for _, p := range d.describe(behind.topic()).GetPartitions() {
+		d.asked = []*cluster.Node{d.nodes[0]}
+		for _, g := range d.must(&api.DescribeNodeRequest{Group: p.Group}).GetDescribeNode().GetGroups() {
+			if g.Replica == 1 && api.Term(g.Term) >= meta.TermJump {
+				d.run.Fail(disaster.NotFenced, "a replica that the recovery of group %d has removed is in term %d", g.Group, g.Term)
+			}
+		}
+	}
+	d.asked = survivors
 }
 
 func isWhole(p *api.PartitionInfo) bool {
