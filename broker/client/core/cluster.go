@@ -29,7 +29,10 @@ type cluster struct {
 	// nextEndpoint is the index in endpoints of the node to ask next. It advances when a node
 	// fails.
 	nextEndpoint int
-	random       *prng.Stream
+	// lastTurn has the value of turns at which anyNode last returned an endpoint, or at which it failed.
+	lastTurn map[env.Endpoint]uint64
+	turns    uint64
+	random   *prng.Stream
 	// metaLeader is 0 when unknown.
 	metaLeader api.NodeID
 	// metaSilent: a request has timed out since the leader of the meta group last carried one out.
@@ -78,6 +81,7 @@ type partition struct {
 func newCluster(bootstrap []env.Endpoint, random *prng.Stream) *cluster {
 	k := &cluster{
 		foreign:      map[env.Endpoint]string{},
+		lastTurn:     map[env.Endpoint]uint64{},
 		bootstrap:    bootstrap,
 		nodes:        map[api.NodeID]env.Endpoint{},
 		topics:       map[string]*topic{},
@@ -89,7 +93,12 @@ func newCluster(bootstrap []env.Endpoint, random *prng.Stream) *cluster {
 }
 
 // anyNode returns the node to use for a request that does not need a particular node.
-func (k *cluster) anyNode() env.Endpoint { return k.endpoints[k.nextEndpoint%len(k.endpoints)] }
+func (k *cluster) anyNode() env.Endpoint {
+	k.noteTurn(k.current())
+	return k.current()
+}
+
+func (k *cluster) current() env.Endpoint { return k.endpoints[k.nextEndpoint%len(k.endpoints)] }
 
 func (k *cluster) randomNode() env.Endpoint {
 	return k.endpoints[k.random.Below(int64(len(k.endpoints)))]
@@ -211,7 +220,7 @@ func (k *cluster) sortEndpoints() {
 	delete(k.nodes, 0) // id 0 stands for an unknown leader, so it must have no address
 	var current env.Endpoint
 	if len(k.endpoints) > 0 {
-		current = k.anyNode()
+		current = k.current()
 	}
 	order := make([]env.Endpoint, 0, len(k.nodes)+len(k.bootstrap))
 	add := func(at env.Endpoint) {
@@ -226,25 +235,31 @@ func (k *cluster) sortEndpoints() {
 		add(b)
 	}
 	k.endpoints = order
+	//detvet:allow maporder the same entries are dropped in any order
+	maps.DeleteFunc(k.lastTurn, func(at env.Endpoint, _ uint64) bool { return !slices.Contains(order, at) })
 	if at := slices.Index(order, current); at >= 0 {
 		k.nextEndpoint = at
 	}
 }
 
-// skip chooses the endpoint to ask next, because a node failed to answer. Usually that is the next
-// one in the list.
+// skip chooses the endpoint to ask next, because a node failed to answer: the one whose last turn is
+// longest ago. So every address is asked within one round, however many other requests fail meanwhile.
 //
-// If the failed node is not the current endpoint, the client was directed to it as a leader, and
-// skip takes a random other endpoint. The reason: a removed node that still runs keeps naming leaders
-// that are gone, and with fixed steps the client could return to that node again and again.
+// An endpoint that has answered must wait for its next turn, too, because a removed node that still runs
+// keeps naming leaders that are gone.
 func (k *cluster) skip(node env.Endpoint) {
-	if k.anyNode() != node {
-		k.nextEndpoint += int(k.random.Below(int64(len(k.endpoints))))
+	k.noteTurn(node)
+	first := k.nextEndpoint
+	for i := range k.endpoints {
+		if at := (first + i) % len(k.endpoints); k.lastTurn[k.endpoints[at]] < k.lastTurn[k.current()] {
+			k.nextEndpoint = at
+		}
 	}
-	if k.anyNode() == node {
-		k.nextEndpoint++
-	}
-	k.nextEndpoint %= len(k.endpoints)
+}
+
+func (k *cluster) noteTurn(node env.Endpoint) {
+	k.turns++
+	k.lastTurn[node] = k.turns
 }
 
 // preferKnownNode chooses another node's own address if a bootstrap address is next, because that

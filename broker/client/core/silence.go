@@ -31,6 +31,8 @@ type silence struct {
 	checkAt env.Time
 	// checks counts the calls of check. otherReplica uses it to rotate through the replicas.
 	checks int
+	// answeredAt is when a node last answered a question.
+	answeredAt env.Time
 }
 
 // leaderWatch holds the facts about a request to a partition's leader that are needed to notice a
@@ -114,9 +116,11 @@ func (s *silence) check() {
 		if now < s.silentAt(a) {
 			return
 		}
-		if q := (question{a.watch.topic.Name, s.otherReplica(p, a.to)}); q.to != "" && !asked[q] {
-			asked[q] = true
-			s.ask(q, a.to)
+		for _, to := range []env.Endpoint{s.otherReplica(p, a.to), s.bootstrapNode(a)} {
+			if q := (question{a.watch.topic.Name, to}); to != "" && to != a.to && !asked[q] {
+				asked[q] = true
+				s.ask(q, a.to)
+			}
 		}
 	})
 }
@@ -136,6 +140,15 @@ func (s *silence) otherReplica(p *partition, silent env.Endpoint) env.Endpoint {
 	return others[s.checks%len(others)]
 }
 
+// bootstrapNode returns the bootstrap addresses in turn if the other replicas are silent too, as they are
+// when all have new addresses. Otherwise it returns "".
+func (s *silence) bootstrapNode(a *attempt) env.Endpoint {
+	if s.clock.Now() < max(s.silentAt(a), s.answeredAt)+silenceTime {
+		return ""
+	}
+	return s.cluster.bootstrap[s.checks%len(s.cluster.bootstrap)]
+}
+
 // ask sends one metadata request, without retries. If the answer names new leaders, the requests
 // that wait for the silent node are redirected to them. ask bypasses metadata.lookUpTopic, because
 // that allows only one look-up per topic at a time, and the current one may be stuck at the silent
@@ -146,6 +159,7 @@ func (s *silence) ask(q question, silent env.Endpoint) {
 		if r.Error != nil {
 			return
 		}
+		s.answeredAt = s.clock.Now()
 		s.cluster.update(r.GetMetadata(), false)
 		s.visit(func(a *attempt, p *partition) {
 			if a.to == silent {

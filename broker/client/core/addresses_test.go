@@ -1,0 +1,66 @@
+package core_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/client/core"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testcluster"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// The client knows a stale address, and of its bootstrap addresses only one leads to the node.
+func TestClientFindsANewAddressInOneRound(t *testing.T) {
+	for _, silent := range []bool{false, true} {
+		for seed := range uint64(20) {
+			t.Run(fmt.Sprintf("silent=%v/seed=%d", silent, seed), func(t *testing.T) { findNewAddress(t, seed, silent) })
+		}
+	}
+}
+
+func findNewAddress(t *testing.T, seed uint64, silent bool) {
+	l := &lab{t: t, cluster: testcluster.New(t, seed, world.Unwatched{})}
+	node := l.cluster.Host("n1:1")
+	startAt := func(address env.Endpoint) {
+		node.MoveTo(address)
+		l.cluster.Start("n1:1", func(c *broker.Config) { c.Init, c.Address = true, address })
+		l.cluster.Run(env.Second)
+	}
+	read := func(done func(core.Result)) { l.ListOffsets("t", 0, api.OffsetSpec_EARLIEST, 0, done) }
+	startAt("old:1")
+	l.host = l.cluster.StartClient(func(p world.Place) env.Process {
+		l.network, l.Client = p.Network, core.New(core.Config{Bootstrap: []env.Endpoint{"a:1", "b:1", "c:1", "d:1", "n1:1"}}, p.Clock, l, p.Random)
+		return l
+	})
+	l.cluster.Run(env.Millisecond)
+	l.must(func(done func(core.Result)) {
+		l.CreateTopic(&api.CreateTopicRequest{Name: "t", Partitions: 1}, 0, done)
+	})
+	l.cluster.Run(env.Second)
+	l.must(read)
+	node.Kill()
+	startAt("new:1")
+	if silent {
+		l.network = blackHole{l.network, "old:1"}
+	}
+	begun := l.cluster.World.Agenda.Now()
+	l.must(read)
+	if took := l.cluster.World.Agenda.Now() - begun; took > 1500*env.Millisecond {
+		t.Errorf("the answer takes %d ms", took/env.Millisecond)
+	}
+}
+
+// blackHole drops the messages to one address, and reports nothing.
+type blackHole struct {
+	env.Network
+	at env.Endpoint
+}
+
+func (b blackHole) Send(to env.Endpoint, m *api.Message) {
+	if to != b.at {
+		b.Network.Send(to, m)
+	}
+}
