@@ -11,10 +11,15 @@ const (
 	// freeBytes is how much a request, or a connection's answers, may take outside the budgets. So
 	// heartbeats and the like never wait.
 	freeBytes = 32 << 10
-	// A lease is stalled if its client has not moved one of stallParts parts of it within stallTime. So
-	// a trickle counts as a stall, too.
-	stallTime  = time.Second
-	stallParts = 16
+	// A lease is stalled when its time is up. It begins with stallTime, and gains as much for each
+	// steadyBytes that its client moves, or for one of stallParts parts of it if that is less. So a trickle
+	// counts as a stall, too.
+	stallTime   = time.Second
+	steadyBytes = 128 << 10
+	stallParts  = 16
+	// maxSaved limits the further time that a client can save up. It needs some, because TCP shows a steady
+	// reader's progress in bursts.
+	maxSaved = 4 * stallTime
 	// sweepPause is the time between two searches for stalled leases.
 	sweepPause = stallTime / 10
 )
@@ -41,9 +46,8 @@ type lease struct {
 	// evict closes the connection, which then releases the lease.
 	evict func()
 	bytes int
-	// moved counts the bytes that the client has sent or taken since the given time.
-	moved int
-	since time.Time
+	// begun is when the lease first had bytes. From stallsAt on it counts as stalled.
+	begun, stallsAt time.Time
 	// pinned: the lease waits for the node and not for the client, so it never counts as stalled.
 	pinned bool
 }
@@ -99,9 +103,13 @@ func (l *lease) pin() { l.change(func(*budget) { l.pinned = true }) }
 // progress notes that the client has sent or taken some bytes, out of a total.
 func (l *lease) progress(bytes, total int) {
 	l.change(func(*budget) {
-		if l.moved += bytes; l.moved >= total/stallParts {
-			l.moved, l.since = 0, time.Now()
-		}
+		now := time.Now()
+		gained := stallTime * time.Duration(bytes) / time.Duration(min(total/stallParts+1, steadyBytes))
+		// A new lease saves nothing, because its first bytes only fill buffers.
+		most := stallTime + min(now.Sub(l.begun), maxSaved)
+		// A client that is behind stays so by a little, or each single byte would end its stall.
+		left := max(l.stallsAt.Sub(now), -sweepPause)
+		l.stallsAt = now.Add(min(left+gained, most))
 	})
 }
 
@@ -119,7 +127,8 @@ func (b *budget) set(l *lease, bytes int) {
 	case bytes == 0:
 		delete(b.holders, l)
 	case l.bytes == 0:
-		b.holders[l], l.moved, l.since = struct{}{}, 0, time.Now()
+		now := time.Now()
+		b.holders[l], l.begun, l.stallsAt = struct{}{}, cmp.Or(l.begun, now), now.Add(max(l.stallsAt.Sub(now), stallTime))
 	}
 	b.used += bytes - l.bytes
 	l.bytes = bytes
@@ -171,7 +180,7 @@ func (b *budget) sweep() {
 // budget, so that mere load does not cut off a consumer that pauses.
 func (b *budget) victims() (stalled []*lease) {
 	for l := range b.holders {
-		if b.isShort() && !l.pinned && time.Since(l.since) >= stallTime {
+		if b.isShort() && !l.pinned && time.Until(l.stallsAt) <= 0 {
 			stalled = append(stalled, l)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // maxWrite limits the bytes of one write, because a client's progress shows only between writes.
-const maxWrite = 256 << 10
+const maxWrite = steadyBytes
 
 // provenBytes is more than the buffers of a connection usually hold. So a client that has taken so much
 // does read.
@@ -113,7 +113,7 @@ func (c *conn) write() {
 		c.out.written += int64(size)
 		if c.out.written >= provenBytes && c.out.lease.budget != c.server.answers {
 			c.out.lease.release()
-			c.out.lease, c.out.charged = &lease{budget: c.server.answers, evict: c.evict}, 0
+			c.out.lease, c.out.charged = &lease{budget: c.server.answers, evict: c.evict, begun: c.out.lease.begun}, 0
 		}
 		c.out.charge()
 		c.notify()
