@@ -116,6 +116,7 @@ func (h *handlers) metadataNow(q *api.MetadataRequest) *api.Response {
 	for _, t := range topics {
 		out.Topics = append(out.Topics, h.topicInfo(t))
 	}
+	h.roster.markDoubts(out)
 	return api.NewResponse(out)
 }
 

@@ -19,6 +19,8 @@ type roster struct {
 	// down lists the nodes that the leader of the meta group has not heard lately. Only that node
 	// can tell, because it is the only one to which all nodes send messages.
 	down []uint64
+	// outOfTouch counts the ticks since this node and that leader last heard each other.
+	outOfTouch uint64
 	// extra has the Config.ExtraAddresses of the other nodes.
 	extra map[api.NodeID][]string
 }
@@ -31,6 +33,7 @@ func (r *roster) watch() {
 	if r.meta.group.leads {
 		r.findDown()
 	}
+	r.watchContact()
 	if len(r.cfg.ExtraAddresses) > 0 && r.clock.ticks%greetEvery == 0 {
 		r.outbox.greetAll()
 	}

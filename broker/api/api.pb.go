@@ -3202,7 +3202,10 @@ type MetadataResponse struct {
 	// The leader of the meta group, 0 when unknown.
 	MetaLeader uint64 `protobuf:"varint,5,opt,name=meta_leader,json=metaLeader,proto3" json:"meta_leader,omitempty"`
 	// The level of the cluster; see DescribeNodeResponse.
-	Level         uint64 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
+	Level uint64 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
+	// The node has been out of touch with the leader of the meta group for longer than an election takes.
+	// Other nodes may know more. Older nodes do not say it.
+	CutOff        bool `protobuf:"varint,280,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3284,6 +3287,13 @@ func (x *MetadataResponse) GetLevel() uint64 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *MetadataResponse) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
+	}
+	return false
 }
 
 type NodeInfo struct {
@@ -3537,7 +3547,9 @@ type PartitionInfo struct {
 	// The wanted replicas; the first is the preferred leader.
 	Replicas []*ReplicaInfo `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Replicas that a recovery has removed, and that the partition gets back once there are nodes.
-	LostReplicas  int32 `protobuf:"varint,220,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	LostReplicas int32 `protobuf:"varint,220,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	// The answering node is cut off, and knows no leader or has not heard from it lately.
+	LeaderInDoubt bool `protobuf:"varint,280,opt,name=leader_in_doubt,json=leaderInDoubt,proto3" json:"leader_in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3626,6 +3638,13 @@ func (x *PartitionInfo) GetLostReplicas() int32 {
 		return x.LostReplicas
 	}
 	return 0
+}
+
+func (x *PartitionInfo) GetLeaderInDoubt() bool {
+	if x != nil {
+		return x.LeaderInDoubt
+	}
+	return false
 }
 
 type ReplicaInfo struct {
@@ -13415,7 +13434,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2\x18.reprise.api.v1.TopicRefR\x06topics\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x1d\n" +
 	"\n" +
-	"only_named\x18d \x01(\bR\tonlyNamed\"\x99\x02\n" +
+	"only_named\x18d \x01(\bR\tonlyNamed\"\xb3\x02\n" +
 	"\x10MetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -13425,7 +13444,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x15default_segment_bytes\x18\x82\x01 \x01(\x04R\x13defaultSegmentBytes\x12\x1f\n" +
 	"\vmeta_leader\x18\x05 \x01(\x04R\n" +
 	"metaLeader\x12\x14\n" +
-	"\x05level\x18\x06 \x01(\x04R\x05level\"\xb6\x01\n" +
+	"\x05level\x18\x06 \x01(\x04R\x05level\x12\x18\n" +
+	"\acut_off\x18\x98\x02 \x01(\bR\x06cutOff\"\xb6\x01\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
@@ -13447,7 +13467,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1d\n" +
 	"\n" +
-	"is_default\x18\x03 \x01(\bR\tisDefault\"\xa2\x02\n" +
+	"is_default\x18\x03 \x01(\bR\tisDefault\"\xcb\x02\n" +
 	"\rPartitionInfo\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\x04R\x05group\x12\x16\n" +
@@ -13459,7 +13479,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"recovering\x12$\n" +
 	"\rrecovery_term\x18\xf0\x01 \x01(\x04R\frecoveryTerm\x127\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\x12$\n" +
-	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\"\x89\x01\n" +
+	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\x12'\n" +
+	"\x0fleader_in_doubt\x18\x98\x02 \x01(\bR\rleaderInDoubt\"\x89\x01\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x16\n" +

@@ -37,23 +37,22 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 	if q.IncludeTopicAuthorizedOperations || x.conn.cfg.EnforcesACLs {
 		x.then(func() { x.authorizeTopics(q, out) })
 	}
+	answer := func(v *view, topics []kmsg.MetadataResponseTopic) {
+		x.describeNodes(v, out)
+		if out.Topics = topics; slices.ContainsFunc(topics, v.doubtsTopic) {
+			x.inVain()
+		}
+	}
 	switch {
 	case wantsAllTopics(q):
 		x.allTopics(func(v *view) {
-			describeNodes(v, out)
-			for _, t := range v.Topics {
-				out.Topics = append(out.Topics, x.describeTopic(v, t))
-			}
+			answer(v, mapped(v.Topics, func(t *api.TopicInfo) kmsg.MetadataResponseTopic { return x.describeTopic(v, t) }))
 		})
 	case len(uuids) > 0:
-		x.allTopics(func(v *view) {
-			describeNodes(v, out)
-			out.Topics = x.describeByUUID(v, distinct(uuids))
-		})
+		x.allTopics(func(v *view) { answer(v, x.describeByUUID(v, distinct(uuids))) })
 	default:
 		x.topics(names, func(v *view) {
-			describeNodes(v, out)
-			out.Topics = x.describeByName(v, distinct(names))
+			answer(v, x.describeByName(v, distinct(names)))
 			if x.conn.cfg.AutoCreateTopics && (q.AllowAutoTopicCreation || q.Version < 4) {
 				x.createUnknown(out.Topics)
 			}
@@ -95,9 +94,8 @@ func distinct[T comparable](list []T) []T {
 	})
 }
 
-// describeNodes names the answering node as the controller, because every node takes admin requests.
-func describeNodes(v *view, out *kmsg.MetadataResponse) {
-	out.ClusterID, out.ControllerID = new(v.GetClusterId()), int32(v.GetNodeId())
+func (x *exchange) describeNodes(v *view, out *kmsg.MetadataResponse) {
+	out.ClusterID, out.ControllerID = new(v.GetClusterId()), x.controller(v)
 	for _, node := range v.GetNodes() {
 		if v.isUp(node.GetId()) {
 			host, port := splitAddress(node.GetAddress())
@@ -188,6 +186,10 @@ func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopic
 	out := kmsg.MetadataResponseTopicPartition{Partition: p.GetPartition(), Leader: int32(p.GetLeader()), LeaderEpoch: int32(p.GetLeaderTerm())}
 	if !v.isUp(p.GetLeader()) {
 		out.Leader, out.ErrorCode = -1, codeLeaderNotAvailable
+	}
+	if p.GetLeader() == 0 && v.GetCutOff() {
+		// Clients ignore an answer with an older epoch than they know, and would return to their old leader.
+		out.LeaderEpoch = -1
 	}
 	for _, r := range p.GetReplicas() {
 		node := int32(r.GetNode())

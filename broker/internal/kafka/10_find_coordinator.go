@@ -29,7 +29,11 @@ func findCoordinator(x *exchange, q *kmsg.FindCoordinatorRequest, out *kmsg.Find
 	var leaders []*api.NodeInfo
 	x.shards(func(leaders []*api.NodeInfo) bool {
 		return !slices.ContainsFunc(keys, func(key string) bool { return coordinatorOf(key, leaders) == nil })
-	}, func(found []*api.NodeInfo) { leaders = found })
+	}, func(v *view, found []*api.NodeInfo) {
+		if leaders = found; slices.ContainsFunc(keys, v.doubtsCoordinator) {
+			x.inVain()
+		}
+	})
 	x.then(func() {
 		for i, key := range keys {
 			c := describeCoordinator(key, coordinatorOf(key, leaders), refused[i])

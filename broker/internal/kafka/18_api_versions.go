@@ -24,6 +24,8 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 		(q.ClusterID == nil) != (q.NodeID == -1):
 		out.ErrorCode = codeInvalidRequest
 		return
+	case x.conn.cfg.Level() < api.KafkaLevel && x.awaitStart(func() { apiVersions(x, q, out) }):
+		return // the features depend on the level, and a login needs the users
 	}
 	x.conn.oldVersions = x.conn.lacksTransactions()
 	out.ApiKeys = x.conn.advertise(slices.Sorted(maps.Keys(served))...)
@@ -39,8 +41,10 @@ func apiVersions(x *exchange, q *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsR
 	if q.ClusterID == nil || x.conn.cfg.LoginRequired {
 		return
 	}
-	x.topics(nil, func(v *view) {
-		if v.GetClusterId() != *q.ClusterID || v.GetNodeId() != uint64(q.NodeID) {
+	// A node that cannot tell who it is answers all the same. To clients, a connection that ends here
+	// means a mistake about TLS, or a broker of an old version.
+	x.askStarted(&api.MetadataRequest{OnlyNamed: true}, func(r *api.Response) {
+		if m := r.GetMetadata(); m != nil && (m.ClusterId != *q.ClusterID || m.NodeId != uint64(q.NodeID)) {
 			*out = kmsg.ApiVersionsResponse{Version: q.Version, ErrorCode: codeRebootstrapRequired, FinalizedFeaturesEpoch: -1}
 		}
 	})

@@ -58,7 +58,7 @@ func (x *exchange) transactionsByProducer(done func(map[int64]*api.TransactionIn
 	}
 	x.checkCluster(api.Acl_ALTER, func(denied *api.Error) {
 		if failed = denied; denied == nil {
-			x.shards(allLed, list)
+			x.shards(allLed, func(_ *view, leaders []*api.NodeInfo) { list(leaders) })
 		}
 	})
 	x.then(func() { done(found, failed) })

@@ -27,10 +27,10 @@ func saslAuthenticate(x *exchange, q *kmsg.SASLAuthenticateRequest, out *kmsg.SA
 			c.cfg.LoginRequired, c.login.raw = false, false
 		case e.GetCode() == api.Code_SASL_AUTHENTICATION_FAILED && !x.raw:
 			out.ErrorCode, out.ErrorMessage, x.err = codeSASLAuthenticationFailed, errorMessage(e), e
+		case e.GetCode().Retriable():
+			x.sendAway(e) // clients give up on any error of a login, but try again after a closed connection
 		case e != nil:
-			// A bare message cannot hold an error. And clients give up on any error of a login, but
-			// try again after a closed connection, which is right if the node is not ready.
-			x.hangUp(e)
+			x.hangUp(e) // a bare message cannot hold an error
 		}
 	})
 }

@@ -26,7 +26,7 @@ func describeCluster(x *exchange, q *kmsg.DescribeClusterRequest, out *kmsg.Desc
 	}
 	x.topics(nil, func(v *view) {
 		var m kmsg.MetadataResponse
-		describeNodes(v, &m)
+		x.describeNodes(v, &m)
 		out.ClusterID, out.ControllerID = *m.ClusterID, m.ControllerID
 		for _, b := range m.Brokers {
 			out.Brokers = append(out.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})

@@ -23,7 +23,7 @@ func (x *exchange) operationsOn(kind api.Acl_Resource, names []string, found fun
 	for first := 0; first < len(names); first += access.MaxAtOnce {
 		x.retry(&api.AuthorizeRequest{Resource: kind, Names: names[first:min(first+access.MaxAtOnce, len(names))]}, func(r *api.Response) {
 			if r.Error != nil {
-				x.hangUp(r.Error) // as in withView
+				x.sendAway(r.Error) // as in withView
 			}
 			for i, resource := range r.GetAuthorize().GetResources() {
 				found(first+i, operationSetOf(resource.Operations))

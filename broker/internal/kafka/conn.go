@@ -3,8 +3,6 @@ package kafka
 import (
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -56,6 +54,11 @@ type Conn struct {
 	// oldVersions: the client was told the versions of a cluster without transactions.
 	oldVersions bool
 	pipelines   pipelines
+	// used is the opposite of IsNew. waited is the time spent waiting for the node to start.
+	used   bool
+	waited env.Time
+	// leaveAt is when a client that asks in vain is sent away. It is 0 unless the node is cut off.
+	leaveAt env.Time
 	// exchanges are the unanswered requests, oldest first. The first started of them have begun.
 	exchanges []*exchange
 	started   int
@@ -185,6 +188,7 @@ func (c *Conn) answerFirst() bool {
 	c.started--
 	if c.out.Err = x.err; x.response != nil {
 		c.out.Writes = append(c.out.Writes, x.encode()...)
+		c.used = c.used || !x.isHandshake()
 	}
 	c.out.Spent = append(c.out.Spent, x.lent...)
 	return true
@@ -203,7 +207,7 @@ func (c *Conn) startNext() bool {
 	c.started++
 	switch {
 	case x.err != nil:
-	case c.cfg.LoginRequired && x.key != kmsg.ApiVersions && x.key != kmsg.SASLHandshake && x.key != kmsg.SASLAuthenticate:
+	case c.cfg.LoginRequired && !x.isHandshake():
 		x.hangUp(errNoLogin)
 	default:
 		x.start()

@@ -43,6 +43,7 @@ const (
 	codeInvalidReplicationFactor           int16 = 38
 	codeInvalidReplicaAssignment           int16 = 39
 	codeInvalidConfig                      int16 = 40
+	codeNotController                      int16 = 41
 	codeInvalidRequest                     int16 = 42
 	codePolicyViolation                    int16 = 44
 	codeOutOfOrderSequenceNumber           int16 = 45
@@ -149,6 +150,9 @@ func errorCode(e *api.Error) int16 { return errorCodeOr(e, codeRequestTimedOut) 
 // errorCodeOr is errorCode with the code for transient errors, such as a change of leaders. Clients
 // retry only the codes that they expect of a request, so it depends on the request.
 func errorCodeOr(e *api.Error, transient int16) int16 {
+	if e == errCutOff {
+		return codeNotController
+	}
 	if code, ok := codes[e.GetCode()]; ok {
 		return code
 	}

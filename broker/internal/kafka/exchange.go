@@ -80,7 +80,8 @@ func (x *exchange) send(q *api.Request, done func(*api.Response)) {
 	}})
 }
 
-// retry is like ask, but repeats the request for some seconds while its error is retriable.
+// retry is like ask, but repeats the request for some seconds while its error is retriable, and the
+// node is not cut off.
 func (x *exchange) retry(body api.RequestBody, done func(*api.Response)) {
 	x.repeat(api.NewRequest(body), done)
 }
@@ -105,12 +106,21 @@ func (x *exchange) repeat(q *api.Request, done func(*api.Response)) {
 	var attempt func()
 	attempt = func() {
 		x.send(&api.Request{Body: q.Body, Relay: q.Relay, IdempotencyToken: q.IdempotencyToken}, func(r *api.Response) {
-			if !r.GetError().GetCode().Retriable() || r.GetRecorded() || x.conn.now >= deadline {
+			if !r.GetError().GetCode().Retriable() || r.GetRecorded() {
 				done(r)
 				return
 			}
-			x.after(pause, attempt)
-			pause = min(2*pause, maxPause)
+			x.topics(nil, func(v *view) {
+				switch {
+				case v.GetCutOff():
+					x.giveUp(r, done)
+				case x.conn.now >= deadline:
+					done(r)
+				default:
+					x.after(pause, attempt)
+					pause = min(2*pause, maxPause)
+				}
+			})
 		})
 	}
 	attempt()

@@ -55,14 +55,15 @@ func groupMessage(e *api.Error) *string {
 }
 
 // shards looks up the coordinators: the node that leads each shard, or nil. It waits for some seconds
-// until they are enough for the caller. The first lookup in a cluster creates the shards.
-func (x *exchange) shards(enough func(leaders []*api.NodeInfo) bool, done func(leaders []*api.NodeInfo)) {
+// until they are enough for the caller, unless the node is cut off. The first lookup in a cluster creates
+// the shards.
+func (x *exchange) shards(enough func(leaders []*api.NodeInfo) bool, done func(v *view, leaders []*api.NodeInfo)) {
 	deadline := x.conn.now + retryTime
 	var attempt func()
 	attempt = func() {
 		x.topics([]string{offsetsTopic}, func(v *view) {
-			if leaders := shardLeaders(v); len(leaders) > 0 && enough(leaders) || x.conn.now >= deadline {
-				done(leaders)
+			if leaders := shardLeaders(v); len(leaders) > 0 && enough(leaders) || v.GetCutOff() || x.conn.now >= deadline {
+				done(v, leaders)
 				return
 			}
 			x.after(maxPause/2, attempt)
@@ -76,9 +77,11 @@ func allLed(leaders []*api.NodeInfo) bool { return len(leaders) > 0 && !slices.C
 // listShards asks each shard that this node leads for a list. A client asks every node. While a shard
 // has no leader, code is set, because the sum of the lists would silently lack that shard.
 func (x *exchange) listShards(request func(shard int32) api.RequestBody, code *int16, add func(*api.Response)) {
-	x.shards(allLed, func(leaders []*api.NodeInfo) {
+	x.shards(allLed, func(v *view, leaders []*api.NodeInfo) {
 		if !allLed(leaders) {
-			*code = codeCoordinatorNotAvailable
+			if *code = codeCoordinatorNotAvailable; v.GetCutOff() {
+				x.inVain()
+			}
 		}
 		for shard := range int32(len(leaders)) {
 			x.ask(request(shard), func(r *api.Response) {

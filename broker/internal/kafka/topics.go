@@ -67,17 +67,21 @@ func (v *view) isUp(node uint64) bool { return v.up[node] }
 
 // allTopics looks up the nodes, and all topics that the client may see.
 func (x *exchange) allTopics(done func(*view)) {
-	x.ask(&api.MetadataRequest{}, func(r *api.Response) { x.withView(r, done) })
+	x.askStarted(&api.MetadataRequest{}, func(r *api.Response) { x.withView(r, done) })
 }
 
 // topics looks up the nodes and the named topics, which may be none.
 func (x *exchange) topics(names []string, done func(*view)) {
 	q := &api.MetadataRequest{OnlyNamed: true}
+	if len(names) == 0 {
+		x.askStarted(q, func(r *api.Response) { x.withView(r, done) })
+		return
+	}
 	for _, name := range distinct(names) {
 		q.Topics = append(q.Topics, topicRef(name))
 	}
 	x.ask(q, func(r *api.Response) {
-		if r.GetError() == nil || len(names) == 0 {
+		if r.GetError() == nil {
 			x.withView(r, done)
 			return
 		}
@@ -105,12 +109,17 @@ func (x *exchange) addEach(v *view, refs []*api.TopicRef, done func(*view)) {
 func (x *exchange) withView(r *api.Response, done func(*view)) {
 	m := r.GetMetadata()
 	switch {
+	case r.GetError().GetCode().Retriable():
+		x.sendAway(r.GetError())
+		return
 	case r.GetError() != nil:
 		x.hangUp(r.GetError())
 		return
 	case api.Level(m.GetLevel()) < api.KafkaLevel:
-		x.hangUp(fmt.Errorf("the cluster is at level %d, and serves Kafka's protocol from level %d on; upgrade all nodes", m.GetLevel(), api.KafkaLevel))
+		x.sendAway(fmt.Errorf("the cluster is at level %d, and serves Kafka's protocol from level %d on; upgrade all nodes", m.GetLevel(), api.KafkaLevel))
 		return
+	case !m.GetCutOff():
+		x.conn.leaveAt = 0
 	}
 	v := &view{
 		MetadataResponse: m, byName: make(map[string]*api.TopicInfo), failed: make(map[string]*api.Error),

@@ -47,6 +47,8 @@ type conn struct {
 	mu      sync.Mutex
 	gateway *kafka.Conn
 	phase   phase
+	// sentAway: the gateway has ended the connection with kafka.ErrElsewhere.
+	sentAway bool
 	// room wakes the reader, and work the writer. paused: the reader waits for room.
 	room, work sync.Cond
 	paused     bool
@@ -118,6 +120,7 @@ func (c *conn) collect() {
 	c.ringBy(c.wakeAt)
 	if out.Err != nil {
 		c.report(out.Err)
+		c.sentAway = errors.Is(out.Err, kafka.ErrElsewhere)
 		c.windDown(flushing, drainTime)
 	}
 }
@@ -196,6 +199,9 @@ func (c *conn) close() {
 		if c.phase != closed {
 			c.windDown(closed, 0)
 			close(c.done)
+			if c.gateway.IsNew() && (c.sentAway || c.server.stopped.Err() != nil) {
+				resetOnClose(c.socket)
+			}
 		}
 	})
 	_ = c.socket.Close() // fails only if it is closed already

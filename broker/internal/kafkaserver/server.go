@@ -78,6 +78,7 @@ func New(cfg Config) *Server {
 // Serve serves a connection until it ends. The caller then closes the socket.
 func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	if !s.enter() {
+		reset(socket)
 		return
 	}
 	defer s.running.Done()
@@ -86,6 +87,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 	var ok bool
 	if c.session, ok = gate.Open(socket.Client); !ok {
 		c.report(errFull)
+		reset(socket)
 		return
 	}
 	s.open.Add(1)
@@ -95,6 +97,7 @@ func (s *Server) Serve(gate *session.Gate, socket session.Socket) {
 		socket.Client.Trust()
 	}
 	c.gateway = kafka.NewConn(s.gatewayConfig(c))
+	limitUnsent(socket)
 	c.run()
 }
 

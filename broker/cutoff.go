@@ -1,0 +1,38 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+)
+
+// cutOffTicks is how long a node must be out of touch with the leader of the meta group before it
+// counts as cut off. It is the longest election timeout, so that an ordinary failover is over sooner.
+const cutOffTicks = 20
+
+// watchContact is called at every tick. The node is in touch if it hears the leader of the meta group,
+// and that leader does not list it as down. So a link that works only one way does not count.
+func (r *roster) watchContact() {
+	r.outOfTouch++
+	if r.directory.reachesMetaLeader() && !slices.Contains(r.down, uint64(r.identity.Node)) {
+		r.outOfTouch = 0
+	}
+}
+
+// markDoubts notes in a node's metadata that the node is cut off, and which leaders it has lost sight of.
+func (r *roster) markDoubts(m *api.MetadataResponse) {
+	if m.CutOff = r.outOfTouch >= cutOffTicks; !m.CutOff {
+		return
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			p.LeaderInDoubt = !r.stillLeads(api.NodeID(p.Leader), api.GroupID(p.Group))
+		}
+	}
+}
+
+// stillLeads reports whether there is recent evidence for the leader that the directory names.
+func (r *roster) stillLeads(leader api.NodeID, id api.GroupID) bool {
+	last, seen := r.directory.sightings[leader]
+	return leader == r.identity.Node || seen && r.clock.ticks-last.tick < silentTicks && r.directory.isAnnounced(id)
+}
