@@ -25,6 +25,8 @@ type topic struct {
 	// lowest is the last group offset that must outlive the loss, and term the last one before the loss.
 	lowest int64
 	term   uint64
+	// recoveredEnd is the end of the log right after its recovery, or nil if it had none.
+	recoveredEnd *int64
 }
 
 // losesNow reports whether a log of a layout may lose what is written to it now.
@@ -120,8 +122,22 @@ func (d *drill) checkPositions() {
 		if offset > end.GetOffset() || offset < t.lowest && d.shardOf(group) != destroyed {
 			d.run.Fail(disaster.NotRecovered, "the group's offset in %s is %d, but must be from %d to %d", t.ref.Name, offset, t.lowest, end.GetOffset())
 		}
-		if t.layout != untouched && t.layout != moving && end.GetLeaderTerm() <= t.term {
+		if t.layout == untouched || t.layout == moving {
+			continue
+		}
+		if t.recoveredEnd = new(end.GetOffset()); end.GetLeaderTerm() <= t.term {
 			d.run.Fail(disaster.NotFenced, "%s is in term %d, and was in term %d before its recovery", t.ref.Name, end.GetLeaderTerm(), t.term)
+		}
+	}
+}
+
+// checkTruncations asks where the last term before the loss ends, as OffsetForLeaderEpoch does. The answer
+// must not include the records that have reused lost offsets.
+func (d *drill) checkTruncations() {
+	for _, t := range d.topics {
+		end := d.must(&api.ListOffsetsRequest{Topic: t.ref, Spec: api.OffsetSpec_END_OF_TERM, Term: t.term}).GetListOffsets().GetOffset()
+		if t.recoveredEnd != nil && (end < t.lowest || end > *t.recoveredEnd) {
+			d.run.Fail(disaster.NotRecovered, "term %d of %s ends at offset %d, but must end from %d to %d", t.term, t.ref.Name, end, t.lowest, *t.recoveredEnd)
 		}
 	}
 }

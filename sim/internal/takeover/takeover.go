@@ -65,6 +65,7 @@ func Run(run *testbed.Run, nodes []*cluster.Node) {
 	d.bringBack()
 	d.writeTo(d.topics)
 	d.checkRecords()
+	d.checkTruncations()
 }
 
 func (d *drill) idsOf(l layout) (ids []uint64) {
