@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // ErrStale: a node has run since its survey was written. Write the survey again.
@@ -53,7 +55,7 @@ func sorted(surveys []*Survey) ([]*Survey, error) {
 func (f *Folder) checkAmong(surveys []*Survey) error {
 	switch own := surveyOf(surveys, f.Survey.Node.ID); {
 	case f.Stage != Untouched && clusterOf(f.agreed) != clusterOf(surveys):
-		return fmt.Errorf("it has begun another recovery, to cluster %s; to finish that one, name only its folder", clusterOf(f.agreed))
+		return fmt.Errorf("it has begun another recovery, to the cluster whose id begins with %s; to finish that one, name only its folder", clusterOf(f.agreed))
 	case f.Survey.Cluster != surveys[0].Cluster:
 		return fmt.Errorf("it is of cluster %q, and the surveys are of cluster %q", f.Survey.Cluster, surveys[0].Cluster)
 	case own == nil:
@@ -64,9 +66,8 @@ func (f *Folder) checkAmong(surveys []*Survey) error {
 	return nil
 }
 
-// clusterOf returns the id of the recovered cluster. Survivors with different surveys get different
+// clusterOf returns how the recovered cluster's id begins. Survivors with different surveys get different
 // ids, so they can never mix two plans in one cluster.
 func clusterOf(surveys []*Survey) string {
-	const digits = 32 // as in the id of a founded cluster
-	return seal(0, surveys).SHA256[:digits]
+	return seal(0, surveys).SHA256[:meta.ClusterDigits]
 }

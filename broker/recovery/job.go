@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
@@ -128,7 +129,7 @@ func (j *job) readStage(then func(*Folder)) {
 				j.end(fmt.Errorf("read the file %s: %w", bootstrap.RecoveryFile, err))
 			case !valid:
 				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Interrupted, agreed: e.Surveys})
-			case err == nil && j.identity.Cluster == clusterOf(e.Surveys):
+			case err == nil && strings.HasPrefix(j.identity.Cluster, clusterOf(e.Surveys)):
 				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Finished, agreed: e.Surveys})
 			default:
 				then(&Folder{})

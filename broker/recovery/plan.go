@@ -77,7 +77,7 @@ func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
 		return nil, err
 	}
 	p := &planner{
-		Plan: &Plan{Cluster: clusterOf(surveys), surveys: surveys}, state: meta.New(), arbiter: newArbiter(surveys),
+		Plan: &Plan{surveys: surveys}, state: meta.New(), arbiter: newArbiter(surveys),
 		logs: make(map[api.GroupID]candidates), load: make(map[api.NodeID]int), ends: make(map[api.GroupID]api.Offset),
 	}
 	for _, s := range surveys {
@@ -146,6 +146,7 @@ func (p *planner) chooseNodes() error {
 		}
 		p.Survivors = append(p.Survivors, node)
 	}
+	p.Cluster = p.state.SuccessorID(clusterOf(p.surveys))
 	p.state.Recover(p.Cluster, p.Survivors)
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/meta"
 )
 
 // offsetsTopic is the name by which Kafka's clients know api.GroupsTopic.
@@ -26,11 +26,11 @@ func topicName(name string) string {
 	return name
 }
 
-// topicUUID returns Kafka's id of a topic: a hash of the cluster's id, then the topic's id. Call it
+// topicUUID returns Kafka's id of a topic: the cluster's lineage, then the topic's id. Call it
 // only after a successful answer of the node, because that names the cluster.
 func (x *exchange) topicUUID(id uint64) (uuid [16]byte) {
 	// The first bit is 0, so that the UUID in base64 never begins with a dash, as if it were a flag.
-	order.PutUint64(uuid[:], prng.HashString(x.conn.cluster)>>1)
+	order.PutUint64(uuid[:], meta.Lineage(x.conn.cluster)>>1)
 	order.PutUint64(uuid[8:], id)
 	return uuid
 }

@@ -1,0 +1,35 @@
+package meta
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// A cluster id has ClusterDigits hex digits of its own. A recovery may append the lineage.
+const (
+	ClusterDigits = 32
+	lineageDigits = 16
+)
+
+// Lineage returns the number that a cluster shares with those recovered from it. It is part of Kafka's
+// topic ids: a consumer checks for a truncation only if the topic's id stays the same.
+func Lineage(cluster string) uint64 {
+	if len(cluster) == ClusterDigits+lineageDigits {
+		if inherited, err := strconv.ParseUint(cluster[ClusterDigits:], 16, 64); err == nil {
+			return inherited
+		}
+	}
+	return prng.HashString(cluster)
+}
+
+// SuccessorID returns the id of a cluster that is recovered from this one, given its own digits. Below
+// IntegrityLevel it begins a new lineage, because nodes that hash the whole id may join.
+func (s *State) SuccessorID(own string) string {
+	if s.level < api.IntegrityLevel {
+		return own
+	}
+	return fmt.Sprintf("%s%0*x", own, lineageDigits, Lineage(s.cluster))
+}
