@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/reprise-mq/reprise/broker/api"
 )
 
@@ -270,66 +268,4 @@ func checkOffsets(name string, list []*api.GroupOffset, may func(Need) bool) (Ne
 		}
 	}
 	return Need{}, true
-}
-
-// Filter returns the answer r without the topics, groups and transactional ids that the client may not
-// see, and without the operations that it may not perform. It does not change r.
-func Filter(r *api.Response, may func(Need) bool) *api.Response {
-	switch {
-	case r.GetMetadata() != nil && !may(cluster(api.Acl_ALTER)):
-		m := shallowCopy(r.GetMetadata())
-		m.Topics = without(m.Topics, func(t *api.TopicInfo) bool { return !canSeeTopic(t.Name, may) })
-		r = shallowCopy(r)
-		r.Body = &api.Response_Metadata{Metadata: m}
-	case r.GetListGroups() != nil && !may(cluster(api.Acl_DESCRIBE)):
-		m := shallowCopy(r.GetListGroups())
-		m.Groups = without(m.Groups, func(g *api.GroupSummary) bool { return !may(group(api.Acl_DESCRIBE, g.Group)) })
-		r = shallowCopy(r)
-		r.Body = &api.Response_ListGroups{ListGroups: m}
-	case r.GetAuthorize() != nil:
-		r = proto.CloneOf(r)
-		for _, a := range r.GetAuthorize().Resources {
-			a.Operations = slices.DeleteFunc(a.Operations, func(o api.Acl_Operation) bool {
-				return !may(Need{Operation: o, Resource: a.Resource, Name: a.Name})
-			})
-		}
-	case r.GetFetchOffsets() != nil:
-		m := shallowCopy(r.GetFetchOffsets())
-		m.Offsets = without(m.Offsets, func(o *api.GroupOffset) bool {
-			return !may(topic(api.Acl_DESCRIBE, o.GetPartition().GetTopic()))
-		})
-		m.Staged = without(m.Staged, func(p *api.GroupPartition) bool { return !may(topic(api.Acl_DESCRIBE, p.GetTopic())) })
-		r = shallowCopy(r)
-		r.Body = &api.Response_FetchOffsets{FetchOffsets: m}
-	case r.GetListTransactions() != nil:
-		m := shallowCopy(r.GetListTransactions())
-		m.Transactions = without(m.Transactions, func(t *api.TransactionInfo) bool {
-			return !may(transactionalID(api.Acl_DESCRIBE, t.GetTransactionalId()))
-		})
-		r = shallowCopy(r)
-		r.Body = &api.Response_ListTransactions{ListTransactions: m}
-	case r.GetDescribeTransaction().GetTransaction() != nil:
-		r = proto.CloneOf(r)
-		t := r.GetDescribeTransaction().GetTransaction()
-		t.Partitions = without(t.Partitions, func(p *api.GroupPartition) bool { return !may(topic(api.Acl_DESCRIBE, p.GetTopic())) })
-	}
-	return r
-}
-
-// shallowCopy copies all fields of a message, but shares its lists and nested messages. A deep copy
-// would be expensive for metadata with thousands of partitions.
-func shallowCopy[M proto.Message](m M) M {
-	from := m.ProtoReflect()
-	to, fields := from.New(), from.Descriptor().Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); from.Has(f) {
-			to.Set(f, from.Get(f))
-		}
-	}
-	return to.Interface().(M)
-}
-
-// without returns a copy of a list without the elements for which drop returns true.
-func without[T any](list []T, drop func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(list), drop)
 }

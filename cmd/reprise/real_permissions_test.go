@@ -32,7 +32,7 @@ var permissions = []permission{
 	{command: "topic list"},
 	{command: "topic create orders", needs: []string{"create topic", "create cluster"}, args: "topic create new-%d"},
 	{command: "topic describe orders", needs: []string{"describe topic"}},
-	{command: "topic config orders", needs: []string{"describe topic", "alter-configs topic"}},
+	{command: "topic config orders", needs: []string{"describe-configs topic", "alter-configs topic"}},
 	{command: "topic config orders --set NAME=VALUE", needs: []string{"alter-configs topic"}, args: "topic config orders --set retention.ms=86400000"},
 	{command: "topic add-partitions orders", needs: []string{"alter topic"}, args: "topic add-partitions orders --partitions 2"},
 	{command: "topic delete-records", needs: []string{"delete topic"}, args: "topic delete-records --topic orders --partition 0 --before 0"},

@@ -186,7 +186,11 @@ func (p *partitionView) ask(ctx context.Context, cl *client.Client, o *explanati
 }
 
 func (t *topicView) table(out io.Writer) error {
-	fmt.Fprintf(out, "topic %s, id %d, segments of %d bytes%s\n", t.Name, t.ID, t.SegmentBytes, t.setConfigs())
+	configs := "configs hidden without the permission describe-configs"
+	if t.SegmentBytes > 0 {
+		configs = fmt.Sprintf("segments of %d bytes%s", t.SegmentBytes, t.setConfigs())
+	}
+	fmt.Fprintf(out, "topic %s, id %d, %s\n", t.Name, t.ID, configs)
 	table := newTable(out, "PARTITION", "LEADER", "REPLICAS", "START", "END")
 	for _, p := range t.Partitions {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", p.Partition, nodeOrNone(p.Leader), p.names(), orUnknown(p.Start), orUnknown(p.End))

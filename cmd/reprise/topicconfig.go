@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -98,6 +99,9 @@ Kafka's other topic configs are stored, or refused with a reason. They are shown
 				m, err := cl.Metadata(cmd.Context(), args[0])
 				if err != nil {
 					return err
+				}
+				if m.Topics[0].SegmentBytes == 0 && len(change.Set)+len(change.Unset) == 0 { // the node hides the configs
+					return access.Need{Operation: api.Acl_DESCRIBE_CONFIGS, Resource: api.Acl_TOPIC, Name: args[0]}.Error("this user")
 				}
 				configs := viewConfigs(m.Topics[0])
 				return show(cmd.OutOrStdout(), asJSON, configs, func(out io.Writer) error { return configTable(out, configs) })

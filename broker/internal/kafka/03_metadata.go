@@ -35,7 +35,7 @@ func metadata(x *exchange, q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) 
 		x.fillOperations(api.Acl_CLUSTER, access.ClusterName, &out.AuthorizedOperations)
 	}
 	if q.IncludeTopicAuthorizedOperations || x.conn.cfg.EnforcesACLs {
-		x.then(func() { x.authorizeTopics(q, out) })
+		x.then(func() { x.authorizeTopics(q, len(uuids) > 0, out) })
 	}
 	answer := func(v *view, topics []kmsg.MetadataResponseTopic) {
 		x.describeNodes(v, out)
@@ -66,11 +66,13 @@ func wantsAllTopics(q *kmsg.MetadataRequest) bool {
 
 // authorizeTopics adds the authorized operations, and hides the topics that the client may not
 // describe. The node shows more than these, such as offsetsTopic, because other requests need them.
-func (x *exchange) authorizeTopics(q *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
+func (x *exchange) authorizeTopics(q *kmsg.MetadataRequest, byUUID bool, out *kmsg.MetadataResponse) {
 	names := mapped(out.Topics, func(t kmsg.MetadataResponseTopic) string { return topicRef(*cmp.Or(t.Topic, new(""))).Name })
 	x.operationsOn(api.Acl_TOPIC, names, func(i int, set operationSet) {
 		switch t := &out.Topics[i]; {
 		case t.Topic == nil, t.ErrorCode == codeLeaderNotAvailable: // the node could not tell
+		case !mayDescribe(set) && byUUID:
+			t.ErrorCode, t.Topic, t.IsInternal, t.Partitions = codeUnknownTopicID, nil, false, nil
 		case !mayDescribe(set):
 			t.ErrorCode, t.TopicID, t.IsInternal, t.Partitions = codeTopicAuthorizationFailed, [16]byte{}, false, nil
 		case q.IncludeTopicAuthorizedOperations:

@@ -47,12 +47,24 @@ func (x *exchange) deleteTopic(v *view, t topicToDelete, refusal *api.Error, out
 	case found != nil:
 		ref, out.Topic, out.TopicID = &api.TopicRef{Name: found.Name, Id: found.Id}, new(topicName(found.Name)), x.topicUUID(found.Id)
 	case !t.named:
-		out.ErrorCode, out.ErrorMessage = codeUnknownTopicID, new("there is no topic with this id, or no longer")
+		refuseUnknownUUID(out)
 		return
 	}
 	x.changeUnless(refusal, &api.DeleteTopicRequest{Topic: ref}, func(r *api.Response) {
 		if r.Error != nil {
 			out.TopicID, out.ErrorCode, out.ErrorMessage = t.uuid, errorCode(r.Error), errorMessage(r.Error)
 		}
+		if !t.named && out.ErrorCode == codeTopicAuthorizationFailed {
+			x.operationsOn(api.Acl_TOPIC, []string{ref.Name}, func(_ int, set operationSet) {
+				if !mayDescribe(set) {
+					refuseUnknownUUID(out)
+				}
+			})
+		}
 	})
+}
+
+// refuseUnknownUUID answers for a topic that does not exist, or whose name the client may not learn.
+func refuseUnknownUUID(out *kmsg.DeleteTopicsResponseTopic) {
+	out.Topic, out.ErrorCode, out.ErrorMessage = nil, codeUnknownTopicID, new("there is no topic with this id, or no longer")
 }

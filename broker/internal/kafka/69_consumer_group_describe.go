@@ -1,12 +1,12 @@
 package kafka
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
@@ -36,26 +36,13 @@ func consumerGroupDescribe(x *exchange, q *kmsg.ConsumerGroupDescribeRequest, ou
 
 // describeConsumers describes a group only to a client that may describe all its assigned topics.
 func (x *exchange) describeConsumers(d *api.DescribeGroupResponse, out *kmsg.ConsumerGroupDescribeResponseGroup) {
-	var topics []string
-	var members []kmsg.ConsumerGroupDescribeResponseGroupMember
-	for _, m := range d.Members {
-		member := x.describeConsumer(m)
-		members = append(members, member)
-		for _, t := range slices.Concat(member.Assignment.TopicPartitions, member.TargetAssignment.TopicPartitions) {
-			topics = append(topics, topicRef(t.Topic).Name)
-		}
+	if slices.ContainsFunc(d.Members, access.HasHiddenPartitions) {
+		out.ErrorCode = codeTopicAuthorizationFailed
+		return
 	}
-	for _, topic := range distinct(topics) {
-		x.retry(&api.AuthorizeRequest{Resource: api.Acl_TOPIC, Names: []string{topic}, Operation: api.Acl_DESCRIBE}, func(r *api.Response) {
-			out.ErrorCode = cmp.Or(out.ErrorCode, groupCode(r.GetError()))
-		})
-	}
-	x.then(func() {
-		if epoch := consumergroup.Generation(d.Generation).Kafka(); out.ErrorCode == codeNone {
-			out.State, out.Epoch, out.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
-			out.AssignorName, out.Members = assignorNames[d.Assignor], members
-		}
-	})
+	epoch := consumergroup.Generation(d.Generation).Kafka()
+	out.State, out.Epoch, out.AssignmentEpoch = d.Mode.GetState(), epoch, epoch
+	out.AssignorName, out.Members = assignorNames[d.Assignor], mapped(d.Members, x.describeConsumer)
 }
 
 func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescribeResponseGroupMember {
