@@ -9,12 +9,20 @@ const { Kafka } = require('kafkajs')
 
 const [bootstrap, source, target] = process.argv.slice(2)
 const retry = { retries: 2, maxRetryTime: 500 }
-const kafka = new Kafka({ brokers: bootstrap.split(','), requestTimeout: 2000, retry })
+const kafka = new Kafka({ brokers: async () => [await Promise.any(bootstrap.split(',').map(probe))], requestTimeout: 2000, retry })
 const admin = kafka.admin()
 const consumer = kafka.consumer({ groupId: source, sessionTimeout: 6000, rebalanceTimeout: 6000, heartbeatInterval: 500, maxWaitTimeInMs: 300, retry })
 
 // owned has the producer of each input partition, and the offset at which it began.
 const owned = new Map()
+
+// KafkaJS tries its next bootstrap address only if it cannot connect, and the kernel accepts connections
+// for a frozen node. So the worker gives it the first address that answers.
+async function probe(address) {
+  const client = new Kafka({ brokers: [address], requestTimeout: 2000, retry: { retries: 0 } }).admin()
+  await client.connect().finally(() => client.disconnect())
+  return address
+}
 
 async function takeOver(partition) {
   const producer = kafka.producer({ transactionalId: `${source}-${partition}`, transactionTimeout: 5000, maxInFlightRequests: 1, idempotent: true, retry })
