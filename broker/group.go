@@ -36,6 +36,7 @@ type group struct {
 	ledSince   uint64
 	succession succession
 	resolution resolution
+	renewal    renewal
 	reconciliation
 	notices notices.Group
 }

@@ -69,6 +69,10 @@ func (k *replicaKeeper) followMeta() {
 		if g.id == api.MetaGroup || !k.isUnwanted(g) {
 			continue
 		}
+		if k.isRenewed(g) {
+			g.renewal.begun = true
+			continue
+		}
 		if k.removals == k.limits.Removals {
 			k.meta.replicasDue = true // remove the remaining replicas in the next tick
 			break

@@ -216,6 +216,7 @@ func (n *Node) tick() {
 		}
 		n.quiescence.tick(g)
 		n.reconciler.reconcile(g)
+		n.keeper.retire(g)
 	}
 	n.host.cleaner.Tick()
 	n.keeper.tick()

@@ -48,7 +48,7 @@ func (n *Node) receivePeer(from env.Endpoint, in *api.PeerBatch) {
 		}
 		g.noteRoute(api.ReplicaID(m.GetFrom()), sender)
 		n.quiescence.received(g, m)
-		if !n.space.rejects(id, m) {
+		if !n.space.rejects(id, m) && !g.renewal.rejects(m, n.clock.ticks) {
 			g.replica.Step(m)
 		}
 	}
@@ -76,6 +76,9 @@ func (g *group) noteRoute(r api.ReplicaID, node api.NodeID) {
 }
 
 func (g *group) routeTo(r api.ReplicaID) (api.NodeID, bool) {
+	if g.replica != nil && g.replica.ID() == r {
+		return g.host.identity.Node, true
+	}
 	for _, known := range g.routes {
 		if known.replica == r {
 			return known.node, true

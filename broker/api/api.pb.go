@@ -3656,7 +3656,9 @@ type ReplicaInfo struct {
 	Adding   bool `protobuf:"varint,3,opt,name=adding,proto3" json:"adding,omitempty"`
 	Removing bool `protobuf:"varint,4,opt,name=removing,proto3" json:"removing,omitempty"`
 	// Of the preferred leader: somebody elected it, so leaders are evened out around it.
-	Elected       bool `protobuf:"varint,5,opt,name=elected,proto3" json:"elected,omitempty"`
+	Elected bool `protobuf:"varint,5,opt,name=elected,proto3" json:"elected,omitempty"`
+	// The replica lacks entries that were committed half a second ago, or the node cannot tell yet.
+	Behind        bool `protobuf:"varint,6,opt,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3722,6 +3724,13 @@ func (x *ReplicaInfo) GetRemoving() bool {
 func (x *ReplicaInfo) GetElected() bool {
 	if x != nil {
 		return x.Elected
+	}
+	return false
+}
+
+func (x *ReplicaInfo) GetBehind() bool {
+	if x != nil {
+		return x.Behind
 	}
 	return false
 }
@@ -7412,10 +7421,12 @@ func (x *CompactionStatus) GetStalled() string {
 }
 
 type PeerProgress struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       uint64                 `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
-	Match         uint64                 `protobuf:"varint,2,opt,name=match,proto3" json:"match,omitempty"`
-	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Replica uint64                 `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Match   uint64                 `protobuf:"varint,2,opt,name=match,proto3" json:"match,omitempty"`
+	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	// Whether the replica has the entries that were committed half a second ago. Older nodes do not say.
+	InSync        *bool `protobuf:"varint,4,opt,name=in_sync,json=inSync,proto3,oneof" json:"in_sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7469,6 +7480,13 @@ func (x *PeerProgress) GetState() string {
 		return x.State
 	}
 	return ""
+}
+
+func (x *PeerProgress) GetInSync() bool {
+	if x != nil && x.InSync != nil {
+		return *x.InSync
+	}
+	return false
 }
 
 // ReplicaChangedRequest tells meta that a configuration of a group committed.
@@ -12915,10 +12933,12 @@ func (x *RaftMessage) GetMessage() []byte {
 
 // LeaderHint says who leads a group; receivers keep the newest term.
 type LeaderHint struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         uint64                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
-	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Node          uint64                 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group uint64                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
+	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Node  uint64                 `protobuf:"varint,3,opt,name=node,proto3" json:"node,omitempty"`
+	// The replicas that are not in sync with the leader, ascending.
+	Behind        []uint64 `protobuf:"varint,4,rep,packed,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12972,6 +12992,13 @@ func (x *LeaderHint) GetNode() uint64 {
 		return x.Node
 	}
 	return 0
+}
+
+func (x *LeaderHint) GetBehind() []uint64 {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
 }
 
 type AwaitRecordsRequest_Position struct {
@@ -13480,13 +13507,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rrecovery_term\x18\xf0\x01 \x01(\x04R\frecoveryTerm\x127\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\x12$\n" +
 	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\x12'\n" +
-	"\x0fleader_in_doubt\x18\x98\x02 \x01(\bR\rleaderInDoubt\"\x89\x01\n" +
+	"\x0fleader_in_doubt\x18\x98\x02 \x01(\bR\rleaderInDoubt\"\xa1\x01\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x16\n" +
 	"\x06adding\x18\x03 \x01(\bR\x06adding\x12\x1a\n" +
 	"\bremoving\x18\x04 \x01(\bR\bremoving\x12\x18\n" +
-	"\aelected\x18\x05 \x01(\bR\aelected\"\xb8\x02\n" +
+	"\aelected\x18\x05 \x01(\bR\aelected\x12\x16\n" +
+	"\x06behind\x18\x06 \x01(\bR\x06behind\"\xb8\x02\n" +
 	"\x12CreateTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -13791,11 +13819,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vpass_offset\x18\x04 \x01(\x03R\n" +
 	"passOffset\x12\x19\n" +
 	"\bpass_end\x18\x05 \x01(\x03R\apassEnd\x12\x18\n" +
-	"\astalled\x18\x06 \x01(\tR\astalled\"T\n" +
+	"\astalled\x18\x06 \x01(\tR\astalled\"~\n" +
 	"\fPeerProgress\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x14\n" +
-	"\x05state\x18\x03 \x01(\tR\x05state\"\x93\x01\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x1c\n" +
+	"\ain_sync\x18\x04 \x01(\bH\x00R\x06inSync\x88\x01\x01B\n" +
+	"\n" +
+	"\b_in_sync\"\x93\x01\n" +
 	"\x15ReplicaChangedRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x16\n" +
@@ -14263,12 +14294,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04down\x18\x97\x01 \x03(\x04R\x04down\"=\n" +
 	"\vRaftMessage\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\fR\amessage\"J\n" +
+	"\amessage\x18\x02 \x01(\fR\amessage\"b\n" +
 	"\n" +
 	"LeaderHint\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\x04R\x04node*\x92\f\n" +
+	"\x04node\x18\x03 \x01(\x04R\x04node\x12\x16\n" +
+	"\x06behind\x18\x04 \x03(\x04R\x06behind*\x92\f\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -14961,6 +14993,7 @@ func file_broker_api_api_proto_init() {
 	file_broker_api_api_proto_msgTypes[24].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[37].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[64].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[66].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[75].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[155].OneofWrappers = []any{}

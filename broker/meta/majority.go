@@ -74,8 +74,8 @@ func (s *State) checkReassignedMajority(r *api.ReassignRequest, silent []api.Nod
 	return p.checkChange(silent, func(next *Partition) { next.reassign(r.Target) })
 }
 
-// checkRenewedMajority checks a renewal. The old replica goes at once, so unlike other changes it
-// cannot wait for a node, and must not slip past this check when a change ends just before Apply.
+// checkRenewedMajority checks a renewal. Meta forgets the old replica at once, so a renewal
+// cannot be cancelled, and must not slip past this check when a change ends just before Apply.
 func (s *State) checkRenewedMajority(p *Partition, node api.NodeID, silent []api.NodeID) *api.Error {
 	r, _ := p.ReplicaOn(node)
 	switch err := s.checkRenew(p, node); {

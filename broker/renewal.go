@@ -1,0 +1,120 @@
+package broker
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+// renewal is the state of a replica that meta has replaced by an empty one on the same node.
+//
+// The old replica of a move is deleted after it has left raft's configuration. That of a renewal is
+// deleted while it still votes, because a node holds only one replica of a group. An entry may owe its
+// majority to it. So it goes on working until the other replicas are a majority for its whole log.
+type renewal struct {
+	begun bool
+	// askAt is the tick at which the other replicas are next asked how far they are.
+	askAt uint64
+	// Under load the others never have the newest entry. So once they have reached mark, an earlier
+	// end of the log, the replica takes no entries until the tick pausedUntil.
+	mark        api.Index
+	pausedUntil uint64
+}
+
+const (
+	// renewalAskTicks is the time between two questions to the other replicas.
+	renewalAskTicks = 4
+	// renewalPauseTicks is short, because the group cannot commit if another replica fails in a pause.
+	renewalPauseTicks = 3 * renewalAskTicks
+)
+
+// rejects reports whether the replica must drop a message at this tick.
+func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
+	return tick < r.pausedUntil && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
+}
+
+// isRenewed reports whether an unwanted replica has a readable log, and makes way for a new one. A
+// replica that a recovery has shut out is no part of any majority.
+func (k *replicaKeeper) isRenewed(g *group) bool {
+	p := k.meta.state.PartitionOf(g.id)
+	if p == nil || g.replica == nil || g.replica.Store() == nil || g.excludes(g.replica.ID()) {
+		return false
+	}
+	_, replaced := p.ReplicaOn(k.identity.Node)
+	return replaced
+}
+
+// retire asks the other replicas how far they are, and removes a renewed replica once they can do
+// without it. Earlier answers do not count, because their nodes may be gone by now.
+func (k *replicaKeeper) retire(g *group) {
+	if !g.renewal.begun || k.clock.ticks < g.renewal.askAt {
+		return
+	}
+	g.renewal.askAt = k.clock.ticks + renewalAskTicks
+	var answers []*api.GroupStatus
+	for _, at := range k.directory.holders(g.id) {
+		k.meta.calls.send(at, api.NewRequest(&api.DescribeNodeRequest{Group: uint64(g.id)}), func(r *api.Response) {
+			if k.failed != nil || k.local.groups[g.id] != g || !k.isRenewed(g) {
+				return
+			}
+			if s := listedReplica(k.meta.state.PartitionOf(g.id), r.GetDescribeNode()); s != nil {
+				answers = append(answers, s)
+				k.retireIfSpare(g, answers)
+			}
+		})
+	}
+}
+
+// listedReplica returns a node's replica of a partition, or nil if that one is about to be deleted, too.
+func listedReplica(p *meta.Partition, node *api.DescribeNodeResponse) *api.GroupStatus {
+	for _, s := range node.GetGroups() {
+		if api.GroupID(s.GetGroup()) == p.Group && p.NodeOf(api.ReplicaID(s.GetReplica())) != 0 {
+			return s
+		}
+	}
+	return nil
+}
+
+func (k *replicaKeeper) retireIfSpare(g *group, others []*api.GroupStatus) {
+	last, term := g.replica.Last()
+	// A replica without a vote may have entries of a deposed leader, which the others will never reach.
+	leadsWithout := func(s *api.GroupStatus) bool {
+		return s.GetLeaderReplica() == s.GetReplica() && api.Term(s.GetTerm()) > term &&
+			!slices.Contains(slices.Concat(s.GetVoters(), s.GetVotersOutgoing()), uint64(g.replica.ID()))
+	}
+	switch {
+	case majorityHasApplied(others, last) || slices.ContainsFunc(others, leadsWithout):
+		k.removeReplica(g)
+	case majorityHasApplied(others, max(g.renewal.mark, 1)):
+		if g.renewal.mark > 0 {
+			g.renewal.pausedUntil = k.clock.ticks + renewalPauseTicks
+			if to, ok := g.replica.Successor(func(api.ReplicaID) bool { return g.leads }); ok {
+				g.replica.Transfer(to)
+			}
+		}
+		g.renewal.mark = last
+	}
+}
+
+// majorityHasApplied reports whether the replicas that have applied an entry are a majority in the
+// newest configuration that they know. A replica applies an entry only after it has synced it.
+func majorityHasApplied(replicas []*api.GroupStatus, index api.Index) bool {
+	var newest *api.GroupStatus
+	var have []uint64
+	for _, s := range replicas {
+		if api.Index(s.GetApplied()) >= index {
+			have = append(have, s.GetReplica())
+		}
+		if s.GetApplied() > newest.GetApplied() {
+			newest = s
+		}
+	}
+	isMajority := func(voters []uint64) bool {
+		lacking := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(have, id) })
+		return 2*len(lacking) < len(voters)
+	}
+	return isMajority(newest.GetVoters()) && (len(newest.GetVotersOutgoing()) == 0 || isMajority(newest.GetVotersOutgoing()))
+}

@@ -1,0 +1,53 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// A record is on two of three replicas, because the third node answers but does not sync. One of the
+// two is renewed, and the other is lost. The record must still be there.
+func TestRenewalKeepsACopyThatAMajorityNeeds(t *testing.T) {
+	for renewed := range uint64(2) {
+		c, nodes := growing(t, 1, 3, 3)
+		c.Hosts["n3:1"].Disk.Stall(c.World.Agenda.Now() + 2*env.Second)
+		c.fill(1, nodes[:2]...)
+		c.ok(moving(renewed+1, renewed+1), nodes[:2]...)
+		c.Run(env.Second)
+		c.Hosts[nodes[1-renewed]].Kill()
+		c.loseUnsynced("n3:1")
+		c.Run(5 * env.Second)
+		r := c.ok(func() *api.Request { return fetching(fetch("t", 0)) }, nodes[renewed], "n3:1")
+		if end := r.GetFetch().GetHighWatermark(); end != 2 {
+			t.Errorf("node %d is renewed: the partition ends at %d, want 2", renewed+1, end)
+		}
+		c.Start(nodes[1-renewed], unchanged)
+		c.awaitHomes([]uint64{1, 2, 3}, nodes...)
+		c.expectFine()
+	}
+}
+
+func TestRenewalEndsUnderLoad(t *testing.T) {
+	for renewed := range uint64(3) {
+		c, nodes := growing(t, 2, 3, 3)
+		load := func(milliseconds int) {
+			for range milliseconds {
+				for _, node := range nodes {
+					c.post(node, produce("t", 0, records(t, batch.NoProducer, "x")))
+				}
+				c.Run(env.Millisecond)
+			}
+		}
+		old := c.Nodes[nodes[renewed]].Inspect()[1].Replica
+		load(10)
+		c.post("n1:1", moving(renewed+1, renewed+1)())
+		load(1500)
+		if c.Nodes[nodes[renewed]].Inspect()[1].Replica == old {
+			t.Errorf("node %d still has its old replica", renewed+1)
+		}
+		c.awaitHomes([]uint64{1, 2, 3}, nodes...)
+	}
+}
