@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxCatchUp is how long a CatchUp waits in all.
+	// maxCatchUp is how long a CatchUp waits for replicas that make no progress.
 	maxCatchUp api.Milliseconds = 5 * 60_000
 	// maxLeaderless is how long a CatchUp waits for a partition without a leader. There is nobody to
 	// catch up with, and the nodes that the partition lacks may be waiting for this one to be ready.
@@ -27,6 +27,8 @@ type CatchUp struct {
 	replicas map[api.GroupID]*replicaCatchUp
 	// giveUpAt is the node's uptime at which the wait ends.
 	giveUpAt api.Milliseconds
+	// progress is the sum of what the replicas that are behind have applied and copied.
+	progress int64
 	over     bool
 }
 
@@ -56,6 +58,7 @@ func (c *CatchUp) Check(n *Node) error {
 		}
 	}
 	if len(behind) > 0 {
+		c.noteProgress(n, behind)
 		err := fmt.Errorf("%d of the node's replicas have yet to catch up, among them %s", len(behind), n.directory.partitionName(behind[0]))
 		if n.clock.uptime() < c.giveUpAt {
 			return err
@@ -64,6 +67,20 @@ func (c *CatchUp) Check(n *Node) error {
 	}
 	c.replicas, c.over = nil, true
 	return nil
+}
+
+// noteProgress extends the wait for as long as the replicas advance.
+func (c *CatchUp) noteProgress(n *Node, behind []api.GroupID) {
+	var sum int64
+	for _, id := range behind {
+		if g := n.local.groups[id]; g != nil && g.replica != nil {
+			copied, _ := g.replica.Copying()
+			sum += copied + int64(g.replica.Applied())
+		}
+	}
+	if sum != c.progress {
+		c.progress, c.giveUpAt = sum, n.clock.uptime()+maxCatchUp
+	}
 }
 
 // isBehind reports whether the node has to wait for its replica of g, and starts a read if so. g is

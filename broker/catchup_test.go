@@ -98,10 +98,19 @@ func TestNodeIsReadyWithoutALeader(t *testing.T) {
 	}
 }
 
-// A replica that stays behind delays the node by maxCatchUp, and the log says so.
+func TestNodeWaitsForAReplicaThatAdvances(t *testing.T) {
+	c := newCatchUpCluster(t, 3)
+	c.restartBehind(200, 1<<10)
+	took := c.awaitCatchUp("n3:1", env.Second)
+	if end := c.Nodes["n3:1"].Partitions()[0].LogEnd; end < 200 || took < 310*env.Second {
+		t.Errorf("the node is ready after %d ms, with %d of 200 records", took/env.Millisecond, end)
+	}
+}
+
+// A replica that makes no progress delays the node by maxCatchUp, and the log says so.
 func TestWaitForReplicasIsBounded(t *testing.T) {
 	c := newCatchUpCluster(t, 3)
-	c.restartBehind(300, 1<<10)
+	c.restartBehind(300, 1)
 	took := c.awaitCatchUp("n3:1", env.Second)
 	if took < 300*env.Second || !slices.ContainsFunc(c.Told["n3:1"], func(e trace.Event) bool { return strings.Contains(e.Detail, "yet to catch up, among them t/0") }) {
 		t.Errorf("the node is ready after %d ms, and has logged %v", took/env.Millisecond, c.Told["n3:1"])

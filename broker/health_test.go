@@ -95,3 +95,23 @@ func TestUnderReplicatedBelowTheFactor(t *testing.T) {
 	c.Run(10 * env.Second)
 	c.expectHealth(0, 0, catchUpNodes...)
 }
+
+func TestEveryNodeKnowsWhichReplicaIsBehind(t *testing.T) {
+	c := newCatchUpCluster(t, 3)
+	expect := func(behind bool) {
+		t.Helper()
+		for _, node := range catchUpNodes {
+			for _, r := range c.partition(node).GetReplicas() {
+				if r.GetBehind() != (behind && r.GetNode() == c.idOfNode("n3:1")) {
+					t.Errorf("%s says %v", node, r)
+				}
+			}
+		}
+	}
+	expect(false)
+	c.restartBehind(300, 32<<10)
+	c.Run(6 * env.Second)
+	expect(true)
+	c.Run(60 * env.Second)
+	expect(false)
+}

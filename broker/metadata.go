@@ -134,6 +134,7 @@ func (h *handlers) topicInfo(t *meta.Topic) *api.TopicInfo {
 		for _, r := range p.Replicas {
 			part.Replicas = append(part.Replicas, &api.ReplicaInfo{
 				Node: uint64(r.Node), Replica: uint64(r.ID), Adding: r.Adding, Removing: r.Removing, Elected: r.Elected,
+				Behind: h.directory.isBehind(p.Group, r, api.NodeID(part.Leader)),
 			})
 		}
 		info.Partitions = append(info.Partitions, part)

@@ -75,9 +75,9 @@ func (o *outbox) send(out *outgoingBatch) {
 	out.begun, out.bytes = false, 0
 }
 
-// announceLeader tells every node that this node leads a raft group.
+// announceLeader tells every node that this node leads a raft group, and which replicas are behind.
 func (o *outbox) announceLeader(g *group) {
-	hint := &api.LeaderHint{Group: uint64(g.id), Term: uint64(g.replica.Role().Term), Node: uint64(o.identity.Node)}
+	hint := &api.LeaderHint{Group: uint64(g.id), Term: uint64(g.replica.Role().Term), Node: uint64(o.identity.Node), Behind: g.behind()}
 	o.directory.noteHint(hint)
 	for _, node := range o.meta.state.Nodes() {
 		if node.ID != o.identity.Node {

@@ -104,7 +104,7 @@ func (r *reconciler) reconcile(g *group) {
 	r.adoptLevel(g)
 	g.resolve(p)
 	g.machine.tick(r)
-	if (r.clock.ticks/reconcileEvery)%announceEvery == 0 {
+	if (r.clock.ticks/reconcileEvery)%announceEvery == 0 || g.syncChanged() {
 		r.outbox.announceLeader(g)
 	}
 	if r.reconcileReplicas(g, p) {

@@ -128,10 +128,24 @@ func (r *followers) CaughtUp(id api.ReplicaID) (ok bool) {
 func (r *followers) InSync(id api.ReplicaID) (ok bool) {
 	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
 		if peer == uint64(id) {
-			ok = p.State == tracker.StateReplicate && api.Index(p.Match) >= r.earlier
+			ok = r.keepsUp(p)
 		}
 	})
 	return ok
+}
+
+// Behind lists the other replicas that are not in sync, ascending.
+func (r *followers) Behind() (list []uint64) {
+	r.raft.WithProgress(func(peer uint64, _ raft.ProgressType, p tracker.Progress) {
+		if peer != uint64(r.cfg.ID) && !r.keepsUp(p) {
+			list = append(list, peer)
+		}
+	})
+	return list
+}
+
+func (r *followers) keepsUp(p tracker.Progress) bool {
+	return p.State == tracker.StateReplicate && api.Index(p.Match) >= r.earlier
 }
 
 // Settled reports whether this replica is a leader with nothing to do. The leader has applied its

@@ -31,7 +31,7 @@ func (r *Replica) Status() Status {
 	}
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id != uint64(r.cfg.ID) {
-			s.Progress = append(s.Progress, &api.PeerProgress{Replica: id, Match: p.Match, State: stateName(p.State)})
+			s.Progress = append(s.Progress, &api.PeerProgress{Replica: id, Match: p.Match, State: stateName(p.State), InSync: new(r.keepsUp(p))})
 		}
 	})
 	return s

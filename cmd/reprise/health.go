@@ -15,7 +15,7 @@ type health string
 const (
 	// healthy: every node and replica is there.
 	healthy health = "ok"
-	// degraded: everything works, but a node or replica is missing.
+	// degraded: everything works, but a node or replica is missing or behind.
 	degraded health = "degraded"
 	// noLeader: a majority answers but there is no leader, as during an election.
 	noLeader health = "no leader"
@@ -59,7 +59,7 @@ func viewCluster(heard []*nodeReport) (v *clusterView, passing bool) {
 	}
 	v.Placement = v.viewPlacement(m)
 	v.judge()
-	return v, passing || v.Meta.State == noLeader
+	return v, passing || v.Meta.State == noLeader || v.Meta.behind
 }
 
 // chooseMetadata chooses the metadata to use, from the cluster with the most answering nodes. It
@@ -133,11 +133,13 @@ type quorum struct {
 	// whole: none of the answering voters is still copying its log from another node.
 	// missing: a voter's node answers, but does not have the replica.
 	whole, missing bool
+	// behind: a voter answers, but has not caught up with the leader.
+	behind bool
 }
 
 func (q quorum) health() health {
 	switch {
-	case q.leader != 0 && q.whole && q.answer == q.voters:
+	case q.leader != 0 && q.whole && !q.behind && q.answer == q.voters:
 		return healthy
 	case q.leader != 0:
 		return degraded
@@ -192,7 +194,21 @@ func (w *nodeReports) group(id uint64, nodeOf map[uint64]uint64) quorum {
 		}
 	}
 	q.leader = w.leader(id, latest, nodeOf)
+	lead := w.groups[q.leader][id]
+	q.behind = slices.ContainsFunc(lead.GetProgress(), func(p *api.PeerProgress) bool {
+		return slices.Contains(lead.Voters, p.Replica) && w.groups[nodeOf[p.Replica]][id] != nil && !inSync(lead, p)
+	})
 	return q
+}
+
+// inSync reports whether a follower has caught up. During an upgrade the leader may be too old to
+// say. The follower may then lack the few entries that are usually on their way.
+func inSync(leader *api.GroupStatus, p *api.PeerProgress) bool {
+	const inFlight = 16
+	if p.InSync != nil {
+		return *p.InSync
+	}
+	return p.State == "replicate" && p.Match+inFlight >= leader.Commit
 }
 
 // compareClaims orders the replicas' claims about who leads. The claim with the highest term wins.
@@ -225,7 +241,7 @@ func (w *nodeReports) viewMeta(m *api.MetadataResponse, confirmed bool) metaView
 		nodeOf[node.Id] = node.Id
 	}
 	q := w.group(uint64(api.MetaGroup), nodeOf)
-	v := metaView{Voters: q.voters, Answer: q.answer}
+	v := metaView{Voters: q.voters, Answer: q.answer, behind: q.behind}
 	if confirmed {
 		q.leader = cmp.Or(q.leader, m.MetaLeader)
 		v.Leader, v.State = q.leader, q.health()
@@ -300,6 +316,9 @@ func (w *nodeReports) viewPartition(topic string, p *api.PartitionInfo, confirme
 	nodeOf := make(map[uint64]uint64)
 	for _, r := range p.Replicas {
 		nodeOf[r.Replica] = r.Node
+		if old := w.groups[r.Node][p.Group]; old != nil && r.Adding {
+			nodeOf[old.Replica] = r.Node // a renewed replica votes for as long as it is needed
+		}
 	}
 	q := w.group(p.Group, nodeOf)
 	doubtful := q.leader != 0 && !q.majority
@@ -309,5 +328,5 @@ func (w *nodeReports) viewPartition(topic string, p *api.PartitionInfo, confirme
 	v = viewPartition(topic, p, q.leader, w.groups)
 	q.whole = q.whole && v.adding() == 0 && v.LostReplicas == 0
 	v.State = q.health()
-	return v, v.State == noLeader || q.missing || doubtful
+	return v, v.State == noLeader || q.missing || q.behind || doubtful
 }

@@ -47,6 +47,8 @@ type metaView struct {
 	Leader uint64 `json:"leader"` // 0: none
 	Voters int    `json:"voters"`
 	Answer int    `json:"voters_that_answer"`
+	// behind: a voter has yet to catch up.
+	behind bool
 }
 
 type nodeView struct {

@@ -50,6 +50,9 @@ func (v *clusterView) judge() {
 	case noLeader:
 		worsen(noMajority, "the meta group has no leader, though %d of its %d voters answer: it elects one, or they do not reach each other", v.Meta.Answer, v.Meta.Voters)
 	}
+	if v.Meta.behind {
+		worsen(degraded, "a voter of the meta group has yet to catch up")
+	}
 	v.judgePartitions(worsen)
 	v.judgeSpace(worsen)
 	v.judgeCompaction(worsen)
@@ -71,7 +74,7 @@ func (v *clusterView) judgePartitions(worsen func(health, string, ...any)) {
 		worsen(noMajority, "no leader, though a majority of the replicas answers, in %d of %d partitions: %s", len(list), all, firstOf(list))
 	}
 	if list := names[degraded]; len(list) > 0 {
-		worsen(degraded, "a replica is missing, or copies its log, in %d of %d partitions: %s", len(list), all, firstOf(list))
+		worsen(degraded, "a replica is missing, or has yet to catch up, in %d of %d partitions: %s", len(list), all, firstOf(list))
 	}
 	if slices.ContainsFunc(v.Partitions, func(p partitionView) bool { return p.LostReplicas > 0 }) {
 		worsen(degraded, "topics have fewer replicas than before the recovery; join new nodes, or set a lower replication.factor")

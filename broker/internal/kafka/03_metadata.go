@@ -182,8 +182,8 @@ func (x *exchange) describeTopic(v *view, t *api.TopicInfo) kmsg.MetadataRespons
 	return out
 }
 
-// describePartition gives raft's term as the leader epoch. raft has no set of replicas in sync, so
-// the voters whose nodes are up stand for it.
+// describePartition gives raft's term as the leader epoch. The in-sync replicas are the voters that
+// are up and have caught up.
 func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.MetadataResponseTopicPartition{Partition: p.GetPartition(), Leader: int32(p.GetLeader()), LeaderEpoch: int32(p.GetLeaderTerm())}
 	if !v.isUp(p.GetLeader()) {
@@ -202,7 +202,7 @@ func describePartition(v *view, p *api.PartitionInfo) kmsg.MetadataResponseTopic
 		switch {
 		case !v.isUp(r.GetNode()):
 			out.OfflineReplicas = append(out.OfflineReplicas, node)
-		case !r.GetAdding():
+		case !r.GetAdding() && !r.GetBehind():
 			out.ISR = append(out.ISR, node)
 		}
 	}
