@@ -116,3 +116,25 @@ func TestWaitForReplicasIsBounded(t *testing.T) {
 		t.Errorf("the node is ready after %d ms, and has logged %v", took/env.Millisecond, c.Told["n3:1"])
 	}
 }
+
+// Two followers need different old segments. Neither may wait for the other, or for a heartbeat.
+func TestFollowersCatchUpTogether(t *testing.T) {
+	c, nodes := growing(t, 1, 5, 5)
+	data := records(t, batch.NoProducer, strings.Repeat("x", 50_000))
+	for _, name := range nodes[3:] {
+		c.Hosts[name].Kill()
+		for range 100 {
+			c.mustSucceed(func() *api.Request { return produce("t", 0, slices.Clone(data)) })
+		}
+	}
+	c.Run(60 * env.Second)
+	for _, name := range nodes[3:] {
+		c.Start(name, unchanged)
+	}
+	c.Run(2 * env.Second)
+	for _, name := range nodes[3:] {
+		if end := c.Nodes[name].Partitions()[0].LogEnd; end != 201 {
+			t.Errorf("%s has %d of 201 records", name, end)
+		}
+	}
+}

@@ -18,27 +18,10 @@ import (
 //
 //  1. Entries starts to load the entries, and returns ErrCompacted.
 //  2. raft asks for a snapshot instead, and gets ErrSnapshotTemporarilyUnavailable.
-//  3. When the follower answers the next heartbeat, raft asks for the entries again.
+//  3. After the load the follower gets a heartbeat. When it answers, raft asks for the entries again.
 //
 // Any other error would make raft panic.
 type storage struct{ r *Replica }
-
-// entryCache holds a range of older entries that a follower needs.
-type entryCache struct {
-	// entries are consecutive. The first is the entry that raft asked for.
-	entries []*raftpb.Entry
-	// loading: entries are being loaded from the segments.
-	loading bool
-	// used: raft has asked for entries since the last call of dropCaches.
-	used bool
-	// missed: the last call of Entries failed, because the entries were not loaded yet. raft then
-	// asks for a snapshot, and Snapshot tells it to try again later.
-	missed bool
-}
-
-// loadedMessages is for how many raft messages entries are loaded from the segments at a time, for a
-// follower that is behind.
-const loadedMessages = 4
 
 // InitialState returns the state with which raft starts.
 func (s storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
@@ -97,13 +80,8 @@ func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if r.store == nil || api.Index(lo) <= r.store.First() {
 		return nil, raft.ErrCompacted
 	}
-	r.entryCache.used = true
-	if !r.entryCache.has(lo) {
-		r.loadEntries(api.Index(lo))
-	}
-	if r.entryCache.has(lo) {
-		from := lo - r.entryCache.entries[0].GetIndex()
-		return limitEntries(r.entryCache.entries[from:], hi, maxSize), nil
+	if entries := r.olderEntries(lo); len(entries) > 0 {
+		return limitEntries(entries, hi, maxSize), nil
 	}
 	r.entryCache.missed = true
 	return nil, raft.ErrCompacted
@@ -127,32 +105,6 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 			ConfState: r.conf,
 		},
 	}, nil
-}
-
-func (l *entryCache) has(lo uint64) bool {
-	n := len(l.entries)
-	return n > 0 && l.entries[0].GetIndex() <= lo && lo <= l.entries[n-1].GetIndex()
-}
-
-// loadEntries starts to load entries from the segments into the cache. If the segment store has
-// them in memory, they are in the cache when loadEntries returns.
-func (r *Replica) loadEntries(lo api.Index) {
-	if r.entryCache.loading {
-		return
-	}
-	r.entryCache.loading = true
-	store := r.store
-	store.Entries(lo, loadedMessages*r.cfg.Limits.MessageBytes, func(entries []*raftpb.Entry, err error) {
-		r.entryCache.loading = false
-		if r.closed || r.store != store {
-			return
-		}
-		// An error leaves the cache as it is, and raft asks again. If retention has dropped the
-		// entries, raft then sends a snapshot instead.
-		if err == nil {
-			r.entryCache.entries = entries
-		}
-	})
 }
 
 // limitEntries returns the entries below index hi, up to maxSize bytes. The first entry may be

@@ -78,8 +78,8 @@ func (r *Replica) dropCaches() {
 	if r.store != nil {
 		r.store.DropCaches()
 	}
-	if !r.entryCache.loading && !r.entryCache.used {
-		r.entryCache.entries = nil
+	if !r.entryCache.loading() && !r.entryCache.used {
+		r.entryCache.windows = nil
 	}
 	r.entryCache.used = false
 }
