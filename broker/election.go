@@ -14,6 +14,10 @@ import (
 // trips in a data center. On a slower network two elections may overlap, which can split the votes.
 const turnPause = 5 * env.Millisecond
 
+// standInPause is how long a follower waits for each one before it, which may have died unnoticed. It
+// is longer than a round trip between data centers, so that the votes are not split.
+const standInPause = 60 * env.Millisecond
+
 // succession is a replica's part in replacing a leader without waiting for raft's election timeout.
 // The followers call elections one at a time, so that the votes are not split.
 type succession struct {
@@ -23,6 +27,8 @@ type succession struct {
 	term   api.Term
 	// awaitsTurn: the replica will call an election when its turn comes; see campaignAfter.
 	awaitsTurn bool
+	// asked: a candidate has asked for a pre-vote since the link to the leader broke.
+	asked bool
 }
 
 // note remembers the leader of a role, or the term of the first role.
@@ -38,11 +44,13 @@ func (g *group) vacant() bool {
 	return role.Leader == 0 && role.Term == g.succession.term
 }
 
-// successors returns the voters in the order of their turns, without the given replicas.
+// successors returns the voters in the order of their turns, without the given replicas and those on
+// nodes that are known to be down.
 func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
 	conf, _ := g.replica.Conf()
 	for _, id := range slices.Sorted(slices.Values(conf.GetVoters())) {
-		if !slices.Contains(except, api.ReplicaID(id)) {
+		node, _ := g.host.directory.nodeOf(g.id, api.ReplicaID(id))
+		if !slices.Contains(except, api.ReplicaID(id)) && !g.host.outbox.roster.isDown(node) {
 			ids = append(ids, api.ReplicaID(id))
 		}
 	}
@@ -52,14 +60,25 @@ func (g *group) successors(except ...api.ReplicaID) (ids []api.ReplicaID) {
 // leaderLost is called when the link to a group's leader breaks. Usually the leader's process has
 // ended, so the first follower calls an election immediately. The other followers refuse their votes
 // while they still hear the leader. They may learn of its end a moment later, so the first follower
-// asks again after their turns.
+// asks again after their turns. If no candidate asks, the next follower stands in for the first.
 func (h *groupHost) leaderLost(g *group) {
 	order := g.successors(g.replica.Role().Leader)
 	g.replica.ForgetLeader()
-	if len(order) > 0 && order[0] == g.replica.ID() {
+	g.succession.asked = false
+	stand := func() {
 		g.campaigns = lossCampaigns
 		g.replica.Campaign()
 		h.campaignAfter(g, len(order))
+	}
+	switch place := slices.Index(order, g.replica.ID()); {
+	case place == 0:
+		stand()
+	case place > 0:
+		h.clock.callAfter(env.Time(place)*standInPause, func() {
+			if h.local.groups[g.id] == g && g.vacant() && !g.succession.asked {
+				stand()
+			}
+		})
 	}
 }
 
@@ -68,6 +87,7 @@ func (h *groupHost) leaderLost(g *group) {
 // if no other voter is left. Otherwise it waits for its turn, because the candidate may win without
 // it, and others may have refused, too. A replica that grants a pre-vote gives its turn up.
 func (h *groupHost) preVoteAnswered(g *group, answer *raftpb.Message) {
+	g.succession.asked = true
 	if !answer.GetReject() {
 		g.succession.awaitsTurn = false
 		return

@@ -100,6 +100,27 @@ func TestQuickElection(t *testing.T) {
 	}
 }
 
+// One of five replicas is down when the leader is killed, for some time or only just.
+func TestQuickElectionWithADeadFollower(t *testing.T) {
+	for dead := range 4 {
+		without := func() *failover {
+			f := newFailover(t, 1, 5)
+			f.Hosts[f.followers[dead]].Kill()
+			f.followers = slices.Delete(f.followers, dead, dead+1)
+			return f
+		}
+		f := without()
+		f.Run(3 * env.Second)
+		f.killLeader()
+
+		f = without()
+		f.Hosts[f.leader].Kill()
+		if f.Run(3 * quickElection); f.leaderAmong(f.followers) == "" {
+			t.Errorf("no leader after follower %d has died with the old one", dead)
+		}
+	}
+}
+
 // The other follower learns of the leader's end only after it has ignored the first pre-vote.
 func TestQuickElectionWithLateNews(t *testing.T) {
 	f := newFailover(t, 1, 3)
