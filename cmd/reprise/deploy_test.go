@@ -27,6 +27,7 @@ func deployed(t *testing.T, name string) string {
 func TestDeployedUnit(t *testing.T) {
 	unit, standalone := deployed(t, "linux/reprise.service"), deployed(t, "linux/reprise.yaml")
 	wantRows(t, "deploy/linux/reprise.service", fmt.Sprintf("RestartPreventExitStatus=%d %d\n", cli.Usage, exitRemoved))
+	wantRows(t, "deploy/linux/reprise.service", "Environment=GOTRACEBACK=crash\n")
 	args := strings.Fields(regexp.MustCompile(`(?m)^ExecStart=.*`).FindString(unit))[1:]
 	cluster := regexp.MustCompile(`(?m)^(data|listen|init):.*|^#\b`).ReplaceAllString(standalone, "")
 	enterSecrets(t)

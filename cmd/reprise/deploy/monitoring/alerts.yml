@@ -42,6 +42,8 @@ groups:
         expr: |
           count by (job, cluster_id) (
             last_over_time(reprise_cluster_nodes[1d]) and ignoring (cluster_id) (up == 0 or reprise_node_serves == 0)
+            or last_over_time(reprise_cluster_nodes[1d])
+              unless on (job) (up and ignoring (cluster_id) last_over_time(reprise_cluster_nodes[1d]))
           )
           unless count by (job, cluster_id) (reprise_cluster_nodes)
         for: 3m

@@ -105,6 +105,23 @@ tests:
               description: >-
                 Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
 
+  - name: all nodes leave the discovery
+    interval: 1m
+    input_series:
+      - series: 'up{job="mq", instance="a1"}'
+        values: 1 stale
+      - series: 'reprise_cluster_nodes{job="mq", instance="a1", cluster_id="a"}'
+        values: 1 stale
+    alert_rule_test:
+      - alertname: RepriseClusterDown
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mq, cluster_id: a}
+            exp_annotations:
+              summary: No node of cluster a answers and serves.
+              description: >-
+                Start the nodes. If `reprise cluster status` succeeds, only Prometheus cannot reach them.
+
   - name: one node loses the meta group, and then all do, beside a healthy cluster
     interval: 1m
     input_series:
