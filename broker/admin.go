@@ -40,7 +40,7 @@ func (h *handlers) updateNode(c caller, q *api.Request) {
 func (h *handlers) checkJoinLevel(q *api.JoinRequest) *api.Error {
 	if level := h.meta.state.Level(); q != nil && api.Level(q.GetLevel()) < level {
 		return api.Errorf(api.Code_INVALID_REQUEST,
-			"the cluster is at level %d, and the release of the node that asks to join knows level %d; start a newer release on it", level, q.GetLevel())
+			"the cluster is at level %d, and the release of the node that asks to join knows level %d; start a newer release on it, without a lower --max-level", level, q.GetLevel())
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -12,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/rpc"
@@ -41,6 +44,7 @@ type serveFlags struct {
 	copyRate          int64
 	cleanRate         int64
 	memoryBytes       int
+	maxLevel          uint64
 	balanceLeaders    bool
 	logLevel          string
 	monitor           string
@@ -80,10 +84,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 			}
 			cli.OutliveReaders()
 			paceCollector(cmd.Context(), f.memoryBytes/2)
-			if err = serve(cmd.Context(), cfg, f.monitor); errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy) {
-				return cli.Exit(exitRemoved, err)
-			}
-			return err
+			return f.outcome(serve(cmd.Context(), cfg, f.monitor))
 		},
 	}
 	flags := cmd.Flags()
@@ -98,6 +99,7 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	flags.Int64Var(&f.cleanRate, "clean-rate", broker.DefaultConfig().CleanRate, "bytes a second that compaction reads and writes at most; 0 is no bound")
 	flags.Int64Var(&f.copyRate, "copy-rate", broker.DefaultConfig().CopyRate, "bytes a second that are copied from other nodes at most, for replicas that are new or damaged; 0 is no bound")
 	flags.IntVar(&f.memoryBytes, "memory-bytes", broker.DefaultConfig().MemoryBytes, "memory for records, over all partitions and fetches; under load the process takes up to about three times as much")
+	flags.Uint64Var(&f.maxLevel, "max-level", uint64(api.HighestLevel), "hold the cluster at this `level`, so that a rollback stays possible after the last node is upgraded")
 	flags.BoolVar(&f.balanceLeaders, "balance-leaders", true, "even out over the nodes which partitions they are preferred to lead; the node that leads the meta group decides, so give all the same")
 	flags.BoolVar(&f.autoCreateTopics, "auto-create-topics", false, "create a topic when a Kafka client asks for one that does not exist, and allows its creation")
 	flags.StringVar(&f.files.Cert, "tls-cert", "", "PEM `file` of the node's certificate, for clients and for peers; read again for every connection")
@@ -118,6 +120,17 @@ so all nodes may have one command line. A node that has data needs neither.`,
 	return cmd
 }
 
+// outcome adds an exit code or advice to the error with which the node has stopped.
+func (f *serveFlags) outcome(err error) error {
+	switch {
+	case errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrCopy):
+		return cli.Exit(exitRemoved, err)
+	case errors.Is(err, command.ErrNewer) && f.maxLevel < uint64(api.HighestLevel):
+		return fmt.Errorf("--max-level %d is below the cluster's level, which cannot be lowered; leave it out (%w)", f.maxLevel, err)
+	}
+	return err
+}
+
 // config validates the flags, and returns the server's configuration.
 func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 	switch {
@@ -134,6 +147,8 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		return server.Config{}, cli.Usagef("--segment-bytes belongs to --init: the cluster's default is set once, when it is founded")
 	case meta.CheckRack(f.rack) != nil:
 		return server.Config{}, cli.Usagef("--rack %s", meta.CheckRack(f.rack).GetMessage())
+	case f.maxLevel > uint64(api.HighestLevel):
+		return server.Config{}, cli.Usagef("--max-level %d: this release knows the levels up to %d", f.maxLevel, api.HighestLevel)
 	case f.slow < 0:
 		return server.Config{}, cli.Usagef("--slow %v: it is a time, 0 or more", f.slow)
 	case f.reserveBytes < 0:
@@ -172,7 +187,7 @@ func (f *serveFlags) config(cmd *cobra.Command) (server.Config, error) {
 		node.Address, node.ExtraAddresses = env.Endpoint(f.advertise[0]), f.advertise[1:]
 	}
 	node.Init, node.SegmentBytes, node.ReserveBytes, node.CopyRate = f.init, f.segmentBytes, f.reserveBytes, f.copyRate
-	node.CleanRate, node.Rack = f.cleanRate, f.rack
+	node.CleanRate, node.Rack, node.Level = f.cleanRate, f.rack, api.Level(f.maxLevel)
 	if !f.balanceLeaders {
 		node.SpreadTicks = 0
 	}
