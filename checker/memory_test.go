@@ -109,3 +109,28 @@ func TestSearchOfWhatIsAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// Many fetches wait for an append, and one late read still sees the log without it.
+func TestSearchOfManyReadsAroundAnAppend(t *testing.T) {
+	r := newReading()
+	invoke := func(call histories.Call) histories.Process {
+		p := r.recorder.NewProcess()
+		call.Topic = topicOfGroup
+		r.recorder.Invoke(0, p, call)
+		return p
+	}
+	latest := histories.Call{Op: histories.ListOffsets, Spec: api.OffsetSpec_LATEST}
+	var waiting []histories.Process
+	for range 150 {
+		waiting = append(waiting, invoke(latest))
+	}
+	producer := invoke(histories.Call{Op: histories.Produce, Values: []histories.Value{1}})
+	r.recorder.Ok(0, invoke(latest), histories.Answer{})
+	r.recorder.Ok(0, producer, histories.Answer{})
+	for _, p := range waiting {
+		r.recorder.Ok(0, p, histories.Answer{Offset: 1})
+	}
+	if p := checker.Check(&r.h, nil, checker.Options{}).Partitions[0]; p.Porcupine != checker.Linearizable {
+		t.Errorf("%+v", p)
+	}
+}

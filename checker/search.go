@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/anishathalye/porcupine"
 
@@ -175,7 +176,7 @@ func (p *partition) searchPieces(list []porcupine.Operation) Judgement {
 		piece := list[:pieceLength(list)]
 		found := OutOfBudget
 		if len(piece) <= mostPiece {
-			found = p.searchWithin(&left, begin, piece, noneFree)
+			found = p.searchWithin(&left, begin, withoutTies(piece), noneFree)
 		}
 		switch {
 		case found == Illegal || left < 0:
@@ -208,6 +209,31 @@ func sortedByCall(list []porcupine.Operation) []porcupine.Operation {
 		sorted[i] = list[k.index]
 	}
 	return sorted
+}
+
+// withoutTies returns operations that are sorted by call time with distinct call times. The same pairs
+// overlap as before, so the same orders are legal.
+//
+// tighten leaves many equal call times, and porcupine tries those in any order. If it takes an append
+// before a read that must precede it, it tries every subset of the later reads before it turns back.
+// So among equal calls, the operation that must see the shortest log comes first.
+func withoutTies(list []porcupine.Operation) []porcupine.Operation {
+	longest := func(m *move) api.Offset {
+		if m.size > 0 {
+			return m.base
+		}
+		return m.most
+	}
+	out := slices.Clone(list)
+	slices.SortStableFunc(out, func(a, b porcupine.Operation) int {
+		x, y := a.Input.(*move), b.Input.(*move)
+		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(longest(x), longest(y)), cmp.Compare(x.size, y.size))
+	})
+	for i := range out {
+		later := sort.Search(len(list), func(j int) bool { return list[j].Call > out[i].Return })
+		out[i].Call, out[i].Return = int64(2*i), int64(2*later-1)
+	}
+	return out
 }
 
 // pieceLength returns how many operations of a list sorted by call time are searched next:
