@@ -40,7 +40,7 @@ func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
 // replica that a recovery has shut out is no part of any majority.
 func (k *replicaKeeper) isRenewed(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
-	if p == nil || g.replica == nil || g.replica.Store() == nil || g.excludes(g.replica.ID()) {
+	if p == nil || g.replica == nil || g.replica.Store() == nil || p.Recovery.Excludes(g.replica.ID()) {
 		return false
 	}
 	_, replaced := p.ReplicaOn(k.identity.Node)
