@@ -45,8 +45,7 @@ type release struct {
 
 func (r *release) String() string { return r.name }
 
-// The data, nodes, clients and programs of the first and the previous release must work with
-// today's.
+// The data, nodes, clients and programs of these releases must work with today's.
 var (
 	first = &release{
 		name: "first", commit: "2690cae", level: 0,
@@ -58,6 +57,10 @@ var (
 		published: []string{"broker/client", "broker/client/clientprom", "broker/embed", "sim", "sim/plan", "checker", "histories", "broker/batch/zstd"},
 		refusal:   regexp.MustCompile(`written by a newer release`),
 	}
+	latest = &release{
+		name: "latest", commit: "f4577b82", level: 7,
+		published: append([]string{"sim/simtest", "broker/api", "broker/batch"}, previous.published...),
+	}
 	today = &release{
 		name: "current", level: api.HighestLevel, source: root,
 		reprise: processtest.Reprise, worker: &processtest.Program{Name: "current", Folder: ".", Package: "./worker"},
@@ -66,11 +69,11 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(processtest.Main(m)) }
 
-// withEachEarlier runs a test once for each earlier release. The runs are parallel, because they
-// mostly wait.
-func withEachEarlier(t *testing.T, test func(t *testing.T, old *release)) {
+// withEachEarlier runs a test once for the first release, the previous one, and any others. The runs
+// are parallel, because they mostly wait.
+func withEachEarlier(t *testing.T, test func(t *testing.T, old *release), others ...*release) {
 	t.Parallel()
-	for _, old := range []*release{first, previous} {
+	for _, old := range append([]*release{first, previous}, others...) {
 		t.Run(old.name, func(t *testing.T) {
 			t.Parallel()
 			need(t, old)
