@@ -36,15 +36,13 @@ func (r *renewal) rejects(m *raftpb.Message, tick uint64) bool {
 	return tick < r.pausedUntil && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
 }
 
-// isRenewed reports whether an unwanted replica has a readable log, and makes way for a new one. A
-// replica that a recovery has shut out is no part of any majority.
+// isRenewed reports whether a replica has a readable log, and is to make way for a new one.
 func (k *replicaKeeper) isRenewed(g *group) bool {
 	p := k.meta.state.PartitionOf(g.id)
-	if p == nil || g.replica == nil || g.replica.Store() == nil || p.Recovery.Excludes(g.replica.ID()) {
+	if p == nil || g.replica == nil || g.replica.Store() == nil {
 		return false
 	}
-	_, replaced := p.ReplicaOn(k.identity.Node)
-	return replaced
+	return k.isUnwanted(g) && p.MayHold(k.identity.Node, g.replica.ID())
 }
 
 // retire asks the other replicas how far they are, and removes a renewed replica once they can do
@@ -53,6 +51,7 @@ func (k *replicaKeeper) retire(g *group) {
 	if !g.renewal.begun || k.clock.ticks < g.renewal.askAt {
 		return
 	}
+	g.renewal.begun = k.isRenewed(g) // a recovery may have made it the survivor
 	g.renewal.askAt = k.clock.ticks + renewalAskTicks
 	var answers []*api.GroupStatus
 	for _, at := range k.directory.holders(g.id) {

@@ -30,6 +30,22 @@ func TestRenewalKeepsACopyThatAMajorityNeeds(t *testing.T) {
 	}
 }
 
+func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
+	c, nodes := growing(t, 1, 3, 5)
+	c.Hosts["n3:1"].Disk.Stall(c.World.Agenda.Now() + 2*env.Second)
+	c.fill(1, nodes[:2]...)
+	c.ok(moving(1, 1), nodes[:2]...)
+	c.Run(env.Second)
+	c.Hosts["n2:1"].Kill()
+	c.Hosts["n3:1"].Kill()
+	live := []env.Endpoint{"n1:1", "n4:1", "n5:1"}
+	c.ok(recovering(c.planOfRecovery(live...)), live...)
+	c.awaitHomes([]uint64{1, 4, 5}, live...)
+	if end := c.ok(func() *api.Request { return fetching(fetch("t", 0)) }, live...).GetFetch().GetHighWatermark(); end != 2 {
+		t.Errorf("the partition ends at %d, want 2", end)
+	}
+}
+
 func TestRenewalEndsUnderLoad(t *testing.T) {
 	for renewed := range uint64(3) {
 		c, nodes := growing(t, 2, 3, 3)

@@ -51,6 +51,8 @@ type census struct {
 	revision uint64
 	// logs are the replicas that have answered, and have a log.
 	logs []*api.GroupStatus
+	// homes has the node of each of those replicas.
+	homes map[uint64]api.NodeID
 	// lost are the nodes that are silent, or cannot open their replica.
 	lost []uint64
 	// unclear is a node that is neither silent nor able to answer, or 0.
@@ -59,7 +61,7 @@ type census struct {
 
 // askReplicas takes the census of a partition. This node must lead the meta group.
 func (h *handlers) askReplicas(p *meta.Partition, then func(*census)) {
-	s, silent, left := &census{revision: p.Revision()}, h.directory.silentNodes(), len(p.Replicas)
+	s, silent, left := &census{revision: p.Revision(), homes: make(map[uint64]api.NodeID)}, h.directory.silentNodes(), len(p.Replicas)
 	done := func() {
 		if left--; left == 0 {
 			then(s)
@@ -76,20 +78,20 @@ func (h *handlers) askReplicas(p *meta.Partition, then func(*census)) {
 			address = ownEndpoint
 		}
 		h.meta.calls.send(address, api.NewRequest(&api.DescribeNodeRequest{Group: uint64(p.Group)}), func(response *api.Response) {
-			s.note(r, response.GetDescribeNode())
+			s.note(p, r, response.GetDescribeNode())
 			done()
 		})
 	}
 }
 
-func (s *census) note(r meta.Replica, node *api.DescribeNodeResponse) {
+func (s *census) note(p *meta.Partition, r meta.Replica, node *api.DescribeNodeResponse) {
 	switch groups := node.GetGroups(); {
 	case node.GetNodeId() != uint64(r.Node):
 		s.unclear = r.Node
 	case len(node.GetUnopened()) > 0:
 		s.lost = append(s.lost, uint64(r.Node))
-	case len(groups) > 0 && groups[0].GetReplica() == uint64(r.ID) && groups[0].GetLastIndex() > 0:
-		s.logs = append(s.logs, groups[0])
+	case len(groups) > 0 && p.MayHold(r.Node, api.ReplicaID(groups[0].GetReplica())) && groups[0].GetLastIndex() > 0:
+		s.logs, s.homes[groups[0].GetReplica()] = append(s.logs, groups[0]), r.Node
 	case !r.Adding:
 		s.unclear = r.Node // it has yet to create the replica
 	}
@@ -135,7 +137,7 @@ func (h *handlers) planRecovery(p *meta.Partition, s *census) (*api.RecoveryPlan
 	plan.Term = uint64((term/meta.TermJump + 2) * meta.TermJump) // rounded, so that an election does not outdate the plan
 	if len(s.logs) > 0 {
 		best := s.best()
-		plan.Node, plan.Replica = uint64(p.NodeOf(api.ReplicaID(best.Replica))), best.Replica
+		plan.Node, plan.Replica = uint64(s.homes[best.Replica]), best.Replica
 		plan.LogStart, plan.LogEnd = best.LogStart, best.LogEnd
 	} else if plan.Node = uint64(h.meta.state.NodeForEmptyLog(p, h.directory.silentNodes())); plan.Node == 0 {
 		return nil, api.Errorf(api.Code_INVALID_REQUEST, "no replica of %s survives, and all live nodes are drained; join a node, or undo a drain", p)

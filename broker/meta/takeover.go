@@ -63,6 +63,13 @@ func (s *State) NodeForEmptyLog(p *Partition, silent []api.NodeID) api.NodeID {
 	return live[uint64(p.Group)%uint64(len(live))].ID
 }
 
+// MayHold reports whether a replica is the one listed for a node, or may be its predecessor there. A
+// node keeps a renewed replica for as long as the others need it.
+func (p *Partition) MayHold(node api.NodeID, id api.ReplicaID) bool {
+	r, listed := p.ReplicaOn(node)
+	return listed && (id == r.ID || r.Adding && id < r.ID && p.NodeOf(id) == 0 && !p.Recovery.Excludes(id))
+}
+
 // OutdatedPlan is the error for a plan of a recovery that no longer fits its partition.
 func OutdatedPlan(p *Partition) *api.Error {
 	return api.Errorf(api.Code_INVALID_REQUEST, "the replicas of %s have changed since its recovery was planned; ask for a new plan", p)
@@ -78,7 +85,7 @@ func (s *State) recoverPartition(r *api.RecoverPartitionRequest) *api.Response {
 	kept, term := Replica{Node: api.NodeID(r.Plan.Node), ID: api.ReplicaID(r.Plan.Replica)}, api.Term(r.Plan.Term)
 	switch n := s.Node(kept.Node); {
 	case n == nil || r.Plan.Revision != p.Revision() || term <= p.Recovery.Term || term > maxNumber,
-		kept.ID == 0 && !n.isEligible(), kept.ID != 0 && p.NodeOf(kept.ID) != n.ID:
+		kept.ID == 0 && !n.isEligible(), kept.ID != 0 && !p.MayHold(n.ID, kept.ID):
 		return &api.Response{Error: OutdatedPlan(p)}
 	case p.Recovery.count == maxRecoveries:
 		return refuse(api.Code_INVALID_REQUEST, "%s was recovered %d times, which is the most; see 'reprise recover --help'", p, maxRecoveries)
