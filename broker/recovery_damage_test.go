@@ -1,9 +1,7 @@
 package broker_test
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -61,37 +59,6 @@ func TestLongerLogWinsWithoutItsJournal(t *testing.T) {
 	c.expectRegrown(0, 43)
 }
 
-func TestRecoveryKeepsTheKeysBehindADamagedPiece(t *testing.T) {
-	for kind, damage := range fileDamages {
-		t.Run(fmt.Sprint(kind), func(t *testing.T) {
-			c := newCleaningCluster(t)
-			c.update("k0=old")
-			for i := range 60 {
-				c.update(fmt.Sprintf("k%d=value-%d-%0300d", i, i, 0))
-			}
-			c.setConfig("cleanup.policy", "compact")
-			c.Run(120 * env.Second)
-			c.killThree()
-			d := c.Hosts[survivor].Disk
-			files := slices.DeleteFunc(c.syncedSegments(survivor, "1"), func(f string) bool { return !bytes.Contains(d.Platter(f), []byte("value-15-")) })
-			behind := 15 // the first key of the next file; its offset is one more
-			for bytes.Contains(d.Platter(newest(files)), fmt.Appendf(nil, "value-%d-", behind)) {
-				behind++
-			}
-			damage(d, newest(files))
-			log := c.recoverFrom(survivor).Partitions[0].Log
-			start := max(log.Start, log.DamagedBelow)
-			if start != api.Offset(behind+1) || start == log.End {
-				t.Fatalf("the log is %+v", log)
-			}
-			c.ok(func() *api.Request {
-				return api.NewRequest(&api.DeleteRecordsRequest{Topic: topic("t"), Before: int64(start)})
-			}, three...)
-			c.expectRegrown(start, 61)
-		})
-	}
-}
-
 func TestOldTermEndsWhereTheRecoveryCutTheLog(t *testing.T) {
 	c := newFilledCluster(t, 3)
 	c.Hosts[survivor].Kill()
@@ -107,32 +74,4 @@ func TestOldTermEndsWhereTheRecoveryCutTheLog(t *testing.T) {
 	if start, end := list(api.OffsetSpec_EARLIEST, 0), list(api.OffsetSpec_END_OF_TERM, last); first == 0 || start.GetOffsetTerm() != first || end.GetOffset() != 3 {
 		t.Errorf("the log of the terms %d to %d now starts with %v, and they end with %v", first, last, start, end)
 	}
-}
-
-// During a pass, the newest files have the lowest offsets.
-func TestDamagedPieceSparesTheRecordsThatAwaitThePass(t *testing.T) {
-	c := newCleaningCluster(t)
-	c.update("k0=old")
-	for i := range 150 {
-		c.update(fmt.Sprintf("k%d=value-%d-%0300d", i, i, 0))
-	}
-	c.elect(c.nodeAt(survivor, three...), three...)
-	c.setConfig("cleanup.policy", "compact")
-	for range 120 {
-		if c.status(survivor).GetPassOffset() < 100 {
-			c.Run(env.Second)
-		}
-	}
-	c.killThree()
-	d := c.Hosts[survivor].Disk
-	files := slices.DeleteFunc(c.syncedSegments(survivor, "1"), func(f string) bool { return !bytes.Contains(d.Platter(f), []byte("value-45-")) })
-	d.Flip(newest(files), 2000, 0)
-	log := c.recoverFrom(survivor).Partitions[0].Log
-	if len(log.Damaged) != 1 || log.Damaged[0].From <= 1 || log.Damaged[0].From > 46 || log.DamagedBelow <= 46 || log.DamagedBelow > 100 {
-		t.Fatalf("the log is %+v", log)
-	}
-	c.ok(func() *api.Request {
-		return api.NewRequest(&api.DeleteRecordsRequest{Topic: topic("t"), Before: int64(log.DamagedBelow)})
-	}, three...)
-	c.expectRegrown(log.DamagedBelow, 151)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	recoveryOptions = recovery.Options{Node: broker.Config{JournalFileBytes: 64 << 10, JournalFiles: 4}}
+	recoveryOptions = recovery.Options{Node: broker.Config{JournalFileBytes: 64 << 10, JournalFiles: 4, Codecs: batch.NewCodecs()}}
 	survivor        = three[1]
 )
 
@@ -287,24 +287,14 @@ func TestRecoverySalvagesDamagedLogs(t *testing.T) {
 		for n := range 3 {
 			t.Run(fmt.Sprint(kind, "-", n), func(t *testing.T) {
 				c := newFilledCluster(t, 50)
+				before := c.valuesByOffset(0)
 				c.killThree()
 				damage(c.Hosts[survivor].Disk, c.syncedSegments(survivor, "1")[n])
-				c.expectSalvaged(c.recoverFrom(survivor).Partitions[0].Log)
+				part := c.recoverFrom(survivor).Partitions[0]
+				if lost := len(c.expectAllButLost(part, before)) + 50 - int(part.End); lost > []int{20, 0, 0, 1, 20}[kind] {
+					t.Errorf("%d records are lost of %+v", lost, part.Log)
+				}
 			})
 		}
 	}
-}
-
-func (c *cluster) expectSalvaged(log *recovery.Log) {
-	start := max(log.Start, log.DamagedBelow)
-	if log.LostHead != (log.Start > 0) || log.LostTail != (log.End < 50) || log.End-start < 15 {
-		c.t.Fatalf("the log is %+v", log)
-	}
-	if log.DamagedBelow > 0 {
-		c.ok(func() *api.Request {
-			return api.NewRequest(&api.DeleteRecordsRequest{Topic: topic("t"), Before: int64(start)})
-		}, three...)
-	}
-	c.fill(1, three...)
-	c.expectRegrown(start, log.End+1)
 }

@@ -107,20 +107,30 @@ func (a *applier) prepare(part Partition, next func()) {
 }
 
 func (a *applier) beginLog(part Partition, next func()) {
-	install := &journal.Install{Replica: part.replica, Folder: 1, Index: part.fresh.Index, Term: a.plan.Term}
+	install := &journal.Install{Replica: part.replica, Folder: 1, Term: a.plan.Term}
 	if image := a.journal.Image(part.Group); image != nil {
 		install.Folder += image.Folder
+	} else if part.Log != nil {
+		install.Folder += part.Log.Folder
 	}
-	hard := &journal.HardState{Term: a.plan.Term, Commit: install.Index}
+	hard := &journal.HardState{Term: a.plan.Term}
 	if slices.Index(part.fresh.Conf.GetVoters(), uint64(part.replica)) == 0 {
 		hard.Vote = part.replica // so it calls an election as soon as it starts
 	}
 	log := a.logOf(part.Group, part.replica, install.Folder)
-	segment.RemoveAll(a.Files, log.Folder, a.ifOK(func() {
-		segment.Create(log, *part.fresh).Checkpoint(func(at segment.Position, err error) {
+	sync := func(store *segment.Store) {
+		store.Checkpoint(func(at segment.Position, err error) {
+			install.Index, hard.Commit = at.Index, at.Index
 			a.updates = append(a.updates, journal.Update{Group: part.Group, Install: install, Hard: hard, Checkpoint: new(journal.Checkpoint(at))})
 			a.ifOK(next)(err)
 		})
+	}
+	segment.RemoveAll(a.Files, log.Folder, a.ifOK(func() {
+		if part.Log != nil && part.Log.Rebuilt {
+			a.rebuild(part, log, sync)
+		} else {
+			sync(segment.Create(log, *part.fresh))
+		}
 	}))
 }
 

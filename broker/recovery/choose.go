@@ -16,13 +16,21 @@ type candidate struct {
 // candidates are all readable logs of a raft group, by node.
 type candidates []candidate
 
-// best returns the log to keep: the newest, unless its older segments are damaged and another log has
-// more intact offsets. Offsets that the newest log has deleted on purpose do not count.
+// best returns the log to keep: the newest, unless it is damaged and another log has more intact
+// offsets, or is an intact copy. Offsets that the newest log has deleted on purpose do not count.
 func (cs candidates) best(load map[api.NodeID]int) candidate {
 	newest := cs.newest(load)
-	intact := func(c candidate) api.Offset { return c.End - max(c.Start, c.DamagedBelow, newest.Trimmed) }
-	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool { return intact(c) <= intact(newest) })
-	if (newest.LostHead || newest.DamagedBelow > 0) && len(others) > 0 {
+	intact := func(c candidate) api.Offset {
+		n := c.End - max(c.Start, newest.Start)
+		for _, g := range c.Destroyed {
+			n -= max(0, g.To-max(g.From, newest.Start))
+		}
+		return n
+	}
+	others := slices.DeleteFunc(slices.Clone(cs), func(c candidate) bool {
+		return intact(c) <= intact(newest) && (c.Rebuilt || c.Last != newest.Last || c.LastTerm != newest.LastTerm)
+	})
+	if newest.Rebuilt && len(others) > 0 {
 		return others.best(load)
 	}
 	return newest
@@ -38,10 +46,13 @@ func (cs candidates) newest(load map[api.NodeID]int) candidate {
 
 // hasMajority reports whether the intact logs are a majority of the voters that a log knows.
 func (cs candidates) hasMajority(of *Log) bool {
+	if of.Rebuilt && of.Conf == nil {
+		return false // the voters are unknown
+	}
 	for _, voters := range [][]uint64{of.Conf.GetVoters(), of.Conf.GetVotersOutgoing()} {
 		present := 0
 		for _, c := range cs {
-			if !c.LostTail && !c.LostHead && slices.Contains(voters, uint64(c.Replica)) {
+			if !c.LostTail && slices.Contains(voters, uint64(c.Replica)) {
 				present++
 			}
 		}

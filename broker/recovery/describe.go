@@ -46,12 +46,11 @@ func (p *Plan) Describe(w io.Writer) error {
 		fmt.Fprintf(out, "- %s\n", note)
 	}
 	for _, part := range p.Partitions {
-		if l := part.Log; l != nil && (l.LostHead || l.LostTail && !surveyOf(p.surveys, part.Node).LostJournal()) {
+		if l := part.Log; l != nil && l.LostTail && !surveyOf(p.surveys, part.Node).LostJournal() {
 			fmt.Fprintf(out, "- %s is DAMAGED. The recovery deletes the part of its log that the damage cuts off.\n", part.Name)
 		}
-		if l := part.Log; l != nil && l.DamagedBelow > 0 {
-			fmt.Fprintf(out, "- %s is DAMAGED. It gets no further replica while it has records before offset %d.\n"+
-				"  Those outside the damaged offsets are intact: copy them with 'reprise consume' before you delete any.\n", part.Name, l.DamagedBelow)
+		if l := part.Log; l != nil && l.Rebuilt {
+			fmt.Fprintf(out, "- %s is DAMAGED. Its intact records are copied to a new log, at their offsets. Node %d needs space for the copy.\n", part.Name, part.Node)
 		}
 	}
 	return out.Flush()
@@ -102,11 +101,8 @@ func (p *Partition) risk() string {
 	if l.LostTail {
 		text += " (damaged)"
 	}
-	if l.LostHead {
-		text += fmt.Sprintf("; all offsets before %d (damaged)", l.Start)
-	}
-	for _, d := range l.Damaged {
-		text += fmt.Sprintf("; some of offsets %d-%d (damaged)", d.From, d.To-1)
+	for _, g := range p.Lost {
+		text += fmt.Sprintf("; offsets %d-%d are LOST (damaged)", g.From, g.To-1)
 	}
 	return text
 }

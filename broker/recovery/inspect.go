@@ -99,16 +99,20 @@ func (in *inspector) surveyLog(group api.GroupID, next func()) {
 	if in.Verify {
 		salvage.HistoryBytes = math.MaxInt64
 	}
-	salvage.Run(func(files segment.Salvaged, err error) {
-		finish := func() {
-			in.survey.Logs = append(in.survey.Logs, r.result(files))
-			next()
+	add := func(log *Log) {
+		if log == nil {
+			in.survey.Unreadable = append(in.survey.Unreadable, group)
+		} else {
+			in.survey.Logs = append(in.survey.Logs, *log)
 		}
+		next()
+	}
+	salvage.Run(func(files segment.Salvaged, err error) {
+		finish := func() { in.lookBehindDamage(r, image, new(r.result(files)), add) }
 		r.Committed = r.End
 		switch {
 		case errors.Is(err, segment.ErrDamaged):
-			in.survey.Unreadable = append(in.survey.Unreadable, group)
-			next()
+			in.lookBehindDamage(r, image, nil, add)
 		case err != nil:
 			in.end(fmt.Errorf("read %s: %w", salvage.Log.Folder, err))
 		case r.Last > image.Last() || r.LastTerm > image.Hard.Term:
@@ -118,6 +122,24 @@ func (in *inspector) surveyLog(group api.GroupID, next func()) {
 			finish()
 		default:
 			in.replayJournal(r, image.Extents(), finish)
+		}
+	})
+}
+
+// lookBehindDamage passes on the part of a log that opens, which may be nil, unless a rebuild saves more.
+func (in *inspector) lookBehindDamage(r *replay, image *journal.Image, opens *Log, then func(*Log)) {
+	if r.Group == api.MetaGroup || r.shard != nil || opens != nil && !opens.Rebuilt && !opens.LostTail {
+		then(opens)
+		return
+	}
+	in.sift(r.Log, image, in.survey.Markers, func(left *remains) {
+		switch {
+		case !left.isPartition || opens != nil && !opens.Rebuilt && left.Last <= opens.Last:
+			then(opens)
+		case image != nil && left.Last > image.Last():
+			in.end(ErrJournal)
+		default: // the rebuild must find the same frames, even after a power failure
+			in.syncFolder(left.files.Folder, func() { then(new(left.Log)) })
 		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 
 // Options are the settings of Inspect and Apply.
 type Options struct {
-	// Node has the sizes of the journal.
+	// Node has the sizes of the journal, and the codecs.
 	Node broker.Config
 	// Verify makes Inspect read every segment, and not only the end of each log.
 	Verify bool

@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -53,6 +54,10 @@ func (p *planner) endPartition(part *Partition) {
 		p.beginLog(part, partition.New(topic.Level, topic.SegmentBytes).Save())
 		return
 	}
+	if log.Rebuilt {
+		p.planRebuild(part)
+		return
+	}
 	for _, change := range replica.ChangesToSoleVoter(log.Conf, log.Replica) {
 		kind, data, err := raftpb.MarshalConfChange(change)
 		if err != nil {
@@ -68,11 +73,21 @@ func (p *planner) endPartition(part *Partition) {
 		write := partition.Write{Number: t.Number, Batch: batch.EncodeMarker(marker, p.now)}
 		p.appendEntry(part, raftpb.EntryNormal, partition.EncodeTransactional(command.Tag{}, p.now, 0, write))
 	}
-	if log.LostHead {
-		p.appendEntry(part, raftpb.EntryNormal, partition.EncodeTrim(command.Tag{}, p.now, log.Start))
-	}
 	part.End = log.End + api.Offset(len(log.Open))
 	p.ends[part.Group] = part.End
+}
+
+// planRebuild needs no markers, because the new log gets only committed records.
+func (p *planner) planRebuild(part *Partition) {
+	lost := slices.Clone(part.Log.Destroyed)
+	for i, t := range part.Log.Open {
+		commit := p.arbiter.end(t.Producer, t.Number, part.Name)
+		if part.commits = append(part.commits, commit); !commit && i < len(part.Log.Doubtful) {
+			lost = append(lost, part.Log.Doubtful[i]...)
+		}
+	}
+	part.Lost, part.End, p.ends[part.Group] = joined(lost), part.Log.End, part.Log.End
+	p.beginLog(part, partition.New(p.state.Level(), p.state.PartitionOf(part.Group).Topic.SegmentBytes).Save())
 }
 
 func (p *planner) appendEntry(part *Partition, kind raftpb.EntryType, data []byte) {

@@ -81,12 +81,12 @@ func (in *inspector) surveySegments(r *replay, then func(*Log)) {
 	salvage.Run(func(files segment.Salvaged, err error) {
 		switch {
 		case errors.Is(err, segment.ErrDamaged):
-			then(nil)
+			in.lookBehindDamage(r, nil, nil, then)
 		case err != nil:
 			in.end(fmt.Errorf("read %s: %w", log.Folder, err))
 		default:
 			r.Committed, r.LostTail, r.Cut = r.End, true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
-			in.syncFolder(log.Folder, func() { then(new(r.result(files))) })
+			in.syncFolder(log.Folder, func() { in.lookBehindDamage(r, nil, new(r.result(files)), then) })
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
 
@@ -36,6 +37,7 @@ type Plan struct {
 	Transactions    []Transaction
 
 	surveys []*Survey
+	now     api.Milliseconds
 	// source is the log from which the metadata comes. metadata begins the meta group's new log.
 	source       candidate
 	metadata     segment.State
@@ -53,6 +55,8 @@ type Partition struct {
 	Log  *Log
 	// End is the offset of the next record, after the markers of the recovery. It is 0 for a shard.
 	End api.Offset
+	// Lost has the offsets below End whose records are lost to damage, ascending.
+	Lost []partition.Gap
 
 	replica api.ReplicaID
 	shard   bool
@@ -61,6 +65,8 @@ type Partition struct {
 	// Either entries are appended to Log, or fresh begins a new log.
 	entries []*raftpb.Entry
 	fresh   *segment.State
+	// commits has the outcome of each of Log.Open, if the log is rebuilt.
+	commits []bool
 }
 
 // Clamp is a committed offset that was beyond the end of its partition.
@@ -97,7 +103,6 @@ func NewPlan(folders []*Folder, exchanged []*Survey) (*Plan, error) {
 
 type planner struct {
 	*Plan
-	now     api.Milliseconds
 	state   *meta.State
 	arbiter *arbiter
 	logs    map[api.GroupID]candidates
@@ -216,7 +221,7 @@ func (p *planner) choose(part *meta.Partition) Partition {
 		out.replica = part.LastReplica() + 1
 	}
 	p.load[out.Node]++
-	p.Needless = p.Needless && majority
+	p.Needless = p.Needless && majority && (len(logs) > 1 || !out.Log.Rebuilt) // a repair needs another copy
 	part.KeepOnly(meta.Replica{Node: out.Node, ID: out.replica}, logs.lastReplica())
 	return out
 }

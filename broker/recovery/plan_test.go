@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/replica"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -59,11 +60,11 @@ func TestBestLogWins(t *testing.T) {
 	for _, c := range []struct{ loser, winner Log }{
 		{Log{LastTerm: 2, Last: 9}, Log{LastTerm: 3, Last: 5}},
 		{Log{Last: 4}, Log{Last: 5}},
-		{Log{Last: 6, End: 6, DamagedBelow: 3}, Log{Last: 5, End: 5}},
-		{Log{Last: 9, Start: 7, End: 9, LostHead: true}, Log{Last: 8, End: 8}},
-		{Log{Last: 2, End: 1}, Log{Last: 9, Start: 7, End: 9, LostHead: true}},
-		{Log{Last: 50, End: 50}, Log{Last: 90, Trimmed: 60, Start: 60, End: 90, DamagedBelow: 65}},
-		{Log{Last: 70, End: 70}, Log{Last: 90, Trimmed: 60, Start: 65, End: 90, LostHead: true}},
+		{Log{Last: 6, End: 6, Rebuilt: true, Destroyed: []partition.Gap{{To: 3}}}, Log{Last: 5, End: 5}},
+		{Log{Last: 9, End: 9, Rebuilt: true, Destroyed: []partition.Gap{{To: 7}}}, Log{Last: 8, End: 8}},
+		{Log{Last: 2, End: 1}, Log{Last: 9, End: 9, Rebuilt: true, Destroyed: []partition.Gap{{To: 7}}}},
+		{Log{Last: 50, End: 50}, Log{Last: 90, Start: 60, End: 90, Rebuilt: true, Destroyed: []partition.Gap{{From: 61, To: 66}}}},
+		{Log{Last: 70, End: 70}, Log{Last: 90, Start: 60, End: 90, Rebuilt: true, Destroyed: []partition.Gap{{From: 60, To: 65}}}},
 	} {
 		c.loser.Group, c.winner.Group = t0, t0
 		a, b := newSurvey(1, c.loser), newSurvey(2, c.winner)
@@ -76,7 +77,7 @@ func TestBestLogWins(t *testing.T) {
 
 func TestPreviewAdmitsThatANewerLogIsDropped(t *testing.T) {
 	behind := Log{Group: t0, Last: 8, Committed: 8, End: 8}
-	_, text := mustPlan(t, newSurvey(1, behind), newSurvey(2, behind), newSurvey(3, Log{Group: t0, Last: 10, End: 10, DamagedBelow: 5}))
+	_, text := mustPlan(t, newSurvey(1, behind), newSurvey(2, behind), newSurvey(3, Log{Group: t0, Last: 10, End: 10, Rebuilt: true, Destroyed: []partition.Gap{{To: 5}}}))
 	for _, want := range []string{"t/0 1 offsets 0-7 0 offsets from 8", "Node 3 has a newer log of t/0, which ends at offset 10"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in: %s", want, text)

@@ -1,9 +1,6 @@
 package recovery
 
 import (
-	"cmp"
-	"slices"
-
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -111,33 +108,11 @@ func (r *replay) result(files segment.Salvaged) Log {
 
 func (r *replay) describeRecords(files segment.Salvaged) {
 	s := r.records
-	r.Trimmed, r.Start, r.ConfigVersion = s.LogStart(), s.LogStart(), s.Settings().Version
-	if _, r.LostHead = files.Store.Missing(segment.Keep{Offset: s.CleanPoint(), Index: s.OldestPiece()}); r.LostHead {
-		for _, lost := range s.ServedBy(0, files.Store.First(), partition.Gap{To: files.Store.Start()}) {
-			r.Start = lost.To
-		}
-	}
-	r.describeDamage(files.Damaged)
+	r.Start, r.ConfigVersion = s.LogStart(), s.Settings().Version
+	_, lacksFile := files.Store.Missing(segment.Keep{Offset: s.CleanPoint(), Index: s.OldestPiece()})
+	r.Rebuilt = lacksFile || files.Damaged
 	r.Committed = max(r.Committed, r.Start)
 	s.Ledger().VisitOpen(func(producer api.ProducerID, epoch api.Epoch, number uint64) {
 		r.Open = append(r.Open, openTransaction{producer, epoch, number})
 	})
-}
-
-// describeDamage lists the kept offsets that are in damaged segments, and joins adjacent ranges.
-func (r *replay) describeDamage(segments []segment.Contents) {
-	var all []partition.Gap
-	for _, g := range segments {
-		all = append(all, r.records.ServedBy(g.After, g.Last, partition.Gap{From: g.Base, To: g.Next})...)
-	}
-	slices.SortFunc(all, func(a, b partition.Gap) int { return cmp.Compare(a.From, b.From) })
-	for _, offsets := range all {
-		if offsets.To <= r.Start {
-			continue
-		}
-		if next, _ := r.records.Locate(r.DamagedBelow); len(r.Damaged) == 0 || next < offsets.From {
-			r.Damaged = append(r.Damaged, offsets)
-		}
-		r.Damaged[len(r.Damaged)-1].To, r.DamagedBelow = offsets.To, offsets.To
-	}
 }

@@ -44,8 +44,6 @@ type Log struct {
 	Conf     *raftpb.ConfState
 	// The log has the offsets from Start up to End. Those below Committed were known to be committed.
 	Start, Committed, End api.Offset
-	// Trimmed is the offset below which records were deleted on purpose. It is Start, unless LostHead.
-	Trimmed api.Offset `json:",omitempty"`
 	// ConfigVersion is that of the topic's configs that the partition has applied.
 	ConfigVersion uint64
 	// Open has the open transactions of a partition.
@@ -54,18 +52,19 @@ type Log struct {
 	State     []byte   `json:",omitempty"`
 	Decisions outcomes `json:",omitempty"`
 
-	// Folder is the number of the log's folder, if no journal has it.
+	// Folder is the number of the log's folder, if no journal has it or the log is Rebuilt.
 	Folder uint64 `json:",omitempty"`
-	// First names the oldest segment that stays. LostHead is set if records before Start are lost with
-	// a damaged or missing file.
-	First    api.Index
-	LostHead bool `json:",omitempty"`
+	// First names the oldest segment that stays.
+	First api.Index
 	// LostTail is set if the entry after Last is damaged. The files then have to end at Cut.
 	LostTail bool         `json:",omitempty"`
 	Cut      segment.File `json:",omitzero"`
-	// Damaged has the offsets in the damaged segments that stay, ascending. DamagedBelow is their end, or 0.
-	Damaged      []partition.Gap `json:",omitempty"`
-	DamagedBelow api.Offset      `json:",omitempty"`
+	// Rebuilt is set if a partition's log is damaged before Last, so that its records go into a new one.
+	// Destroyed has the offsets that no intact entry covers, ascending.
+	Rebuilt   bool            `json:",omitempty"`
+	Destroyed []partition.Gap `json:",omitempty"`
+	// Doubtful has, for each of Open in a rebuilt log, its offsets if its marker may be destroyed.
+	Doubtful [][]partition.Gap `json:",omitempty"`
 }
 
 // MaxSurveyBytes limits a survey file, and all surveys of a recovery together.

@@ -15,15 +15,8 @@ type Salvaged struct {
 	// End is the end of Store. Short is set if that is before the synced position.
 	End   Position
 	Short bool
-	// Damaged are the damaged segments that Store still has, oldest first.
-	Damaged []Contents
-}
-
-// Contents says that a segment has the entries above After up to Last, and that they have appended the
-// offsets from Base up to Next.
-type Contents struct {
-	After, Last api.Index
-	Base, Next  api.Offset
+	// Damaged is set if Store still has a damaged segment.
+	Damaged bool
 }
 
 // Salvage is Open for a log that cannot be repaired. It gives up as little as it must.
@@ -125,12 +118,7 @@ func (v *salvager) avoid(n int, inEntries bool) bool {
 func (v *salvager) result(s *Store) Salvaged {
 	out := Salvaged{Store: s, End: Position{s.last, s.active().index, s.active().length}}
 	out.Short = v.Synced.newer(out.End)
-	for _, index := range v.damaged {
-		if i, held := s.find(index); held {
-			g, next := s.segments[i], s.segments[i+1]
-			out.Damaged = append(out.Damaged, Contents{g.index, next.index, g.base, next.base})
-		}
-	}
+	out.Damaged = slices.ContainsFunc(v.damaged, func(index api.Index) bool { return index >= s.First() })
 	return out
 }
 

@@ -75,7 +75,7 @@ type Wire interface {
 func NodeConfig(version string) broker.Config {
 	cfg := broker.DefaultConfig()
 	cfg.Version = version
-	cfg.Codecs = batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
+	cfg.Codecs = allCodecs()
 	return cfg
 }
 
@@ -334,4 +334,8 @@ func (s *Server) Inspect() (views []broker.GroupView) {
 func (s *Server) Node() (id api.NodeID) {
 	s.driver.Do(func() { _, id = s.node.Identity() })
 	return id
+}
+
+func allCodecs() batch.Codecs {
+	return batch.NewCodecs(batch.NewGzip(), batch.NewSnappy(), batch.NewLZ4(), zstd.New())
 }

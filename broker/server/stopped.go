@@ -59,7 +59,9 @@ func (s *Stopped) Inspect(ctx context.Context, verify bool) (found *recovery.Fol
 // Apply runs recovery.Apply.
 func (s *Stopped) Apply(ctx context.Context, plan *recovery.Plan) error {
 	return s.run(ctx, func(w broker.World, done func(error)) env.Process {
-		return recovery.Apply(recovery.Options{Node: broker.DefaultConfig()}, w, plan, done)
+		cfg := broker.DefaultConfig()
+		cfg.Codecs = allCodecs()
+		return recovery.Apply(recovery.Options{Node: cfg}, w, plan, done)
 	})
 }
 

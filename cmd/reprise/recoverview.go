@@ -18,10 +18,9 @@ type keptPartitionView struct {
 	Name     string     `json:"name"`
 	Node     api.NodeID `json:"node"`
 	Survives bool       `json:"survives"`
-	// Damaged are parts of Kept. LostHead is just before it.
+	// Lost are the gaps that damage leaves in Kept.
 	Kept       offsetRangeView   `json:"kept"`
-	Damaged    []offsetRangeView `json:"damaged,omitempty"`
-	LostHead   offsetRangeView   `json:"lost_head,omitzero"`
+	Lost       []offsetRangeView `json:"lost,omitempty"`
 	MayLackEnd bool              `json:"may_lack_end"`
 }
 
@@ -37,12 +36,9 @@ func newRecoveryView(plan *recovery.Plan, recovered bool) recoveryView {
 		view := keptPartitionView{Name: p.Name, Node: p.Node, MayLackEnd: p.MayLackEnd()}
 		if l := p.Log; l != nil {
 			view.Survives, view.Kept = true, offsetRangeView{l.Start, l.End}
-			if l.LostHead {
-				view.LostHead = offsetRangeView{l.Trimmed, l.Start}
-			}
-			for _, d := range l.Damaged {
-				view.Damaged = append(view.Damaged, offsetRangeView{d.From, d.To})
-			}
+		}
+		for _, g := range p.Lost {
+			view.Lost = append(view.Lost, offsetRangeView{g.From, g.To})
 		}
 		out.Partitions = append(out.Partitions, view)
 	}

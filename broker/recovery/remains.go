@@ -1,0 +1,233 @@
+package recovery
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+	"github.com/reprise-mq/reprise/broker/journal"
+	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/replica"
+	"github.com/reprise-mq/reprise/broker/segment"
+)
+
+// remains is what is left of a partition's damaged log.
+type remains struct {
+	Log
+	files   segment.Log
+	image   *journal.Image
+	markers outcomes
+	// journaled has the entries of the journal that are still to come, without damaged ones.
+	journaled []segment.Frame
+	// state is exact from an intact state frame up to the next destroyed entry.
+	state *partition.State
+	exact bool
+	// isPartition: a frame shows that the log is not a shard's.
+	isPartition bool
+	sources     []source
+	undecided   []*fate
+	err         error
+}
+
+// fate is what is known of a transaction.
+type fate struct {
+	openTransaction
+	// last is the offset of its last intact batch.
+	last               api.Offset
+	decided, committed bool
+	// doubtful: its marker may be destroyed.
+	doubtful bool
+}
+
+// sift reads all that is left of a log. image is nil without a journal.
+func (j *job) sift(of Log, image *journal.Image, markers outcomes, then func(*remains)) {
+	r := &remains{Log: Log{Group: of.Group, Replica: of.Replica, Folder: of.Folder, Rebuilt: true}, image: image, markers: markers}
+	r.state = partition.New(api.OperationsLevel, math.MaxInt32)
+	synced := api.Index(math.MaxUint64)
+	if image != nil {
+		r.Folder, synced = image.Folder, image.Checkpoint.Index
+	}
+	r.files = j.logOf(r.Group, r.Replica, r.Folder)
+	r.loadJournal(func() {
+		segment.Sift(r.files, synced, r.visit, j.ifOK(func() {
+			r.finish()
+			j.ifOK(func() { then(r) })(r.err)
+		}))
+	})
+}
+
+func (r *remains) loadJournal(then func()) {
+	if r.image == nil {
+		then()
+		return
+	}
+	first := max(r.image.Checkpoint.Index, r.image.Base.Index) + 1
+	for i := first; i <= r.image.Last(); i++ {
+		e := r.image.Entries(i, i+1, 0)[0]
+		r.journaled = append(r.journaled, segment.Frame{Type: e.GetType(), Index: i, Term: api.Term(e.GetTerm()), Data: e.GetData()})
+	}
+	inTurn(r.image.Extents(), func(x journal.Extent, next func()) {
+		segment.Extent(x).Load(r.files, func(data []byte, err error) {
+			i, held := slices.BinarySearchFunc(r.journaled, x.Index, func(fr segment.Frame, i api.Index) int { return cmp.Compare(fr.Index, i) })
+			if held && err == nil {
+				r.journaled[i].Data = data
+			} else if held {
+				r.journaled = slices.Delete(r.journaled, i, i+1)
+			}
+			next()
+		})
+	}, then)
+}
+
+func (r *remains) visit(f segment.Found) {
+	before := f.Index
+	if f.Kind != segment.KindState {
+		before--
+	}
+	if r.followJournal(before, f.Base); r.Last < before {
+		r.missEntry()
+		r.state.Follow(nil, partition.Gap{To: f.Base})
+	}
+	if !f.Intact && len(r.journaled) > 0 && r.journaled[0].Index == f.Index {
+		f.Data, f.Intact = r.journaled[0].Data, true
+	}
+	r.Last, r.LastTerm, r.End, r.Committed = f.Index, f.Term, f.Next, f.Next
+	if f.Kind == segment.KindState {
+		r.restore(f.State)
+		return
+	}
+	if !f.Intact {
+		r.missEntry()
+	}
+	took, data := partition.Gap{From: f.Base, To: f.Next}, r.commandOf(f.Frame)
+	if !r.exact {
+		r.state.Follow(data, took)
+	} else if r.state.ApplyAt(f.Index, data).Code != api.Code_OK {
+		return
+	}
+	r.note(source{Gap: took, term: f.Term, place: f.Place}, data)
+}
+
+// followJournal takes entries that the segments lack, up to an index and an offset. They do not name
+// their offsets, so it stops where those become uncertain.
+func (r *remains) followJournal(last api.Index, end api.Offset) {
+	for ; len(r.journaled) > 0 && r.journaled[0].Index <= last; r.journaled = r.journaled[1:] {
+		fr := r.journaled[0]
+		if fr.Index != r.Last+1 {
+			continue
+		}
+		data, accepted := r.commandOf(fr), true
+		if r.exact {
+			accepted = r.state.ApplyAt(fr.Index, data).Code == api.Code_OK
+		} else if !r.state.Estimate(data, false) || r.state.End() > end {
+			continue
+		}
+		if accepted {
+			r.note(source{Gap: partition.Gap{From: r.End, To: r.state.End()}, term: fr.Term}, data)
+		}
+		if r.Last, r.LastTerm, r.End = fr.Index, fr.Term, r.state.End(); r.Last <= r.image.Hard.Commit {
+			r.Committed = r.End
+		}
+	}
+}
+
+// commandOf returns an entry's command. If it changes the configuration instead, commandOf applies that.
+func (r *remains) commandOf(fr segment.Frame) []byte {
+	if fr.Type == raftpb.EntryNormal {
+		return fr.Data
+	}
+	if r.Conf != nil && fr.Data != nil {
+		if conf, err := replica.ConfAfter(r.Conf, fr); err == nil {
+			r.Conf = conf
+			return nil
+		}
+	}
+	r.Conf = nil
+	return nil
+}
+
+func (r *remains) missEntry() {
+	r.exact = false
+	for _, t := range r.undecided {
+		t.doubtful = true
+	}
+}
+
+func (r *remains) restore(st *segment.State) {
+	if st == nil || consumergroup.IsState(st.Machine) {
+		return
+	}
+	r.err = cmp.Or(r.err, r.state.Restore(st.Machine))
+	r.Conf, r.exact, r.isPartition = st.Conf, true, true
+	for _, t := range r.undecided {
+		t.committed, t.decided = r.state.Committed(t.Producer, t.last)
+		t.doubtful = r.state.OpenTransaction(t.Producer, t.Epoch) != t.Number
+	}
+	r.undecided = slices.DeleteFunc(r.undecided, func(t *fate) bool { return t.decided })
+}
+
+// note remembers an accepted command, if it says what some offsets have.
+func (r *remains) note(s source, data []byte) {
+	if piece, ok := partition.PieceOf(data); ok {
+		s.Gap = partition.Gap{From: piece.From, To: piece.To}
+	}
+	if len(data) == 0 || s.From >= s.To {
+		return
+	}
+	if s.base = s.From; s.place.Length == 0 {
+		s.data = data
+	}
+	if number := partition.TransactionNumber(data); number != 0 {
+		records, _ := partition.Batch(data)
+		s.fate = r.noteTransaction(records, number, s.From)
+	}
+	r.sources, r.isPartition = append(r.sources, s), true
+}
+
+// noteTransaction takes a batch or a marker that the log has accepted.
+func (r *remains) noteTransaction(data []byte, number uint64, offset api.Offset) *fate {
+	info, _ := batch.Parse(data)
+	i := slices.IndexFunc(r.undecided, func(t *fate) bool { return t.Producer == info.Producer && t.Number == number })
+	if i < 0 {
+		i = len(r.undecided)
+		r.undecided = append(r.undecided, &fate{openTransaction: openTransaction{info.Producer, info.Epoch, number}})
+	}
+	t := r.undecided[i]
+	t.last, t.doubtful = offset, false
+	if info.Control {
+		m, _ := batch.ParseMarker(data)
+		t.decided, t.committed = true, m.Commit
+		r.markers.add(m.Producer, outcome{number, m.Commit})
+		r.undecided = slices.Delete(r.undecided, i, i+1)
+	}
+	return t
+}
+
+// finish completes the Log, and leaves the sources that the new log needs, by offset.
+func (r *remains) finish() {
+	r.followJournal(math.MaxUint64, math.MaxInt64)
+	if r.LostTail = r.image == nil || r.Last < r.image.Last(); r.LostTail {
+		r.missEntry()
+	}
+	r.Start, r.ConfigVersion = r.state.LogStart(), r.state.Settings().Version
+	r.Committed = max(r.Committed, r.Start)
+	r.sources, r.Destroyed = cover(r.state.Uncompacted(), r.sources)
+	doubtful := make(map[*fate][]partition.Gap)
+	for _, s := range r.sources {
+		if t := s.fate; t != nil && t.doubtful && !t.decided {
+			doubtful[t] = append(doubtful[t], s.Gap)
+		}
+	}
+	for _, t := range r.undecided {
+		r.Open, r.Doubtful = append(r.Open, t.openTransaction), append(r.Doubtful, joined(doubtful[t]))
+	}
+	if r.isPartition && r.state.Level() > api.HighestLevel {
+		r.err = command.ErrNewer
+	}
+}
