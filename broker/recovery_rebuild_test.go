@@ -71,7 +71,7 @@ func (c *cluster) damageDrawn(random *prng.Stream) (hit []byte) {
 		}
 		n := random.Below(int64(len(starts) - 2))
 		from, to := starts[n], starts[n+1]
-		switch kind := random.Below(5); {
+		switch kind := random.Below(6); {
 		case kind == 0 && file != last:
 			d.LoseFile(file)
 			from, to = 0, int64(len(whole))
@@ -83,6 +83,13 @@ func (c *cluster) damageDrawn(random *prng.Stream) (hit []byte) {
 			d.Flip(file, random.Below(to), 0)
 		case kind == 3:
 			d.Flip(file, from+random.Below(segment.FrameBytes(nil)), 0)
+		case kind == 4 && file != last:
+			const sectorBytes = 512
+			d.BreakSector(file, from)
+			sector := from - from%sectorBytes
+			first, _ := slices.BinarySearch(starts, sector+1)
+			end, _ := slices.BinarySearch(starts, min(sector+sectorBytes, int64(len(whole))))
+			from, to = starts[first-1], starts[end]
 		default:
 			d.Flip(file, random.Between(from, to-1), 0)
 		}
