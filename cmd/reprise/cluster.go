@@ -114,6 +114,7 @@ To cancel a move, move its new replica back, or name only that one with --from.
 To cancel a removal, name the replica's node with --to.
 
 With one node for both its replica is renewed: it gets the whole log from the others.
+The old log is deleted only once they have all of it.
 A node does that by itself when its disk has lost a log.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -132,8 +132,9 @@ command answers within 2 seconds also when there is no majority.
 
 The exit code is 0 if the meta group has a majority, else 1. With --exit-code it is 0 if all
 is well, 4 if no node answers or a majority is missing somewhere, and 3 if anything else is:
-a node, a replica, or room on a disk. A stalled compaction gives 3, too. Notes about replicas
-that are unevenly spread or share a rack do not change the exit code.`,
+a node, a replica, or room on a disk. A replica that is behind, lasting damage and a stalled
+compaction give 3, too. Notes about replicas that are unevenly spread or share a rack do not
+change the exit code.`,
 		Example: `  reprise cluster status
   reprise cluster status --exit-code >status.txt || mail -s "orders: $?" ops <status.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
