@@ -45,6 +45,9 @@ func (a *applier) resume(f *Folder) {
 	if f.Stage == Untouched {
 		f.Survey = &Survey{Cluster: a.identity.Cluster, Node: meta.Survivor{ID: a.identity.Node, Token: a.identity.Token}, Journal: a.fingerprint()}
 	}
+	if own := surveyOf(a.plan.surveys, a.journalNode()); f.LostIdentity && own != nil {
+		f.Survey.Cluster, f.Survey.Node = own.Cluster, own.Node
+	}
 	a.self = f.Survey.Node
 	switch err := f.checkAmong(a.plan.surveys); {
 	case err != nil:

@@ -30,7 +30,11 @@ func Inspect(o Options, w broker.World, done func(*Folder, error)) env.Process {
 			return
 		}
 		in.takeSurvey(func() {
-			found = &Folder{Survey: in.survey}
+			if f.LostIdentity && !in.inferIdentity() {
+				in.end(ErrNoNode)
+				return
+			}
+			found, f.Survey = f, in.survey
 			in.end(nil)
 		})
 	})
@@ -76,7 +80,7 @@ func (in *inspector) takeSurvey(then func()) {
 				in.surveyFolders(then)
 				return
 			}
-			if image := in.journal.Image(api.MetaGroup); image != nil && image.Replica != who.Replica {
+			if image := in.journal.Image(api.MetaGroup); image != nil && !in.lostIdentity() && image.Replica != who.Replica {
 				in.end(broker.ErrMixed)
 				return
 			}

@@ -29,6 +29,8 @@ type Folder struct {
 	// Survey describes the folder as it was before the recovery.
 	Survey *Survey
 	Stage  Stage
+	// LostIdentity is set if the folder is untouched, and its identity is damaged or missing.
+	LostIdentity bool
 	// agreed has the surveys of all survivors, unless the folder is untouched.
 	agreed []*Survey
 }
@@ -45,8 +47,8 @@ const (
 	Finished
 )
 
-// ErrNoNode: the folder has no valid identity. Name the folder that was given to serve.
-var ErrNoNode = errors.New("not the data folder of a node: the file identity is missing or damaged")
+// ErrNoNode: the folder does not say which node it belongs to. Name the folder that was given to serve.
+var ErrNoNode = errors.New("not the data folder of a node: the file identity is missing or damaged, and the journal or the metadata is, too")
 
 // job is a process that only uses its disk.
 type job struct {
@@ -54,7 +56,7 @@ type job struct {
 	Options
 	world   broker.World
 	journal *journal.Journal
-	// identity is valid unless the folder is Interrupted.
+	// identity is valid unless the folder is Interrupted or has lost it.
 	identity bootstrap.Identity
 	// done is nil once the job has ended.
 	done func(error)
@@ -123,8 +125,9 @@ func (j *job) readStage(then func(*Folder)) {
 			var valid bool
 			j.identity, valid = bootstrap.DecodeIdentity(identity)
 			switch e, err := unseal(data); {
-			case !valid && len(data) == 0:
-				j.end(ErrNoNode)
+			case !valid && err != nil && string(identity) != noIdentity:
+				j.identity = bootstrap.Identity{}
+				then(&Folder{LostIdentity: true})
 			case !valid && err != nil:
 				j.end(fmt.Errorf("read the file %s: %w", bootstrap.RecoveryFile, err))
 			case !valid:

@@ -26,6 +26,9 @@ type Stopped struct {
 // OpenStopped locks an existing data folder.
 func OpenStopped(path string) (*Stopped, error) {
 	identity, err := os.Stat(filepath.Join(path, bootstrap.IdentityFile))
+	if errors.Is(err, fs.ErrNotExist) { // the journal names the node, too
+		identity, err = os.Stat(filepath.Join(path, bootstrap.JournalFolder))
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%q is not the data folder of a node: there is no file %s in it", path, bootstrap.IdentityFile)

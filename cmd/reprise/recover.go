@@ -49,7 +49,7 @@ recover each folder with the same surveys.`,
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan, and change nothing")
 	flags.BoolVar(&f.verify, "verify", true, "read every segment to find damage; with --verify=false, only the end of each log")
-	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, or a journal is damaged")
+	flags.BoolVar(&f.force, "force", false, "recover even if the survivors have a majority in every partition, or a journal or identity is damaged")
 	flags.StringVar(&f.writeSurvey, "write-survey", "", "only describe the folder in this new `file`, for survivors on other machines; it holds credentials")
 	flags.StringSliceVar(&f.surveys, "surveys", nil, "survey `files` of all survivors, including those of --data")
 	registerJSON(cmd, &f.asJSON)
@@ -147,6 +147,8 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 		fmt.Fprint(out, "This recovery was interrupted, and goes on with the same plan.\n\n")
 	case plan.Needless && !f.force && slices.ContainsFunc(folders, losesJournal):
 		return false, errors.New("nothing was changed: a journal is damaged or missing, but the other survivors have a majority everywhere; start them, and replace the node that does not start")
+	case plan.Needless && !f.force && slices.ContainsFunc(folders, losesIdentity):
+		return false, errLostIdentity
 	case plan.Needless && !f.force:
 		fmt.Fprintf(out, "No recovery is needed: the survivors have a majority in the metadata and in every partition of cluster %s.\n"+
 			"Start them with 'reprise serve'. Nothing was changed; --force recovers them anyway.\n", plan.Former)
@@ -164,6 +166,8 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 		return false, nil
 	case !f.force && slices.ContainsFunc(folders, losesJournal):
 		return false, errors.New("nothing was changed: a journal is damaged or missing; check that the folder is complete and its disks are mounted, or recover from the segments alone with --force")
+	case !f.force && slices.ContainsFunc(folders, losesIdentity):
+		return false, errLostIdentity
 	case f.yes:
 		return true, nil
 	case !cli.IsTerminal(cmd.InOrStdin()):
@@ -180,6 +184,10 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 func losesJournal(f *recovery.Folder) bool {
 	return f.Stage == recovery.Untouched && f.Survey.LostJournal()
 }
+
+func losesIdentity(f *recovery.Folder) bool { return f.LostIdentity }
+
+var errLostIdentity = errors.New("nothing was changed: the file identity is damaged or missing; if the other nodes have a majority, replace that node; otherwise recover with --force")
 
 const afterRecovery = "Start each survivor with 'reprise serve'. Then add new nodes on empty folders, with --join naming only survivors.\n"
 

@@ -53,6 +53,10 @@ func TestRecoverWithSurveys(t *testing.T) {
 	want(1, "has changed", a, "--surveys=verified", "--yes", "--force")
 	want(0, "Wrote", a, "--write-survey=a")
 	want(1, "exists", b, "--write-survey=a")
+	if err := os.Remove(filepath.Join(folders[1], identityFile)); err != nil {
+		t.Fatal(err)
+	}
+	want(1, "identity is damaged or missing", b, "--yes")
 	want(0, "Wrote", b, "--write-survey=b")
 	want(1, "its own survey", a, "--surveys=b", "--yes")
 	first := want(0, "Recovered as", a, "--surveys=a,b", "--force", "--yes")
