@@ -118,8 +118,8 @@ func (w walk) visitValues(t *types.Named) {
 	scope := w.scopes[t.Obj().Pkg().Path()]
 	for _, name := range scope.Names() {
 		c, ok := scope.Lookup(name).(*types.Const)
-		// Programs do not need these constants: they call OffsetSince, and the other is for the gateway.
-		if name == "OffsetSpec_AT_TIME" || name == "OffsetSpec_HIGHEST_TIME" {
+		// Programs do not need these constants: they call OffsetSince, and the others are for the gateway.
+		if name == "OffsetSpec_AT_TIME" || name == "OffsetSpec_HIGHEST_TIME" || name == "OffsetSpec_END_OF_TERM" {
 			continue
 		}
 		if ok && c.Exported() && c.Type().String() == t.String() && !w.values[valueOf(c)] {

@@ -16,8 +16,11 @@ type Recovery struct {
 	TopicID   uint64
 	Partition int32
 	// Plan names the log that is kept. If Plan.Replica is 0, none survives, and the partition becomes empty.
-	Plan *api.RecoveryPlan
+	Plan *RecoveryPlan
 }
+
+// RecoveryPlan says which log a partition keeps, and which nodes it gives up.
+type RecoveryPlan = api.RecoveryPlan
 
 // PlanRecovery returns a plan for each partition that has no majority, and changes nothing. Unless chosen
 // is nil, only the partitions for which it returns true count. It needs cluster level 8.
