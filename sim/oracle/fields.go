@@ -198,7 +198,7 @@ func (r *fieldReader) meta() {
 			r.numbers(of, "address revision")
 		}
 		const hasRack = 4
-		if r.flags(of, "Voter", "Removing", "has a rack", "attracts groups")&hasRack != 0 {
+		if r.flags(of, "Voter", "Removing", "has a rack", "attracts groups", "Draining")&hasRack != 0 {
 			r.texts(of, "rack")
 		}
 	}
@@ -244,6 +244,22 @@ func (r *fieldReader) topic() {
 			r.numbers(of, "replica id")
 			r.flags(of, "Adding", "Removing", "Elected", "Former")
 		}
+		if r.stateLevel >= api.IntegrityLevel {
+			r.recovery(of)
+		}
+	}
+	if r.stateLevel >= api.IntegrityLevel {
+		r.add("replication factor to grow back to"+of, r.in.Byte())
+	}
+}
+
+func (r *fieldReader) recovery(of string) {
+	count := r.in.Uvarint()
+	r.add("number of recoveries"+of, count)
+	if count > 0 {
+		of = " of the last recovery" + of
+		r.numbers(of, "surviving replica", "term", "highest earlier replica id")
+		r.flags(of, "Pending")
 	}
 }
 
