@@ -67,3 +67,29 @@ func TestRenewalEndsUnderLoad(t *testing.T) {
 		c.awaitHomes([]uint64{1, 2, 3}, nodes...)
 	}
 }
+
+// A reassignment waits for two new replicas. One of them loses its log, and the others delete the
+// segments that could repair it. Its renewal must not wait for the reassignment in turn.
+func TestLogLostDuringAReassignment(t *testing.T) {
+	c, _ := growing(t, 3, 3, 5)
+	c.Hosts["n5:1"].Kill()
+	c.ok(func() *api.Request {
+		return api.NewRequest(&api.ReassignRequest{Topic: topic("t"), Target: &api.Assignment{Nodes: []uint64{1, 4, 5}}})
+	}, three...)
+	c.fill(1200, three...)
+	c.Run(2 * env.Second)
+	lost := c.Nodes["n4:1"].Inspect()[1].Replica
+	c.loseLog("n4:1")
+	c.fill(2000, three...)
+	c.ok(func() *api.Request { return trim("t", 3000) }, three...)
+	c.fill(100, three...)
+	c.Run(5 * env.Second)
+	c.startAgain("n4:1")
+	c.startAgain("n5:1")
+	c.Run(30 * env.Second)
+	c.awaitHomes([]uint64{1, 4, 5}, three...)
+	if c.Nodes["n4:1"].Inspect()[1].Replica == lost {
+		t.Error("node 4 still has the replica that lost its log")
+	}
+	c.expectFine()
+}
