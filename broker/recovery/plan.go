@@ -216,6 +216,11 @@ func (p *planner) choose(part *meta.Partition) Partition {
 			out.complete = false
 			p.note("Node %d has a newer log of %s, which ends at offset %d. It is DAMAGED, and is removed.", newest.node, part, newest.End)
 		}
+		for _, other := range logs {
+			if other.mayHaveAny(best.Destroyed) {
+				p.note("Node %d may have offsets of %s that the kept log has lost, and its log is removed. To read them, copy its folder first, and recover the copy alone.", other.node, part)
+			}
+		}
 	} else {
 		out.Node = slices.MinFunc(p.Survivors, func(a, b meta.Survivor) int { return p.load[a.ID] - p.load[b.ID] }).ID
 		out.replica = part.LastReplica() + 1
@@ -224,6 +229,13 @@ func (p *planner) choose(part *meta.Partition) Partition {
 	p.Needless = p.Needless && majority && (len(logs) > 1 || !out.Log.Rebuilt) // a repair needs another copy
 	part.KeepOnly(meta.Replica{Node: out.Node, ID: out.replica}, logs.lastReplica())
 	return out
+}
+
+// mayHaveAny reports whether the log may have records in one of the gaps.
+func (l *Log) mayHaveAny(gaps []partition.Gap) bool {
+	return slices.ContainsFunc(gaps, func(g partition.Gap) bool {
+		return l.Start < g.To && g.From < l.End && !slices.Contains(l.Destroyed, g)
+	})
 }
 
 func (p *planner) saveMetadata() error {

@@ -44,6 +44,8 @@ type Log struct {
 	Conf     *raftpb.ConfState
 	// The log has the offsets from Start up to End. Those below Committed were known to be committed.
 	Start, Committed, End api.Offset
+	// Trimmed is set only by earlier releases. The checksums of their surveys cover it.
+	Trimmed api.Offset `json:",omitempty"`
 	// ConfigVersion is that of the topic's configs that the partition has applied.
 	ConfigVersion uint64
 	// Open has the open transactions of a partition.
@@ -71,7 +73,7 @@ type Log struct {
 const MaxSurveyBytes = 1 << 30
 
 // ErrSurvey: a file is no survey, or is damaged. Write it again.
-var ErrSurvey = errors.New("not a survey, or a damaged one")
+var ErrSurvey = errors.New("not a survey, or a damaged one, or one of another release")
 
 const format = 1
 
