@@ -122,12 +122,28 @@ func (r *run) selectRun() error {
 		r.notef("the folder also keeps earlier runs; 'reprise backup --verify' lists them, and --run restores one")
 	}
 	r.backup, r.sum.Time = &b, b.Time
+	if r.Run == nil {
+		r.reportEmptied()
+	}
 	for _, s := range b.Incomplete {
 		if s.Topic == "" || b.Topic(s.Topic) != nil && (len(r.Topics) == 0 || slices.Contains(r.Topics, s.Topic)) {
 			r.lacks(s.Topic, "in the backup, %s", s.Reason)
 		}
 	}
 	return nil
+}
+
+// reportEmptied reports the named topics that are empty in this run, while an earlier one has records.
+func (r *run) reportEmptied() {
+	hasRecords := func(t *backupdir.Topic) bool {
+		return t != nil && slices.ContainsFunc(t.Partitions, func(p backupdir.Partition) bool { return len(p.Files) > 0 })
+	}
+	for _, name := range r.Topics {
+		i := slices.IndexFunc(r.backup.Earlier, func(e backupdir.Earlier) bool { return hasRecords(e.Topic(name)) })
+		if i >= 0 && !hasRecords(r.backup.Topic(name)) {
+			r.lacks(name, "topic %q is empty in run %d; --run %d has an earlier copy", name, r.backup.Run, r.backup.Earlier[i].Run)
+		}
+	}
 }
 
 func (r *run) lacks(topic, format string, args ...any) {

@@ -80,7 +80,7 @@ func (r *run) checkTopic(t *topic, cluster string) error {
 	const advice = "with --topic, a restore fills its empty partitions, and with --as it writes the backup under another name"
 	switch what := t.conflict(); {
 	case what == "":
-	case len(r.Topics) > 0 && t.canFill():
+	case len(r.Topics) > 0 && t.canFill() && t.keepsLayout():
 		for number := range t.logs {
 			if t.occupied(number) {
 				r.lacks(t.Name, "topic %q partition %d has other records, and was left as it is; --as restores the topic under another name", t.Name, number)
@@ -92,6 +92,13 @@ func (r *run) checkTopic(t *topic, cluster string) error {
 		return fmt.Errorf("topic %q exists, and %s; %s", t.Name, what, advice)
 	}
 	return r.checkSize(t)
+}
+
+// keepsLayout reports whether the existing topic has the backup's partitions, or is in use and has grown
+// since. Filling any other would change the partitions of its keys, or leave it without its configs.
+func (t *topic) keepsLayout() bool {
+	more := len(t.existing.Partitions) - len(t.Partitions)
+	return more == 0 || more > 0 && t.hasRecords()
 }
 
 // checkSize lifts the size limit of a table whose copy exceeds it, because retention would delete live keys.
