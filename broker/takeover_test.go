@@ -56,7 +56,7 @@ func TestInterruptedTakeover(t *testing.T) {
 	}
 }
 
-// A node reports damage that no replica can repair, until the remedy that status names is applied.
+// A node reports damage that no replica can repair, for as long as it has the damaged log.
 func TestLastingDamageIsReported(t *testing.T) {
 	c, _ := growing(t, 1, 1, 1)
 	c.fill(100, lone)

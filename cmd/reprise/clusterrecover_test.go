@@ -63,7 +63,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 	}{
 		{pendingRecovery, noMajority, "cluster recover", func(p *api.PartitionInfo, _ *node) { p.Recovering = true }},
 		{unopenedReplica, degraded, "--from 3 --to 3", func(_ *api.PartitionInfo, n *node) { n.Groups, n.Unopened = n.Groups[:1], []uint64{1} }},
-		{damagedSegments, degraded, "--before 7", func(_ *api.PartitionInfo, n *node) { n.Groups[1].DamagedBelow, n.Groups[1].LogEnd = new(int64(7)), 9 }},
+		{damagedSegments, degraded, "reprise recover --help", func(_ *api.PartitionInfo, n *node) { n.Groups[1].DamagedBelow, n.Groups[1].LogEnd = new(int64(7)), 9 }},
 		{stuckMove, degraded, "free some space", func(p *api.PartitionInfo, n *node) { p.Replicas[2].Adding, n.LowSpace = true, true }},
 		{stuckMove, degraded, "drain --node 4", func(p *api.PartitionInfo, _ *node) {
 			p.Replicas = append(p.Replicas, &api.ReplicaInfo{Node: 4, Replica: 4, Adding: true})

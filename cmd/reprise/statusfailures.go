@@ -83,9 +83,6 @@ func (l *failureList) addDamage(node uint64, unopened bool, g *api.GroupStatus) 
 		l.add(unopenedReplica, node, fmt.Sprintf("has a log on node %d that is too damaged to open", node), remedy)
 	case g != nil && g.DamagedBelow != nil:
 		remedy := "start the nodes of its other replicas; if none has a copy, " + salvage
-		if l.view.Topic != api.GroupsTopic && g.GetDamagedBelow() < g.LogEnd {
-			remedy += ", or give up all records below that offset with " + l.command("topic delete-records", fmt.Sprint(" --before ", g.GetDamagedBelow()))
-		}
 		l.add(damagedSegments, node, fmt.Sprintf("has damage below offset %d on node %d that no replica has repaired", g.GetDamagedBelow(), node), remedy)
 	}
 }
