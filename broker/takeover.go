@@ -20,6 +20,9 @@ const orphanTicks = 40
 type resolution struct {
 	// busy: a proposal, or a round of requests to the shards, is under way.
 	busy bool
+	// settled is the term of the recovery that only waits for meta. Another round could reach a shard
+	// after its end, and lower offsets that were committed since.
+	settled uint64
 	// open has the transactions that were open at the last search for orphans, which was at tick searched.
 	open     map[transactionKey]bool
 	searched uint64
@@ -59,11 +62,13 @@ func (g *group) resolve(p *meta.Partition) {
 		g.propose(func(tag command.Tag, now api.Milliseconds) ([]byte, *api.Error) {
 			return consumergroup.EncodeReopen(tag, now, h.meta.state.EpochFloor(p)), nil
 		}, func(*api.Response) { r.busy = false })
+	case p.Recovery.Pending && r.settled == uint64(p.Recovery.Term):
+		h.meta.forward(api.NewRequest(&api.EndRecoveryRequest{Group: uint64(g.id), Term: r.settled}))
 	case p.Recovery.Pending:
 		open, term := g.participant().unsettled(), uint64(p.Recovery.Term)
 		g.askShards(open, term, func() {
 			if len(open) == 0 {
-				h.meta.forward(api.NewRequest(&api.EndRecoveryRequest{Group: uint64(g.id), Term: term}))
+				r.settled = term
 			}
 		})
 	case h.clock.ticks-r.searched >= orphanTicks:
@@ -106,6 +111,9 @@ func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, t
 		all.Committed = append(all.Committed, r.GetResolve().GetCommitted()...)
 		left--
 		if g.resolution.busy = left > 0; left == 0 && !failed && g.host.local.groups[g.id] == g && g.replica.Serves() {
+			if recoveryTerm == 0 { // the coordinator sends these markers, and a backup may have paused it
+				all.Ongoing = append(all.Ongoing, all.Committed...)
+			}
 			g.endTransactions(open, all)
 			then()
 		}
