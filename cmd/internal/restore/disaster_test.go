@@ -183,7 +183,13 @@ func (d *drill) linger(ctx context.Context, _ *client.Client) error {
 	for err == nil && ctx.Err() == nil {
 		d.sent++
 		value := fmt.Append(nil, d.sent)
-		err = errors.Join(k.BeginTransaction(), k.ProduceSync(ctx, &kgo.Record{Topic: "audit", Value: value}, &kgo.Record{Topic: "out", Value: value}).FirstErr())
+		// One record at a time, because two would wait for one mutex of franz-go, which stops virtual time.
+		err = k.BeginTransaction()
+		for _, topic := range []string{"audit", "out"} {
+			if err == nil {
+				err = k.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: value}).FirstErr()
+			}
+		}
 		if d.dawdle([]int64{50, 300, 4000}[d.random.Below(3)]); err == nil {
 			err = k.EndTransaction(ctx, kgo.TransactionEndTry(d.random.Chance(2, 3)))
 		}
