@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
-// losePartitions is the last phase of a plan with LostPartitions. It has a judge of its own, so nothing
-// watches the world from here on.
+// losePartitions is the last phase of a plan with LostPartitions. The oracles stop here, because this
+// phase has its own judge.
 func (r *run) losePartitions() {
 	if !r.Plan.LostPartitions || r.BlackBox {
 		return

@@ -54,8 +54,8 @@ func joined(ranges []partition.Gap) (out []partition.Gap) {
 	return out
 }
 
-// batches returns copies of the entry's batches, cut to the source's offsets. They are plain, and have
-// their offsets and terms.
+// batches returns copies of the entry's batches, cut to the source's offsets. Each copy is plain, and
+// has its offset and term.
 func (s *source) batches(entry []byte, codecs batch.Codecs) (out [][]byte, err error) {
 	entry = slices.Clone(entry)
 	piece, isPiece := partition.PieceOf(entry)

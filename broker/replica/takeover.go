@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// nobody is the raft id of the leader that TakeOver makes up. No replica has it, so its answers are dropped.
+// nobody is the raft id of the leader that TakeOver makes up. Messages to this id are dropped.
 const nobody uint64 = 1 << 63
 
 // Last returns the index and the term of the last entry, committed or not. Both are 0 without a log.

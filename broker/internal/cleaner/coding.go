@@ -93,7 +93,7 @@ func (c *coder) unpack(most int) (d batch.Decoder, work int, err error) {
 	return d, int(n), err
 }
 
-// beginPacking takes survivors of the current batch. If they are all of it, they keep its bytes.
+// beginPacking takes survivors of the current batch. A batch that loses no record keeps its bytes.
 func (c *coder) beginPacking(run *batch.Run) {
 	c.packed, c.compression = run.Records(), batch.None
 	switch had := c.source[batch.Overhead:]; {
