@@ -41,11 +41,25 @@ func (r *run) endFaults() {
 	r.LogEvent("", recording.Healed)
 }
 
+// untilRecovered waits for the plan's time for recovery. To that it adds what the rate limit makes the
+// rounds of two compaction passes cost: the one that runs, and the one for the records behind it.
+func (r *run) untilRecovered(done func() bool) bool {
+	duringRounds := func() bool {
+		more := r.convergence.TimeForRounds()
+		return more > 0 && r.Until(more, done)
+	}
+	recovered := r.Until(r.Liveness(), done)
+	for range 2 {
+		recovered = recovered || duringRounds()
+	}
+	return recovered
+}
+
 // awaitRecovery waits until the cluster has recovered and all clients are done. If that takes
 // longer than the plan allows, the run fails.
 func (r *run) awaitRecovery(from string) {
 	began := r.World.Agenda.Now()
-	recovered := r.Until(r.Liveness(), func() bool { return r.clients.Answered() && r.convergence.Converged() })
+	recovered := r.untilRecovered(func() bool { return r.clients.Answered() && r.convergence.Converged() })
 	switch {
 	case r.Plan.Unrestricted:
 		r.clients.GiveUp() // without a majority, the pending operations may never finish
@@ -145,7 +159,7 @@ func (r *run) endRetention() {
 	}
 	done := false
 	r.clients.Admin.EndRetention(func() { done = true })
-	if !r.Until(r.Liveness(), func() bool { return done && r.convergence.Converged() }) {
+	if !r.untilRecovered(func() bool { return done && r.convergence.Converged() }) {
 		r.FailUnmet(testbed.Stuck, r.missing(), "%d ms after the request to turn retention off", r.Plan.Liveness)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/workloads"
 )
 
@@ -47,5 +48,17 @@ func TestCompactionSeeds(t *testing.T) {
 	}
 	if passes < 15 || tombstones == 0 {
 		t.Errorf("%d passes, %d dropped tombstones", passes, tombstones)
+	}
+}
+
+// With a map of one key and a low rate, a right pass takes longer than the time for recovery.
+func TestSlowRoundsAreNotStuck(t *testing.T) {
+	p := planOf(t, workloads.Compaction, 1)
+	p.Faults, p.Thresholds = nil, plan.Thresholds{"node.CleanKeys": 1, "node.CleanRate": 64 << 10}
+	p.Pipeline.Partitions, p.Pipeline.Bystander = 1, true
+	p.Pipeline.Compaction = plan.Compaction{Keys: 400, Policy: "compact", MinLag: 4_000, MaxLag: 4_000}
+	r := Run(p, Options{})
+	if report(t, r); r.Counts.HealMillis <= int64(p.Liveness) {
+		t.Errorf("the cluster recovered after %d ms, within the plan's %d", r.Counts.HealMillis, p.Liveness)
 	}
 }

@@ -98,7 +98,7 @@ type Node struct {
 	// CachedOutcomes is the number of old segments whose aborted transactions a node keeps for readers.
 	CachedOutcomes int
 
-	// CleanKeys is the number of keys at which a compaction pass takes no further uncleaned batch. The
+	// CleanKeys is the number of keys at which a compaction pass leaves the others to a later round. The
 	// default fits into 128 MiB.
 	CleanKeys int
 	// CleanStepBytes is how much a pass reads or looks at before the node does other work.

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -145,4 +146,18 @@ func (c *Check) Unbalanced() testbed.Unmet {
 		}
 	}
 	return testbed.Unmet{}
+}
+
+// TimeForRounds returns how much longer the running compaction passes take with the plan's key map and
+// rate limit, than with a map that holds all their keys.
+func (c *Check) TimeForRounds() env.Time {
+	keys, rate := c.run.Plan.Thresholds["node.CleanKeys"], c.run.Plan.Thresholds["node.CleanRate"]
+	if keys == 0 || rate == 0 {
+		return 0
+	}
+	var work int64
+	for _, id := range c.wantedGroups() {
+		work += c.run.Oracle.WorkOfRounds(id, int(keys))
+	}
+	return env.Time(work/rate) * env.Second
 }

@@ -79,9 +79,6 @@ func (g *generator) lostMajority() {
 	if p.Nodes = max(p.Nodes, SturdyVoters); s.Chance(1, 4) {
 		p.Nodes = 5
 	}
-	if keys := p.Thresholds["node.CleanKeys"]; keys > 0 { // one pass for each record is too slow for an outage's backlog
-		p.Thresholds["node.CleanKeys"] = max(keys, 4)
-	}
 	p.Small, p.Families.Process, p.Families.Network, p.Families.Disk = true, true, true, true
 	script{g}.disaster(s, between(s, 5_000, 10_000))
 	p.Scenario = &Staged{Name: string(LostMajority), Kinds: []Kind{LostMajority}}

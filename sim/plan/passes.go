@@ -32,9 +32,6 @@ func (g *generator) compaction() *Plan {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}
-	if keys, c := p.Thresholds["node.CleanKeys"], &p.Pipeline.Compaction; keys > 0 && c.MinLag >= longLag {
-		p.Thresholds["node.CleanKeys"] = max(keys, c.Keys/8) // hundreds of rounds at a low rate would outlast the run
-	}
 	p.Config.SegmentBytes = 4 * kibi
 	if p.Families.Disk { // so that passes read synced files, and meet their damage
 		p.Config.CheckpointBytes, p.Thresholds["node.TailBytes"] = 4*kibi, 64
