@@ -76,3 +76,60 @@ func TestLastingDamageIsReported(t *testing.T) {
 	c.fill(1, lone)
 	c.expectFine()
 }
+
+// The survivor has the records of two transactions, and no marker. The coordinator has committed one.
+func TestTakeoverWritesTheMissingMarkers(t *testing.T) {
+	for seed := range uint64(6) {
+		c, _ := growing(t, seed, 2, 3)
+		c.elect(1, three...)
+		decided, open := c.newTxWriter("a", three...), c.newTxWriter("b", three...)
+		open.write("aborted")
+		decided.write("committed")
+		c.Hosts["n1:1"].Kill()
+		c.Run(5 * env.Second)
+		for _, name := range three[1:] {
+			c.post(name, decided.ending(true))
+		}
+		c.Run(env.Second)
+		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.awaitHomes([]uint64{2, 3}, three[1:]...)
+		if got := c.valuesByOffset(1); len(got) != 1 || got[2] != "committed" {
+			t.Errorf("seed %d: the log has %v", seed, got)
+		}
+		c.expectFine()
+	}
+}
+
+// While a slow meta group ends the recovery, the survivor starts no further round with the shards. Such a
+// round could arrive late, and lower offsets that were committed since.
+func TestSettledTakeoverAsksNoShardAgain(t *testing.T) {
+	repeated := false
+	for seed := range uint64(6) {
+		c, _ := growing(t, seed, 2, 3)
+		c.newTxWriter("a", three...).write("open")
+		// Node 2 misses an entry of meta, so node 3 will lead that group.
+		c.Hosts["n2:1"].Kill()
+		c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, "n1:1", "n3:1")
+		c.Hosts["n1:1"].Kill()
+		c.Start("n2:1", unchanged)
+		c.Run(5 * env.Second)
+		ends := 0
+		c.sent = func(_, to env.Endpoint, m *api.Message) {
+			if q := m.GetRequest(); q.GetEndRecovery() != nil {
+				if ends++; ends == 1 {
+					c.Hosts[to].Disk.Stall(c.World.Agenda.Now() + env.Second)
+				}
+			} else if ends > 0 && q.GetResolve().GetRecoveryTerm() != 0 {
+				t.Errorf("seed %d: after its request to end the recovery, the survivor sends %v", seed, q)
+			}
+		}
+		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.awaitHomes([]uint64{2, 3}, three[1:]...)
+		c.fill(1, three[1:]...)
+		c.expectFine()
+		repeated = repeated || ends > 1
+	}
+	if !repeated {
+		t.Error("no survivor had to wait for meta")
+	}
+}
