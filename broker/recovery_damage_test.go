@@ -1,13 +1,17 @@
 package broker_test
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/sim/disk"
 )
 
@@ -73,5 +77,96 @@ func TestOldTermEndsWhereTheRecoveryCutTheLog(t *testing.T) {
 	c.fill(9, three...)
 	if start, end := list(api.OffsetSpec_EARLIEST, 0), list(api.OffsetSpec_END_OF_TERM, last); first == 0 || start.GetOffsetTerm() != first || end.GetOffset() != 3 {
 		t.Errorf("the log of the terms %d to %d now starts with %v, and they end with %v", first, last, start, end)
+	}
+}
+
+// damageBatchWith destroys the last batch that has a text, in each file of the survivor's journal.
+func (c *cluster) damageBatchWith(text string) {
+	c.damageJournalOf(survivor, func(d *disk.Disk, file string) {
+		if at := bytes.LastIndex(d.Platter(file), []byte(text)); at >= 0 {
+			d.Flip(file, int64(at), 0)
+		}
+	})
+}
+
+// Only the journal has the last three records, and the first of them is an extent. The power fails
+// throughout the recovery.
+func TestRecoveryKeepsTheIntactEntriesOfADamagedJournal(t *testing.T) {
+	for _, rebuilt := range []bool{false, true} {
+		for _, damage := range []struct {
+			batch  string
+			extent bool
+			end    api.Offset
+		}{{"applied", true, 42}, {"second last", false, 43}, {"applied", false, 45}} {
+			c, want := newFilledCluster(t, 40), damage.end
+			large := strings.Repeat("y", 200<<10)
+			write := func(value string) {
+				c.post(survivor, produce("t", 0, records(t, batch.NoProducer, value)))
+				c.Run(50 * env.Millisecond)
+			}
+			c.elect(c.nodeAt(survivor, three...), three...)
+			write(large) // converts the journal
+			c.Run(5 * env.Second)
+			write("applied")
+			c.Hosts[three[0]].Kill()
+			c.Hosts[three[2]].Kill()
+			write(large)
+			write("second last")
+			write("the end")
+			c.Run(env.Second)
+			c.killThree()
+			d, files := c.Hosts[survivor].Disk, c.syncedSegments(survivor, "1")
+			if damage.extent {
+				d.Flip(newest(files), 100<<10, 0)
+			}
+			if c.damageBatchWith(damage.batch); rebuilt {
+				d.Flip(files[1], 10, 0) // a state frame
+			}
+			for events, ended := 1, false; !ended; events += 1 + events/16 {
+				plan, _ := c.planRecovery(survivor)
+				if log := plan.Partitions[0].Log; !log.LostTail || log.Rebuilt != rebuilt || log.End != want {
+					t.Fatalf("after %d events the log is %+v, want the end at %d", events, log, want)
+				}
+				ended = c.applyRecovery(survivor, plan, events)
+			}
+			c.recoverFrom(survivor)
+			c.expectRegrown(0, want)
+			if got := c.valuesByOffset(41); want > 42 && got[42] != large || want > 44 && got[44] != "the end" {
+				t.Errorf("the log ends with %.20v", got)
+			}
+		}
+	}
+}
+
+// The disk gets more space after each failure. With a quota, it reports space that it does not have.
+func TestRebuildOnAFullDiskLosesNothing(t *testing.T) {
+	for _, quota := range []bool{false, true} {
+		c := newFilledCluster(t, 60)
+		before, d := c.valuesByOffset(0), c.Hosts[survivor].Disk
+		c.killThree()
+		d.Flip(c.syncedSegments(survivor, "1")[1], 2000, 0)
+		for free, failure := int64(0), env.ErrNoSpace; failure != nil; free += 3000 + free/8 {
+			plan, stage := c.planRecovery(survivor)
+			if !quota && stage != recovery.Untouched {
+				t.Fatalf("with less than %d bytes, the folder was changed: %v", free, failure)
+			}
+			if d.LimitFree(free); quota {
+				d.HideLimit()
+			}
+			ended := c.runOffline(survivor, -1, func(w broker.World, done func(error)) env.Process {
+				return recovery.Apply(recoveryOptions, w, plan, func(err error) {
+					failure = err
+					done(nil)
+				})
+			})
+			if !ended || (failure != nil || free == 0) && !strings.Contains(fmt.Sprint(failure), "free some space") {
+				t.Fatalf("with %d bytes: %v", free, failure)
+			}
+			c.Hosts[survivor].Kill()
+		}
+		d.LimitFree(-1)
+		if lost := c.expectAllButLost(c.recoverFrom(survivor).Partitions[0], before); len(lost) != 1 {
+			t.Errorf("%d records are lost", len(lost))
+		}
 	}
 }

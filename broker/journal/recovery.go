@@ -38,6 +38,7 @@ func Open(f *files.Files, opts Options, done func(*Journal, error)) {
 			slots: slots{limit: opts.Files},
 		},
 	}
+	r.scanned = r.checkBatches
 	f.List(opts.Folder, r.listed)
 }
 
@@ -49,6 +50,8 @@ type recovery struct {
 	opts    Options
 	done    func(*Journal, error)
 	journal *Journal
+	// scanned is called when all files are read.
+	scanned func()
 
 	slots []*slot
 	found []location
@@ -125,7 +128,7 @@ func (r *recovery) readFirstHeaders(headers []firstHeader) {
 // The parameter need is the minimum size of the first read, so that a large batch is read whole.
 func (r *recovery) scan(n int, at, need int64) {
 	if n == len(r.slots) {
-		r.checkBatches()
+		r.scanned()
 		return
 	}
 	s := r.slots[n]
@@ -253,6 +256,26 @@ const noSlot = -1
 // validBatches returns the valid batches that are still needed, in order. It returns false if one
 // of them is missing.
 func validBatches(found []location, syncMarks []Header) ([]location, bool) {
+	valid, synced := unvoided(found, syncMarks)
+	// The synced batches are valid, and so are those that follow them without a gap.
+	last := synced
+	for valid[last+1].Number != 0 {
+		last++
+	}
+	var chain []location
+	for n := last; n > 0 && (n == last || n >= valid[last].Oldest); n-- {
+		if valid[n].Number == 0 {
+			return nil, false
+		}
+		chain = append(chain, valid[n])
+	}
+	slices.Reverse(chain)
+	return chain, true
+}
+
+// unvoided returns the batches that no later run has voided, by number, and the last number that is
+// known to be synced.
+func unvoided(found []location, syncMarks []Header) (map[uint64]location, uint64) {
 	found = slices.Clone(found)
 	for _, h := range syncMarks {
 		found = append(found, location{Header: h, slot: noSlot})
@@ -277,20 +300,7 @@ func validBatches(found []location, syncMarks []Header) ([]location, bool) {
 			valid[l.Number] = l
 		}
 	}
-	// The synced batches are valid, and so are those that follow them without a gap.
-	last := synced
-	for valid[last+1].Number != 0 {
-		last++
-	}
-	var chain []location
-	for n := last; n > 0 && (n == last || n >= valid[last].Oldest); n-- {
-		if valid[n].Number == 0 {
-			return nil, false
-		}
-		chain = append(chain, valid[n])
-	}
-	slices.Reverse(chain)
-	return chain, true
+	return valid, synced
 }
 
 // readAgain replays the valid batches r.chain[n:]. It loads consecutive batches of one file

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -20,7 +21,7 @@ const noIdentity = "being recovered: run 'reprise recover' on this folder again\
 // Apply returns a process that carries out a plan in one survivor's folder, and calls done once. Each
 // step is durable before the next begins, and can be repeated:
 //
-//  1. Store the surveys, from which a later run gets the same plan.
+//  1. Store the surveys, from which a later run gets the same plan, and the tails of a damaged journal.
 //  2. Void the identity. From here on the folder is Interrupted.
 //  3. Replace a damaged journal, write the new logs, and cut damage off.
 //  4. Change all raft groups, in one batch of the journal.
@@ -53,7 +54,7 @@ func (a *applier) resume(f *Folder) {
 	case err != nil:
 		a.end(err)
 	case f.Stage == Untouched:
-		a.storeSurveys()
+		a.collectTails(a.storeSurveys)
 	case a.committed():
 		a.writeIdentity()
 	case !f.Survey.LostJournal() && a.fingerprint() != f.Survey.Journal:
@@ -73,12 +74,32 @@ func (a *applier) committed() bool {
 }
 
 func (a *applier) storeSurveys() {
-	data := seal(a.self.ID, a.plan.surveys).encode()
+	data := envelope{Node: a.self.ID, Surveys: a.plan.surveys, Tails: a.tails}.sealed().encode()
 	if len(data) > MaxSurveyBytes {
-		a.end(fmt.Errorf("the surveys have %d bytes, and %d is the most; recover with --verify=false, or from fewer survivors", len(data), MaxSurveyBytes))
+		a.end(fmt.Errorf("the surveys have %d bytes, and %d is the most; recover with --verify=false, from fewer survivors, or with a damaged journal moved out of the folder", len(data), MaxSurveyBytes))
+		return
+	}
+	if need, free := a.neededBytes()+int64(len(data)), a.world.Disk.Free(); free < need {
+		a.end(fmt.Errorf("%w: node %d needs about %d MiB and has %d MiB, so its folder was not changed", env.ErrNoSpace, a.self.ID, need>>20+1, free>>20))
 		return
 	}
 	a.write(bootstrap.RecoveryFile, data, a.rewrite)
+}
+
+// neededBytes estimates the size of the survivor's new logs. A write may fail for lack of space all the
+// same, which is an interruption like any other.
+func (a *applier) neededBytes() int64 {
+	const perLog = 8 << 10 // a block for the folder, and one for the end of the file
+	need := perLog + int64(len(a.plan.metadata.Machine))
+	for _, part := range a.plan.Partitions {
+		if part.Node != a.self.ID || part.fresh == nil {
+			continue
+		}
+		if need += perLog + int64(len(part.fresh.Machine)); part.Log != nil {
+			need += part.Log.CopyBytes
+		}
+	}
+	return need
 }
 
 func (a *applier) rewrite() {
@@ -145,12 +166,13 @@ func (a *applier) continueLog(part Partition, next func()) {
 		image = &journal.Image{Replica: old.Replica, Folder: old.Folder}
 	}
 	update := journal.Update{
-		Group: part.Group, Entries: part.entries,
+		Group: part.Group, Entries: slices.Concat(a.tails[part.Group], part.entries),
 		Hard: &journal.HardState{Term: a.plan.Term, Vote: part.replica, Commit: old.Last + api.Index(len(part.entries))},
 	}
 	if at := image.Checkpoint; lostJournal || old.LostTail && (old.Last < at.Index || old.Cut.Segment < at.Segment) {
-		update.Install = &journal.Install{Replica: image.Replica, Folder: image.Folder, Index: old.Last, Term: old.LastTerm}
-		update.Checkpoint = &journal.Checkpoint{Index: old.Last, Segment: old.Cut.Segment, Length: old.Cut.Length}
+		last := cmp.Or(old.RescuedAfter, new(old.lastEntry()))
+		update.Install = &journal.Install{Replica: image.Replica, Folder: image.Folder, Index: last.Index, Term: last.Term}
+		update.Checkpoint = &journal.Checkpoint{Index: last.Index, Segment: old.Cut.Segment, Length: old.Cut.Length}
 	}
 	a.updates = append(a.updates, update)
 	log := a.logOf(part.Group, image.Replica, image.Folder)

@@ -50,7 +50,7 @@ func (p *Plan) Describe(w io.Writer) error {
 			fmt.Fprintf(out, "- %s is DAMAGED. The recovery deletes the part of its log that the damage cuts off.\n", part.Name)
 		}
 		if l := part.Log; l != nil && l.Rebuilt {
-			fmt.Fprintf(out, "- %s is DAMAGED. Its intact records are copied to a new log, at their offsets. Node %d needs space for the copy.\n", part.Name, part.Node)
+			fmt.Fprintf(out, "- %s is DAMAGED. Its intact records are copied to a new log, at their offsets. Node %d needs about %d MiB for the copy.\n", part.Name, part.Node, l.CopyBytes>>20+1)
 		}
 	}
 	return out.Flush()

@@ -13,6 +13,7 @@
 //	{"Format": 1, "SHA256": "...", "Node": 2, "Surveys": [...]}
 //
 // A survey file has the one survey of Node. The file "recovery" belongs to Node, and has the surveys
-// of all survivors. The checksum is that of the compact encoding without a checksum, so white space
-// does not matter. Format changes whenever the same surveys would give another plan.
+// of all survivors. If the node's journal is damaged, its "Tails" has the entries that are kept of that.
+// The checksum is that of the compact encoding without a checksum, so white space does not matter.
+// Format changes whenever the same surveys would give another plan.
 package recovery

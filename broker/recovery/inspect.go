@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/bootstrap"
 	"github.com/reprise-mq/reprise/broker/codec"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/files"
@@ -77,7 +78,8 @@ func (in *inspector) takeSurvey(then func()) {
 		}
 		in.openJournal(func() {
 			if s.Journal = in.fingerprint(); s.LostJournal() {
-				in.surveyFolders(then)
+				// Apply must find the same entries, even after a power failure.
+				in.syncFolder(bootstrap.JournalFolder, func() { in.salvageJournal(func() { in.surveyFolders(then) }) })
 				return
 			}
 			if image := in.journal.Image(api.MetaGroup); image != nil && !in.lostIdentity() && image.Replica != who.Replica {
@@ -138,7 +140,7 @@ func (in *inspector) lookBehindDamage(r *replay, image *journal.Image, opens *Lo
 	}
 	in.sift(r.Log, image, in.survey.Markers, func(left *remains) {
 		switch {
-		case !left.isPartition || opens != nil && !opens.Rebuilt && left.Last <= opens.Last:
+		case !left.isPartition || opens != nil && !opens.Rebuilt && left.Last <= opens.Last && left.LastTerm <= opens.LastTerm:
 			then(opens)
 		case image != nil && left.Last > image.Last():
 			in.end(ErrJournal)

@@ -56,6 +56,9 @@ type job struct {
 	Options
 	world   broker.World
 	journal *journal.Journal
+	// salvaged is what is left of a damaged journal. Apply replaces it by tails.
+	salvaged journal.Salvaged
+	tails    tails
 	// identity is valid unless the folder is Interrupted or has lost it.
 	identity bootstrap.Identity
 	// done is nil once the job has ended.
@@ -68,6 +71,9 @@ func (*job) Lost(env.Endpoint)                  {}
 func (*job) Flush()                             {}
 
 func (j *job) end(err error) {
+	if errors.Is(err, env.ErrNoSpace) {
+		err = fmt.Errorf("%w; nothing is lost: free some space outside the data folder, or move the folder to a larger disk", err)
+	}
 	if done := j.done; done != nil {
 		j.done = nil
 		done(err)
@@ -131,6 +137,7 @@ func (j *job) readStage(then func(*Folder)) {
 			case !valid && err != nil:
 				j.end(fmt.Errorf("read the file %s: %w", bootstrap.RecoveryFile, err))
 			case !valid:
+				j.tails = e.Tails
 				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Interrupted, agreed: e.Surveys})
 			case err == nil && strings.HasPrefix(j.identity.Cluster, clusterOf(e.Surveys)):
 				then(&Folder{Survey: surveyOf(e.Surveys, e.Node), Stage: Finished, agreed: e.Surveys})
@@ -152,14 +159,18 @@ func (j *job) openJournal(then func()) {
 }
 
 func (j *job) startJournal(mustExist bool, done func(error)) {
-	journal.Open(j.Files, journal.Options{
-		Folder: bootstrap.JournalFolder, MustExist: mustExist, FileBytes: j.Node.JournalFileBytes, Files: j.Node.JournalFiles,
-		ReadBytes: int64(j.world.Limits.OrDefault().RecoveryBytes), Limits: j.world.Limits,
-		HasSpace: func(int64) bool { return false }, Salt: j.world.Random.Uint64, Fail: j.end, Trace: func(trace.Event) {},
-	}, func(opened *journal.Journal, err error) {
+	journal.Open(j.Files, j.journalOptions(mustExist), func(opened *journal.Journal, err error) {
 		j.journal = opened
 		done(err)
 	})
+}
+
+func (j *job) journalOptions(mustExist bool) journal.Options {
+	return journal.Options{
+		Folder: bootstrap.JournalFolder, MustExist: mustExist, FileBytes: j.Node.JournalFileBytes, Files: j.Node.JournalFiles,
+		ReadBytes: int64(j.world.Limits.OrDefault().RecoveryBytes), Limits: j.world.Limits,
+		HasSpace: func(int64) bool { return false }, Salt: j.world.Random.Uint64, Fail: j.end, Trace: func(trace.Event) {},
+	}
 }
 
 // ErrJournal: the journal opens, but a log has entries beyond it.

@@ -19,8 +19,8 @@ import (
 // logs cannot change.
 const damagedJournal = "damaged"
 
-// LostJournal reports whether the survivor's journal is damaged or missing. Its logs then end with their
-// segments, which have the entries that the node had applied.
+// LostJournal reports whether the survivor's journal is damaged or missing. Its logs then have the entries
+// of their segments, and those of the journal's intact batches that continue them.
 func (s *Survey) LostJournal() bool { return s.Journal == damagedJournal }
 
 func (j *job) list(folder string, then func([]env.FileInfo)) {
@@ -86,7 +86,9 @@ func (in *inspector) surveySegments(r *replay, then func(*Log)) {
 			in.end(fmt.Errorf("read %s: %w", log.Folder, err))
 		default:
 			r.Committed, r.LostTail, r.Cut = r.End, true, segment.File{Segment: files.End.Segment, Length: files.End.Length}
-			in.syncFolder(log.Folder, func() { in.lookBehindDamage(r, nil, new(r.result(files)), then) })
+			in.replayRescued(r, log, func() {
+				in.syncFolder(log.Folder, func() { in.lookBehindDamage(r, nil, new(r.result(files)), then) })
+			})
 		}
 	})
 }

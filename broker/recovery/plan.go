@@ -174,7 +174,7 @@ func (p *planner) choosePartitions() error {
 	}
 	for _, s := range p.surveys {
 		if s.LostJournal() {
-			p.note("The journal of node %d is DAMAGED or missing, and is replaced. Entries that its segments lack are lost.", s.Node.ID)
+			p.note("The journal of node %d is DAMAGED or missing, and is replaced. Each log ends before the first entry that neither it nor the segments have intact.", s.Node.ID)
 		}
 		for _, group := range s.Unreadable {
 			if part := p.state.PartitionOf(group); part != nil {
@@ -234,7 +234,8 @@ func (p *planner) choose(part *meta.Partition) Partition {
 // mayHaveAny reports whether the log may have records in one of the gaps.
 func (l *Log) mayHaveAny(gaps []partition.Gap) bool {
 	return slices.ContainsFunc(gaps, func(g partition.Gap) bool {
-		return l.Start < g.To && g.From < l.End && !slices.Contains(l.Destroyed, g)
+		from, to := max(g.From, l.Start), min(g.To, l.End)
+		return from < to && !slices.ContainsFunc(l.Destroyed, func(d partition.Gap) bool { return d.From <= from && to <= d.To })
 	})
 }
 

@@ -213,3 +213,38 @@ func FuzzSurvey(f *testing.F) {
 		}
 	})
 }
+
+// An upgrade must not strand a recovery that an earlier release has begun.
+func TestSurveyOfAnEarlierReleaseOpens(t *testing.T) {
+	const text = `{"Format":1,"SHA256":"%s","Node":1,"Surveys":[{"Cluster":"old","Node":%s,"Taken":0,"Nonce":null,"Journal":"","Term":0,` +
+		`"Logs":[{"Group":1,"Replica":1,"Last":9,"LastTerm":2,"Conf":null,"Start":5,"Committed":8,"End":8,"Trimmed":3,"ConfigVersion":0,"First":1}],` +
+		`"Unreadable":null,"Markers":null}]}` + "\n"
+	node, _ := json.Marshal(meta.Survivor{ID: 1})
+	data := fmt.Appendf(nil, text, digest(fmt.Appendf(nil, text, "", node)), node)
+	if s, err := DecodeSurvey(data); err != nil || !bytes.Equal(s.Encode(), data) {
+		t.Errorf("the survey is %+v: %v", s, err)
+	}
+}
+
+func TestPreviewNamesALogThatMayFillAHole(t *testing.T) {
+	kept := Log{Group: t0, Last: 90, End: 90, Rebuilt: true, Destroyed: []partition.Gap{{From: 10, To: 20}}}
+	for _, c := range []struct {
+		other Log
+		want  bool
+	}{
+		{Log{End: 11}, true},
+		{Log{End: 10}, false},
+		{Log{Start: 19, End: 30}, true},
+		{Log{Start: 20, End: 30}, false},
+		{Log{End: 30, Destroyed: kept.Destroyed}, false},
+		{Log{End: 30, Destroyed: []partition.Gap{{From: 5, To: 25}}}, false},
+		{Log{End: 15, Destroyed: []partition.Gap{{From: 10, To: 15}}}, false},
+		{Log{End: 30, Destroyed: []partition.Gap{{From: 10, To: 15}}}, true},
+	} {
+		c.other.Group = t0
+		_, text := mustPlan(t, newSurvey(1, kept), newSurvey(2, c.other))
+		if strings.Contains(text, "Node 2 may have offsets of t/0") != c.want || strings.Contains(text, "Node 1 may have") {
+			t.Errorf("%+v: %s", c.other, text)
+		}
+	}
+}

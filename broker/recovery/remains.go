@@ -28,6 +28,8 @@ type remains struct {
 	// state is exact from an intact state frame up to the next destroyed entry.
 	state *partition.State
 	exact bool
+	// current has the producers that have appended a batch since the last destroyed entry.
+	current map[api.ProducerID]bool
 	// isPartition: a frame shows that the log is not a shard's.
 	isPartition bool
 	sources     []source
@@ -48,7 +50,7 @@ type fate struct {
 // sift reads all that is left of a log. image is nil without a journal.
 func (j *job) sift(of Log, image *journal.Image, markers outcomes, then func(*remains)) {
 	r := &remains{Log: Log{Group: of.Group, Replica: of.Replica, Folder: of.Folder, Rebuilt: true}, image: image, markers: markers}
-	r.state = partition.New(api.OperationsLevel, math.MaxInt32)
+	r.state, r.current = partition.New(api.OperationsLevel, math.MaxInt32), make(map[api.ProducerID]bool)
 	synced := api.Index(math.MaxUint64)
 	if image != nil {
 		r.Folder, synced = image.Folder, image.Checkpoint.Index
@@ -56,8 +58,16 @@ func (j *job) sift(of Log, image *journal.Image, markers outcomes, then func(*re
 	r.files = j.logOf(r.Group, r.Replica, r.Folder)
 	r.loadJournal(func() {
 		segment.Sift(r.files, synced, r.visit, j.ifOK(func() {
-			r.finish()
-			j.ifOK(func() { then(r) })(r.err)
+			last := r.lastEntry()
+			j.rescue(r.files, last, func(entries []*raftpb.Entry) {
+				for _, e := range entries {
+					r.journaled = append(r.journaled, frameOf(e))
+				}
+				if r.finish(); image == nil && r.Last > last.Index {
+					r.RescuedAfter = &last
+				}
+				j.ifOK(func() { then(r) })(r.err)
+			})
 		}))
 	})
 }
@@ -69,8 +79,7 @@ func (r *remains) loadJournal(then func()) {
 	}
 	first := max(r.image.Checkpoint.Index, r.image.Base.Index) + 1
 	for i := first; i <= r.image.Last(); i++ {
-		e := r.image.Entries(i, i+1, 0)[0]
-		r.journaled = append(r.journaled, segment.Frame{Type: e.GetType(), Index: i, Term: api.Term(e.GetTerm()), Data: e.GetData()})
+		r.journaled = append(r.journaled, frameOf(r.image.Entries(i, i+1, 0)[0]))
 	}
 	inTurn(r.image.Extents(), func(x journal.Extent, next func()) {
 		segment.Extent(x).Load(r.files, func(data []byte, err error) {
@@ -108,6 +117,9 @@ func (r *remains) visit(f segment.Found) {
 	took, data := partition.Gap{From: f.Base, To: f.Next}, r.commandOf(f.Frame)
 	if !r.exact {
 		r.state.Follow(data, took)
+		if info := batchOf(data); took.From < took.To && !info.Control {
+			r.current[info.Producer] = true
+		}
 	} else if r.state.ApplyAt(f.Index, data).Code != api.Code_OK {
 		return
 	}
@@ -125,16 +137,31 @@ func (r *remains) followJournal(last api.Index, end api.Offset) {
 		data, accepted := r.commandOf(fr), true
 		if r.exact {
 			accepted = r.state.ApplyAt(fr.Index, data).Code == api.Code_OK
-		} else if !r.state.Estimate(data, false) || r.state.End() > end {
+		} else if r.dependsOnDamage(data) || !r.state.Estimate(data, false) || r.state.End() > end {
 			continue
 		}
 		if accepted {
 			r.note(source{Gap: partition.Gap{From: r.End, To: r.state.End()}, term: fr.Term}, data)
 		}
-		if r.Last, r.LastTerm, r.End = fr.Index, fr.Term, r.state.End(); r.Last <= r.image.Hard.Commit {
+		if r.Last, r.LastTerm, r.End = fr.Index, fr.Term, r.state.End(); r.image != nil && r.Last <= r.image.Hard.Commit {
 			r.Committed = r.End
 		}
 	}
+}
+
+// dependsOnDamage reports whether a destroyed entry may decide if a command takes offsets. That entry
+// could be the same batch or marker, or could have fenced the producer.
+func (r *remains) dependsOnDamage(data []byte) bool {
+	producer := batchOf(data).Producer
+	return producer != 0 && !r.current[producer]
+}
+
+// batchOf describes a command's batch. It returns zero if there is none.
+func batchOf(data []byte) (info batch.Info) {
+	if records, ok := partition.Batch(data); ok {
+		info, _ = batch.Parse(records)
+	}
+	return info
 }
 
 // commandOf returns an entry's command. If it changes the configuration instead, commandOf applies that.
@@ -154,6 +181,7 @@ func (r *remains) commandOf(fr segment.Frame) []byte {
 
 func (r *remains) missEntry() {
 	r.exact = false
+	clear(r.current)
 	for _, t := range r.undecided {
 		t.doubtful = true
 	}
@@ -220,6 +248,7 @@ func (r *remains) finish() {
 	r.sources, r.Destroyed = cover(r.state.Uncompacted(), r.sources)
 	doubtful := make(map[*fate][]partition.Gap)
 	for _, s := range r.sources {
+		r.CopyBytes += s.copyBytes()
 		if t := s.fate; t != nil && t.doubtful && !t.decided {
 			doubtful[t] = append(doubtful[t], s.Gap)
 		}

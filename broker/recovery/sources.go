@@ -24,6 +24,15 @@ type source struct {
 	fate *fate
 }
 
+// copyBytes estimates what the source takes in a new log.
+func (s *source) copyBytes() int64 {
+	const rangeBytes = 24 // the numbers of a partition.Range
+	if s.fate != nil && s.fate.decided && !s.fate.committed {
+		return 0
+	}
+	return segment.FrameBytes(s.data) + s.place.Length + rangeBytes
+}
+
 // cover gives each wanted offset to the last source that has it. Both results ascend, as wanted does.
 func cover(wanted []partition.Gap, sources []source) (used []source, missing []partition.Gap) {
 	for _, s := range slices.Backward(sources) {

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/journal"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
@@ -67,6 +68,10 @@ type Log struct {
 	Destroyed []partition.Gap `json:",omitempty"`
 	// Doubtful has, for each of Open in a rebuilt log, its offsets if its marker may be destroyed.
 	Doubtful [][]partition.Gap `json:",omitempty"`
+	// CopyBytes is about the size of the new log, if the log is Rebuilt.
+	CopyBytes int64 `json:",omitempty"`
+	// RescuedAfter is the last entry of the segments, if later ones come from a damaged journal.
+	RescuedAfter *journal.Base `json:",omitempty"`
 }
 
 // MaxSurveyBytes limits a survey file, and all surveys of a recovery together.
@@ -83,6 +88,8 @@ type envelope struct {
 	SHA256  string
 	Node    api.NodeID
 	Surveys []*Survey
+	// Tails has records, so it is only in the file that stays in the data folder.
+	Tails tails `json:",omitempty"`
 }
 
 // Encode returns the contents of a survey file.
@@ -98,7 +105,11 @@ func DecodeSurvey(data []byte) (*Survey, error) {
 }
 
 func seal(node api.NodeID, surveys []*Survey) envelope {
-	e := envelope{Format: format, Node: node, Surveys: surveys}
+	return envelope{Node: node, Surveys: surveys}.sealed()
+}
+
+func (e envelope) sealed() envelope {
+	e.Format, e.SHA256 = format, ""
 	e.SHA256 = digest(e.encode())
 	return e
 }
@@ -116,7 +127,7 @@ func unseal(data []byte) (envelope, error) {
 	switch err := json.Unmarshal(data, &e); {
 	case e.Format > format:
 		return e, fmt.Errorf("the survey has format %d, and this release knows %d; use the same release on all survivors", e.Format, format)
-	case err != nil || slices.Contains(e.Surveys, nil) || surveyOf(e.Surveys, e.Node) == nil || seal(e.Node, e.Surveys).SHA256 != e.SHA256:
+	case err != nil || slices.Contains(e.Surveys, nil) || surveyOf(e.Surveys, e.Node) == nil || e.sealed().SHA256 != e.SHA256:
 		return e, ErrSurvey
 	}
 	return e, nil

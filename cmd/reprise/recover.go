@@ -165,7 +165,7 @@ func (f *recoverFlags) review(cmd *cobra.Command, plan *recovery.Plan, folders [
 		fmt.Fprint(out, "\nDry run: nothing was changed.\n")
 		return false, nil
 	case !f.force && slices.ContainsFunc(folders, losesJournal):
-		return false, errors.New("nothing was changed: a journal is damaged or missing; check that the folder is complete and its disks are mounted, or recover from the segments alone with --force")
+		return false, errors.New("nothing was changed: a journal is damaged or missing; check that the folder is complete and its disks are mounted, or recover what is intact with --force")
 	case !f.force && slices.ContainsFunc(folders, losesIdentity):
 		return false, errLostIdentity
 	case f.yes:

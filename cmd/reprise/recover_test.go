@@ -49,7 +49,7 @@ func TestRecoverWithSurveys(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(folders[0], "journal")); err != nil {
 		t.Fatal(err)
 	}
-	want(1, "segments alone with --force", a, "--yes")
+	want(1, "what is intact with --force", a, "--yes")
 	want(1, "has changed", a, "--surveys=verified", "--yes", "--force")
 	want(0, "Wrote", a, "--write-survey=a")
 	want(1, "exists", b, "--write-survey=a")
