@@ -39,3 +39,28 @@ func TestPauseHoldsBackCommits(t *testing.T) {
 		h.expect(api.Code_INVALID_TRANSACTION_STATE, pausing(0, pause))
 	}
 }
+
+// Backups keep asking for the longest pause, and never resume. A commit succeeds at its first attempt.
+func TestDeadBackupsFailNoCommit(t *testing.T) {
+	h := newIDHolder(t, 60_000)
+	h.expect(api.Code_OK, h.writing("t"))
+	h.expect(api.Code_OK, h.staging(7))
+	shards := h.expect(api.Code_OK, api.NewRequest(&api.MetadataRequest{Topics: []*api.TopicRef{topic(api.GroupsTopic)}})).GetMetadata().Topics[0].Partitions
+	pause := &api.PauseCommitsRequest{Shard: topic(api.GroupsTopic), Partition: int32(api.GroupShard("x", len(shards))), LimitMs: 8000}
+	h.expect(api.Code_OK, api.NewRequest(pause))
+	var commits []*api.Request
+	for n, name := range three { // one of them is the coordinator
+		commits = append(commits, h.ending(true))
+		h.post(name, commits[n])
+	}
+	for range 10 {
+		h.Run(env.Second)
+		h.expect(api.Code_OK, api.NewRequest(pause))
+	}
+	for _, q := range commits {
+		if r := h.client.answers[q.Id]; r.GetEndTransaction() == nil && r.GetError().GetCode() != api.Code_NOT_LEADER {
+			t.Fatalf("the commit gets %v", r)
+		}
+	}
+	h.expectOutcome("CompleteCommit", 7)
+}

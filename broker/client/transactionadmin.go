@@ -42,6 +42,8 @@ func (c *Client) AbortTransaction(ctx context.Context, id string, number uint64)
 }
 
 // PauseCommits keeps further commits of one coordinator from becoming visible, for a limit of 1 ms to 8 s.
+// The coordinator shortens a limit above 3 s, so that no waiting commit fails.
+//
 // A shard is a partition of api.GroupsTopic. The call returns when the earlier commits are visible
 // everywhere. resume ends the pause, and fails unless it has lasted until then. It needs a super user.
 func (c *Client) PauseCommits(ctx context.Context, shard int32, limit time.Duration) (resume func(context.Context) error, err error) {

@@ -5,8 +5,13 @@ import (
 	"github.com/reprise-mq/reprise/broker/transaction"
 )
 
-// maxPause limits a pause, because the backup that has asked for it may be dead.
-const maxPause api.Milliseconds = 8000
+const (
+	// maxPause limits a pause, because the backup that has asked for it may be dead. It leaves a waiting
+	// commit time for its markers, because some clients do not repeat a commit that has timed out.
+	maxPause = holdTime - 2000
+	// maxPauseLimit is the most that a request may ask for.
+	maxPauseLimit api.Milliseconds = 8000
+)
 
 // pause holds back the markers of commits. While all shards pause, each commit is visible in all its
 // participants or in none. It is not replicated: a new leader sends all markers, and the backup learns
@@ -24,10 +29,10 @@ func (s *Shard) pauseCommits(c client, q *api.PauseCommitsRequest) {
 	switch limit := api.Milliseconds(q.GetLimitMs()); {
 	case q.GetResume() != nil:
 		s.read(c.answer, func() *api.Response { return s.resume(q.Resume) })
-	case limit < 1 || limit > maxPause:
-		c.refuse(api.Errorf(api.Code_INVALID_REQUEST, "a pause of %d ms: it must last from 1 to %d ms", limit, maxPause))
+	case limit < 1 || limit > maxPauseLimit:
+		c.refuse(api.Errorf(api.Code_INVALID_REQUEST, "a pause of %d ms: it must last from 1 to %d ms", limit, maxPauseLimit))
 	default:
-		s.afterBarrier(c, func() { s.beginPause(c, limit) })
+		s.afterBarrier(c, func() { s.beginPause(c, min(limit, maxPause)) })
 	}
 }
 
