@@ -47,7 +47,7 @@ func TestDisaster(t *testing.T) {
 }
 
 func TestPlantedBugsAreFound(t *testing.T) {
-	for bug, want := range []string{noPause: "is torn", noTail: "is torn", offsetAhead: "has no committed output"} {
+	for bug, want := range []string{noPause: "is torn", noTail: "is torn", offsetAhead: "has no committed output", oldCut: "was acknowledged"} {
 		config := disasterConfig
 		config.Seeds = 100
 		failure := simtest.Find(t, config, disaster(t, plantedBug(bug)))
@@ -66,6 +66,8 @@ type drill struct {
 	bug    plantedBug
 	// sent numbers the records, and complete counts the complete backups.
 	sent, complete int
+	// acknowledged and aborted are the outcomes that clients have seen, in order.
+	acknowledged, aborted []write
 }
 
 func disaster(t *testing.T, bug plantedBug) func(*simtest.Cluster) {
@@ -81,6 +83,7 @@ func disaster(t *testing.T, bug plantedBug) func(*simtest.Cluster) {
 		}
 		c.Sleep(time.Minute) // the faults end, and the sessions and transactions of killed workers
 		saved := d.destroyAndRestore()
+		d.acknowledged = nil // the disaster has undone those after the cut
 		d.startWorkers("new")
 		c.Crash(fmt.Sprint("n", 1+d.random.Below(3)), time.Second)
 		d.start("new-source", d.feed)
@@ -88,7 +91,7 @@ func disaster(t *testing.T, bug plantedBug) func(*simtest.Cluster) {
 		c.Stop("new-source")
 		c.Settle()
 		final := finalMoment(c)
-		check(c, errors.Join(final.judge(), final.continues(saved)))
+		check(c, errors.Join(final.judge(), final.continues(saved), final.honors(d.acknowledged, d.aborted)))
 	}
 }
 
@@ -130,8 +133,12 @@ func (d *drill) dawdle(maxMs int64) {
 func (d *drill) feed(ctx context.Context, cl *client.Client) error {
 	d.dawdle(150)
 	d.sent++
+	value := fmt.Sprint(d.sent)
 	// A key stays in one partition, so that its order is the same in the journal and the table.
-	_, err := cl.Produce(ctx, "in", int32(d.sent%2), client.Record{Key: fmt.Append(nil, d.sent%6), Value: fmt.Append(nil, d.sent)})
+	_, err := cl.Produce(ctx, "in", int32(d.sent%2), client.Record{Key: fmt.Append(nil, d.sent%6), Value: []byte(value)})
+	if err == nil {
+		d.acknowledged = append(d.acknowledged, write{"in", value})
+	}
 	return err
 }
 
@@ -155,11 +162,14 @@ func (d *drill) work(ctx context.Context, cl *client.Client, id string, s step) 
 	}
 	defer inputs.Close(context.WithoutCancel(ctx))
 	for ctx.Err() == nil && (err == nil || client.IsTransient(err)) {
+		var written []write
 		err = transactor.Transact(ctx, func(tx *client.Tx) error {
+			written = nil
 			list, err := tx.Poll(ctx, inputs)
 			for _, in := range list {
 				out := client.Record{Key: in.Key, Value: in.Value}
 				for _, topic := range s.outputs {
+					written = append(written, write{topic, string(in.Value)})
 					if tx.Produce(topic, out); topic == "journal" {
 						tx.Produce("table", out)
 					}
@@ -168,6 +178,9 @@ func (d *drill) work(ctx context.Context, cl *client.Client, id string, s step) 
 			d.dawdle(80)
 			return err
 		})
+		if err == nil {
+			d.acknowledged = append(d.acknowledged, written...)
+		}
 	}
 	return err
 }
@@ -191,7 +204,12 @@ func (d *drill) linger(ctx context.Context, _ *client.Client) error {
 			}
 		}
 		if d.dawdle([]int64{50, 300, 4000}[d.random.Below(3)]); err == nil {
-			err = k.EndTransaction(ctx, kgo.TransactionEndTry(d.random.Chance(2, 3)))
+			commit := d.random.Chance(2, 3)
+			if err = k.EndTransaction(ctx, kgo.TransactionEndTry(commit)); !commit {
+				d.aborted = append(d.aborted, write{"out", string(value)})
+			} else if err == nil {
+				d.acknowledged = append(d.acknowledged, write{"out", string(value)})
+			}
 		}
 	}
 	return err
@@ -199,6 +217,7 @@ func (d *drill) linger(ctx context.Context, _ *client.Client) error {
 
 func (d *drill) backUp(ctx context.Context, cl *client.Client) error {
 	d.dawdle(1500)
+	due := d.acknowledged
 	result, err := backup.Run(ctx, slowCluster{cl, d}, d.folder, backup.Options{TransactionWait: 5 * time.Second})
 	if _, remote := errors.AsType[*client.Error](err); err != nil && !remote && ctx.Err() == nil && !errors.Is(err, backupdir.ErrInUse) {
 		d.Fatalf("the cluster has answered, but: %v", err)
@@ -209,7 +228,8 @@ func (d *drill) backUp(ctx context.Context, cl *client.Client) error {
 	b, err := backupdir.Open(d.folder)
 	check(d, err)
 	defer b.Close()
-	check(d, savedMoment(d, b, b.Manifest).judge())
+	saved := savedMoment(d, b, b.Manifest)
+	check(d, errors.Join(saved.judge(), saved.honors(due, d.aborted)))
 	d.complete++
 	return nil
 }
@@ -220,6 +240,7 @@ const (
 	noPause plantedBug = iota
 	noTail
 	offsetAhead
+	oldCut
 	noBug
 )
 
@@ -235,6 +256,9 @@ func (c slowCluster) Bounds(ctx context.Context, p client.TopicPartition) (*api.
 	b, err := c.Client.Bounds(ctx, p)
 	if err == nil && c.drill.bug == noTail {
 		b.End = b.Stable
+	}
+	if err == nil && c.drill.bug == oldCut {
+		b.End, b.Stable = 0, 0
 	}
 	return b, err
 }

@@ -100,6 +100,25 @@ func (m moment) continues(saved moment) error {
 	return nil
 }
 
+// write is a record as its producer knows it.
+type write struct{ topic, value string }
+
+// honors checks m against what clients were told. Its records alone cannot show that a moment is too old.
+func (m moment) honors(acknowledged, aborted []write) error {
+	has := func(w write) bool {
+		return slices.ContainsFunc(m.records[w.topic], func(e entry) bool { return e.value == w.value })
+	}
+	for _, w := range acknowledged {
+		if !has(w) {
+			return fmt.Errorf("%v was acknowledged, but is missing", w)
+		}
+	}
+	if i := slices.IndexFunc(aborted, has); i >= 0 {
+		return fmt.Errorf("%v was aborted, but is visible", aborted[i])
+	}
+	return nil
+}
+
 func (m moment) processed(e entry) bool { return e.offset < m.done[e.place] }
 
 func (m moment) values(topic string, of func(entry) bool) (list []string) {
