@@ -141,11 +141,7 @@ type shardListing struct {
 
 func (l *shardListing) listShard(shard api.Partition) {
 	ref := &api.TopicRef{Name: api.GroupsTopic}
-	l.current = &operation{
-		request: l.request(ref, int32(shard)),
-		effect:  readOnly, target: targetPartition, topicRef: ref, partition: shard,
-		done: func(r Result) { l.addShard(shard, r) },
-	}
+	l.current = shardRead(l.request(ref, int32(shard)), ref, shard, func(r Result) { l.addShard(shard, r) })
 	l.client.start(l.current, max(1, l.deadline-l.client.clock.Now()))
 }
 

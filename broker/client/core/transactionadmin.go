@@ -50,8 +50,5 @@ func (c *Client) startForTransaction(id string, o *operation, timeout env.Time) 
 // PauseCommits begins a pause of a shard, or ends one if resume is set. The answer is in Response.
 func (c *Client) PauseCommits(shard api.Partition, limit api.Milliseconds, resume *api.CommitPause, timeout env.Time, done func(Result)) {
 	request := &api.PauseCommitsRequest{Shard: &api.TopicRef{Name: api.GroupsTopic}, Partition: int32(shard), LimitMs: int32(limit), Resume: resume}
-	c.start(&operation{
-		request: api.NewRequest(request),
-		effect:  readOnly, target: targetPartition, topicRef: request.Shard, partition: shard, done: done,
-	}, timeout)
+	c.start(shardRead(api.NewRequest(request), request.Shard, shard, done), timeout)
 }

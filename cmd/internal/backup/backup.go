@@ -29,7 +29,7 @@ type Cluster interface {
 }
 
 type coordinators interface {
-	ListTransactions(context.Context) ([]*api.TransactionInfo, error)
+	ListShardTransactions(context.Context, int32) ([]*api.TransactionInfo, error)
 	PauseCommits(context.Context, int32, time.Duration) (func(context.Context) error, error)
 }
 
@@ -37,7 +37,7 @@ type catalog interface {
 	ExportUsers(context.Context) ([]*api.UserInfo, error)
 	DescribeAcls(context.Context, *api.Acl) ([]*api.Acl, error)
 	Metadata(context.Context, ...string) (*api.MetadataResponse, error)
-	ListGroups(context.Context) ([]*api.GroupSummary, error)
+	ListShardGroups(context.Context, int32) ([]*api.GroupSummary, error)
 	DescribeGroup(context.Context, string) (*api.DescribeGroupResponse, error)
 }
 
@@ -82,10 +82,12 @@ type run struct {
 	folder         *backupdir.Writer
 	records, bytes atomic.Int64
 	noting         sync.Mutex
-	// down has the partitions that have failed, and shardDown the failure of a coordinator. The run does not
-	// wait for them again.
-	down      map[client.TopicPartition]error
-	shardDown error
+	// down has the partitions that have failed, and shardErrors the failure of each coordinator, or nil. The run
+	// does not wait for them again.
+	down        map[client.TopicPartition]error
+	shardErrors []error
+	// restoring has the topics that the latest cut leaves out, each with the group that marks it.
+	restoring map[string]string
 }
 
 // Run brings the backup in a folder up to date. After an error the folder still has its last
@@ -125,12 +127,18 @@ func Run(ctx context.Context, cluster Cluster, folder string, options Options) (
 
 // copyTopics returns a manifest with topics and groups, all of whose files are finished.
 func (r *run) copyTopics(ctx context.Context) (*backupdir.Manifest, error) {
+	shards, err := r.cluster.Metadata(ctx, api.GroupsTopic)
+	if err != nil {
+		return nil, err
+	}
+	r.shardErrors = make([]error, len(shards.Topics[0].Partitions))
 	m := r.folder.Latest
 	for cuts := 1; ; cuts++ {
 		c, err := r.takeCut(ctx, m)
 		if err != nil {
 			return nil, err
 		}
+		r.leaveOutRestoring(ctx, c)
 		if err := r.copyCut(ctx, c); err != nil {
 			return nil, err
 		}

@@ -98,6 +98,9 @@ func newTopic(info *api.TopicInfo) backupdir.Topic {
 			t.Configs[c.Name] = c.Value
 		}
 	}
+	if limit, lifted := backupdir.IntendedLimit(t.Configs["retention.bytes"]); lifted {
+		t.Configs["retention.bytes"] = limit
+	}
 	for n, p := range info.Partitions {
 		if p.RecoveryTerm > 0 {
 			t.Recoveries[n] = p.RecoveryTerm
@@ -125,8 +128,8 @@ type group struct {
 	offsets []*api.GroupOffset
 }
 
-func (r *run) readGroups(ctx context.Context) ([]*group, error) {
-	list, err := r.cluster.ListGroups(ctx)
+func (r *run) readGroups(ctx context.Context, shard int32) ([]*group, error) {
+	list, err := r.cluster.ListShardGroups(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +137,7 @@ func (r *run) readGroups(ctx context.Context) ([]*group, error) {
 	for _, g := range list {
 		groups = append(groups, &group{name: g.Group})
 	}
-	return groups, each(ctx, askers, groups, func(ctx context.Context, g *group) error {
+	return groups, each(ctx, max(1, askers/len(r.shardErrors)), groups, func(ctx context.Context, g *group) error {
 		// FetchOffsets would wait for the transactions that have staged offsets.
 		d, err := r.cluster.DescribeGroup(ctx, g.name)
 		if g.offsets = d.GetOffsets(); errors.Is(err, client.ErrUnknownGroup) {
@@ -174,5 +177,6 @@ func clampGroups(groups []*group, m *backupdir.Manifest) (list []backupdir.Group
 			list = append(list, backupdir.Group{Name: g.name, Offsets: offsets})
 		}
 	}
+	slices.SortFunc(list, func(a, b backupdir.Group) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -14,6 +15,8 @@ import (
 // cut says what a run copies.
 type cut struct {
 	groups []*group
+	// transactions are those of the coordinators that have answered.
+	transactions []*api.TransactionInfo
 	// manifest has the topics, with the records that the folder has so far.
 	manifest *backupdir.Manifest
 	sources  []*source
@@ -30,6 +33,8 @@ type source struct {
 	maxBytes int64
 	// bounds are those of the cut.
 	bounds *api.LogBounds
+	// open has the producers whose transaction is open at the cut. The copy of the tail finds them.
+	open []api.ProducerID
 	// gone: the topic was deleted.
 	gone bool
 	// overtaken: the cluster may have removed records of the cut for later ones before they were copied.
@@ -86,8 +91,8 @@ func (r *run) finish(c *cut) {
 	lacks := func(topic, format string, args ...any) {
 		m.Incomplete = append(m.Incomplete, backupdir.Shortfall{Topic: topic, Reason: fmt.Sprintf(format, args...)})
 	}
-	if r.shardDown != nil {
-		lacks("", "a coordinator is down, so the group offsets are those of the run before, and transactions may be torn: %v", r.shardDown)
+	if err := r.shardDown(); err != nil {
+		lacks("", "a coordinator is down, so %s have the offsets of the run before, and transactions may be torn: %v", r.fallBackGroups(c), err)
 	} else if c.torn != nil {
 		lacks("", "transactions may be torn, because commits could not be paused: %v", c.torn)
 	}
@@ -103,8 +108,11 @@ func (r *run) finish(c *cut) {
 		}
 	}
 	m.Topics = slices.DeleteFunc(m.Topics, func(t backupdir.Topic) bool { return gone[t.Name] })
+	for _, name := range slices.Sorted(maps.Keys(r.restoring)) {
+		lacks(name, "topic %q is left out, because its restore is unfinished; finish that, or accept the topic as it is with 'reprise group delete %s'", name, r.restoring[name])
+	}
 	for _, name := range r.Topics {
-		if m.Topic(name) == nil {
+		if m.Topic(name) == nil && !r.isRestoring(name) {
 			lacks(name, "topic %q no longer exists; restore it, or leave it out of --topic", name)
 		}
 	}

@@ -10,19 +10,21 @@ import (
 )
 
 // keepEarlier gives m what the folder keeps of earlier runs: the topics that were lost within
-// KeepDeleted, and the last complete run for as long as no later one is complete.
+// KeepDeleted or are being restored, and the last complete run for as long as no later one is complete.
 func (r *run) keepEarlier(m *backupdir.Manifest) {
 	old := r.folder.Complete
 	last := backupdir.Earlier{Manifest: *old, Replaced: m.Time, Whole: len(old.Incomplete) == 0}
 	last.Earlier = nil
 	for _, t := range old.Topics {
-		if what := loss(t, m.Topic(t.Name)); what != "" {
+		if r.isRestoring(t.Name) {
+			last.Lost = append(last.Lost, t.Name)
+		} else if what := loss(t, m.Topic(t.Name)); what != "" {
 			last.Lost = append(last.Lost, t.Name)
 			r.note("topic %q %s; the copy of run %d is kept until %s", t.Name, what, old.Run, m.Time.Add(r.KeepDeleted).Format(time.RFC3339))
 		}
 	}
 	for _, e := range append([]backupdir.Earlier{last}, old.Earlier...) {
-		if len(e.Lost) > 0 && max(m.Time.Sub(e.Replaced), 0) >= r.KeepDeleted {
+		if len(e.Lost) > 0 && max(m.Time.Sub(e.Replaced), 0) >= r.KeepDeleted && !slices.ContainsFunc(e.Lost, r.isRestoring) {
 			r.note("the copy of %q from run %d has expired", e.Lost, e.Run)
 			e.Lost = nil
 		}

@@ -31,8 +31,8 @@ type fixture struct {
 	duringRead func()
 	// afterBounds is called after each look at the bounds.
 	afterBounds func()
-	// listError and pauseError are the coordinators' answers, if they are set.
-	listError, pauseError error
+	// listError and pauseError are the coordinators' answers, if they are set. shardError is that of shard 0.
+	listError, pauseError, shardError error
 	// recoveryTerm is reported for the first partition of each topic.
 	recoveryTerm uint64
 }
@@ -61,14 +61,20 @@ func (f *fixture) Metadata(ctx context.Context, topics ...string) (*api.Metadata
 	return m, err
 }
 
-func (f *fixture) ListTransactions(ctx context.Context) ([]*api.TransactionInfo, error) {
+func (f *fixture) ListShardTransactions(ctx context.Context, shard int32) ([]*api.TransactionInfo, error) {
 	if f.listError != nil {
 		return nil, f.listError
 	}
-	return f.Client.ListTransactions(ctx)
+	if shard == 0 && f.shardError != nil {
+		return nil, f.shardError
+	}
+	return f.Client.ListShardTransactions(ctx, shard)
 }
 
 func (f *fixture) PauseCommits(ctx context.Context, shard int32, limit time.Duration) (func(context.Context) error, error) {
+	if shard == 0 && f.shardError != nil {
+		return nil, f.shardError
+	}
 	if f.pauseError != nil {
 		return nil, f.pauseError
 	}

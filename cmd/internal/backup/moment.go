@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -17,7 +16,7 @@ import (
 
 const (
 	// A pause lasts only while the cut is read. Its limit doubles with each attempt, from firstPause to lastPause.
-	firstPause, lastPause = time.Second, 8 * time.Second
+	firstPause, lastPause = time.Second, 3 * time.Second
 	// pauseGap lets producers commit between two attempts.
 	pauseGap = 200 * time.Millisecond
 )
@@ -28,15 +27,18 @@ var errBusy = errors.New("transactions were ending")
 func (r *run) takeCut(ctx context.Context, earlier *backupdir.Manifest) (*cut, error) {
 	// The first cut also finds the leaders and the partitions that are down, so no pause waits for those.
 	first, err := r.cutUnpaused(ctx, earlier)
-	if err != nil || first.torn == nil || r.shardDown != nil {
+	if err != nil || first.torn == nil {
 		return first, err
 	}
 	r.rememberDown(first)
 	for began, limit := time.Now(), firstPause; ; limit = min(2*limit, lastPause) {
 		c, err := r.cutPaused(ctx, earlier, limit)
 		switch {
-		case err == nil || ctx.Err() != nil:
-			return c, err
+		case err == nil:
+			c.transactions = first.transactions
+			return c, nil
+		case ctx.Err() != nil:
+			return nil, err
 		case errors.Is(err, &client.Error{Code: api.Code_INVALID_REQUEST}):
 			first.torn = fmt.Errorf("a node's release is too old; upgrade all nodes, or stop the transactional producers (%w)", err)
 			return first, nil
@@ -50,22 +52,16 @@ func (r *run) takeCut(ctx context.Context, earlier *backupdir.Manifest) (*cut, e
 
 // cutUnpaused reads a cut between two lists of the transactions. It is torn unless they show no progress.
 func (r *run) cutUnpaused(ctx context.Context, earlier *backupdir.Manifest) (*cut, error) {
-	var before, after []*api.TransactionInfo
-	var groups []*group
-	if r.shardDown == nil {
-		before, r.shardDown = r.cluster.ListTransactions(ctx)
-	}
-	if r.shardDown == nil {
-		groups, r.shardDown = r.readGroups(ctx)
-	}
-	if r.shardDown != nil {
-		return r.readCut(ctx, groupsOf(r.folder.Complete), earlier)
-	}
+	before, errs := askShards(ctx, r, r.cluster.ListShardTransactions)
+	r.rememberShards(errs)
+	groups, errs := askShards(ctx, r, r.readGroups)
+	r.rememberShards(errs)
 	c, err := r.readCut(ctx, groups, earlier)
 	if err != nil {
 		return nil, err
 	}
-	if after, c.torn = r.cluster.ListTransactions(ctx); c.torn == nil && !slices.EqualFunc(before, after, stoodStill) {
+	c.transactions, errs = askShards(ctx, r, r.cluster.ListShardTransactions)
+	if c.torn = cmp.Or(errs...); c.torn == nil && !slices.EqualFunc(before, c.transactions, stoodStill) {
 		c.torn = errBusy
 	}
 	return c, nil
@@ -76,46 +72,32 @@ func stoodStill(a, b *api.TransactionInfo) bool {
 		a.State != transaction.PrepareCommit.String()
 }
 
-// cutPaused reads a cut while all coordinators hold back their commits.
+// cutPaused reads a cut while the coordinators that are up hold back their commits.
 func (r *run) cutPaused(ctx context.Context, earlier *backupdir.Manifest, limit time.Duration) (c *cut, err error) {
-	shards, err := r.cluster.Metadata(ctx, api.GroupsTopic)
-	if err != nil {
-		return nil, err
-	}
 	// A deadline would make the client fail a partition just before the context ends.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("the cut took more than %v", limit)) }).Stop()
-	resumes := make([]func(context.Context) error, len(shards.Topics[0].Partitions))
+	resumes := make([]func(context.Context) error, len(r.shardErrors))
 	defer func() {
-		resumed := atOnce(len(resumes), func(shard int) error {
+		errs := r.atOnce(func(shard int32) error {
 			if resumes[shard] == nil {
 				return nil
 			}
 			return resumes[shard](ctx)
 		})
-		err = cmp.Or(context.Cause(ctx), err, resumed)
+		err = cmp.Or(context.Cause(ctx), err, cmp.Or(errs...))
 	}()
-	if err := atOnce(len(resumes), func(shard int) (err error) {
-		resumes[shard], err = r.cluster.PauseCommits(ctx, int32(shard), limit)
+	errs := r.atOnce(func(shard int32) (err error) {
+		resumes[shard], err = r.cluster.PauseCommits(ctx, shard, limit)
 		return err
-	}); err != nil {
+	})
+	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
-	groups, err := r.readGroups(ctx)
-	if err != nil {
+	groups, errs := askShards(ctx, r, r.readGroups)
+	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
 	return r.readCut(ctx, groups, earlier)
-}
-
-// atOnce calls do for all shards. An error cancels no other call, because that would leave a shard paused.
-func atOnce(shards int, do func(shard int) error) error {
-	errs := make([]error, shards)
-	var all sync.WaitGroup
-	for shard := range shards {
-		all.Go(func() { errs[shard] = do(shard) })
-	}
-	all.Wait()
-	return cmp.Or(errs...)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -46,7 +47,7 @@ func (c *copier) copyTail(ctx context.Context) error {
 // findUncommitted returns the first offset of each transaction that is aborted or open at the cut.
 func (c *copier) findUncommitted(ctx context.Context, from api.Offset) (map[api.Offset]bool, error) {
 	uncommitted, open := map[api.Offset]bool{}, map[api.ProducerID]api.Offset{}
-	return uncommitted, c.readTail(ctx, from, func(base api.Offset, data []byte) error {
+	err := c.readTail(ctx, from, func(base api.Offset, data []byte) error {
 		producer := batch.TransactorOf(data)
 		switch first, isOpen := open[producer]; {
 		case batch.IsControl(data):
@@ -59,6 +60,8 @@ func (c *copier) findUncommitted(ctx context.Context, from api.Offset) (map[api.
 		}
 		return nil
 	})
+	c.source.open = slices.Sorted(maps.Keys(open))
+	return uncommitted, err
 }
 
 // readTail visits the stored batches from an offset up to the end of the cut.

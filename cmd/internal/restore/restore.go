@@ -69,7 +69,7 @@ func Run(ctx context.Context, cl *client.Client, b *backupdir.Backup, o Options)
 		return r.sum, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	// Users come last, so that applications cannot log in before their records and offsets are there.
-	for _, step := range []func(context.Context) error{r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addAccess} {
+	for _, step := range []func(context.Context) error{r.prepareTopics, r.writeRecords, r.alignStarts, r.commitOffsets, r.addAccess, r.removeMarks} {
 		if err := step(ctx); err != nil {
 			return r.sum, fmt.Errorf("%w\nthe restore is incomplete; the same command continues it", err)
 		}
@@ -121,12 +121,14 @@ func (r *run) selectRun() error {
 	case len(b.Earlier) > 0:
 		r.notef("the folder also keeps earlier runs; 'reprise backup --verify' lists them, and --run restores one")
 	}
+	newest := b.Manifest == r.backup.Manifest // an earlier run may have shortfalls of topics that are not kept
+	earlier := r.backup.Earlier
 	r.backup, r.sum.Time = &b, b.Time
 	if r.Run == nil {
-		r.reportEmptied()
+		r.reportEmptied(earlier)
 	}
 	for _, s := range b.Incomplete {
-		if s.Topic == "" || b.Topic(s.Topic) != nil && (len(r.Topics) == 0 || slices.Contains(r.Topics, s.Topic)) {
+		if s.Topic == "" || (newest || b.Topic(s.Topic) != nil) && (len(r.Topics) == 0 || slices.Contains(r.Topics, s.Topic)) {
 			r.lacks(s.Topic, "in the backup, %s", s.Reason)
 		}
 	}
@@ -134,14 +136,14 @@ func (r *run) selectRun() error {
 }
 
 // reportEmptied reports the named topics that are empty in this run, while an earlier one has records.
-func (r *run) reportEmptied() {
+func (r *run) reportEmptied(earlier []backupdir.Earlier) {
 	hasRecords := func(t *backupdir.Topic) bool {
 		return t != nil && slices.ContainsFunc(t.Partitions, func(p backupdir.Partition) bool { return len(p.Files) > 0 })
 	}
 	for _, name := range r.Topics {
-		i := slices.IndexFunc(r.backup.Earlier, func(e backupdir.Earlier) bool { return hasRecords(e.Topic(name)) })
+		i := slices.IndexFunc(earlier, func(e backupdir.Earlier) bool { return hasRecords(e.Topic(name)) })
 		if i >= 0 && !hasRecords(r.backup.Topic(name)) {
-			r.lacks(name, "topic %q is empty in run %d; --run %d has an earlier copy", name, r.backup.Run, r.backup.Earlier[i].Run)
+			r.lacks(name, "topic %q is empty in run %d; --run %d has an earlier copy", name, r.backup.Run, earlier[i].Run)
 		}
 	}
 }

@@ -217,3 +217,37 @@ func TestTableThatExceedsItsSizeLimit(t *testing.T) {
 	}
 	check(t, l.compare(t.Context(), x.Client, "t", 0))
 }
+
+// A named topic is filled only if it has the backup's partitions, or has grown in use.
+func TestTopicWithAnotherLayoutIsNotFilled(t *testing.T) {
+	x, o, l := newTarget(t), quiet(), drawLog(t, prng.New(1), 5)
+	b := save(t, t.TempDir(), twoTopics(), l, l)
+	check(t, x.CreateTopic(t.Context(), "a", client.TopicOptions{Partitions: 3}))
+	o.Topics = []string{"a"}
+	x.refuses(b, o, "3 partitions instead of 2")
+	check(t, x.CreateTopic(t.Context(), "b", client.TopicOptions{Partitions: 1}))
+	x.produce("b", 0)
+	o.Topics = []string{"b"}
+	x.refuses(b, o, "partition 0 has had records")
+	check(t, x.AddPartitions(t.Context(), "b", 2))
+	x.wantShortfall(x.restores(b, o), "partition 0 has other records")
+	check(t, l.compare(t.Context(), x.Client, "b", 1))
+}
+
+func TestEmptiedTopicNamesItsEarlierCopy(t *testing.T) {
+	x, o, l := newTarget(t), quiet(), drawLog(t, prng.New(1), 5)
+	b, emptied := save(t, t.TempDir(), twoTopics(), l), save(t, t.TempDir(), twoTopics(), sourceLog{})
+	b.Manifest = &backupdir.Manifest{Run: 1, Topics: []backupdir.Topic{b.Topics[0], emptied.Topics[1]}, Earlier: []backupdir.Earlier{{Manifest: *b.Manifest}}}
+	o.Topics = []string{"a", "b"}
+	x.wantShortfall(x.restores(b, o), `topic "b" is empty in run 1; --run 0 has`)
+	// The emptied topic is deleted, too.
+	b.Manifest = &backupdir.Manifest{Run: 2, Earlier: []backupdir.Earlier{{Manifest: backupdir.Manifest{Run: 1, Topics: b.Topics}}, b.Earlier[0]}}
+	x.wantShortfall(x.restores(b, o), `topic "b" is empty in run 1; --run 0 has`)
+	for _, run := range []int{1, 0} {
+		o.Run = &run
+		if sum := x.restores(b, o); sum.Incomplete != nil {
+			t.Errorf("run %d was asked for, but the restore lacks %v", run, sum.Incomplete)
+		}
+	}
+	check(t, l.compare(t.Context(), x.Client, "b", 0))
+}

@@ -109,16 +109,21 @@ func (r *run) checkSize(t *topic) error {
 		!slices.ContainsFunc(t.Partitions, func(p backupdir.Partition) bool { return p.Bytes() > limit }) {
 		return nil
 	}
-	if t.hasRecords() && slices.ContainsFunc(t.existing.Configs, func(c *api.TopicConfig) bool { return c.Name == sizeConfig && c.Value != "-1" }) {
+	if t.hasRecords() && slices.ContainsFunc(t.existing.Configs, limitsSize) {
 		if t.complete() {
 			return nil
 		}
-		return fmt.Errorf("the copy of topic %q exceeds its %s, so it would lose keys; set that to -1 first", t.Name, sizeConfig)
+		return fmt.Errorf("the copy of topic %q exceeds its %s, so it would lose keys; first lift the limit by setting it to %s", t.Name, sizeConfig, backupdir.LiftLimit(limit))
 	}
 	t.Configs = maps.Clone(t.Configs)
-	t.Configs[sizeConfig] = "-1"
+	t.Configs[sizeConfig] = backupdir.LiftLimit(limit)
 	r.lacks(t.Name, "topic %q lacks its %s=%d, because its copy is larger and would lose keys; set it once compaction has shrunk each partition below that", t.Name, sizeConfig, limit)
 	return nil
+}
+
+func limitsSize(c *api.TopicConfig) bool {
+	_, lifted := backupdir.IntendedLimit(c.Value)
+	return c.Name == sizeConfig && c.Value != "-1" && !lifted
 }
 
 // find returns the selected topic of a name, or nil.
@@ -195,6 +200,9 @@ func (r *run) prepareTopics(ctx context.Context) error {
 			prepare = r.create
 		}
 		if err := prepare(ctx, t); err != nil {
+			return err
+		}
+		if err := r.markUnfinished(ctx, t); err != nil {
 			return err
 		}
 	}
