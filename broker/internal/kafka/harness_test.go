@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker"
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -81,6 +82,8 @@ type testClient struct {
 	direct *api.Response
 	// filter, if not nil, changes the node's answers, as a session does.
 	filter func(*api.Response) *api.Response
+	// may, if not nil, has the permissions by which requests are refused and answers filtered.
+	may func(access.Need) bool
 }
 
 func (c *testCluster) connect(node int32, cfg Config) *testClient {
@@ -104,18 +107,39 @@ func (k *testClient) Receive(_ env.Endpoint, m *api.Message) {
 	if k.filter != nil {
 		r = k.filter(r)
 	}
+	if k.may != nil {
+		r = access.Filter(r, k.may)
+	}
 	k.conn.Answer(k.place.Clock.Now(), r)
 }
 
 func (k *testClient) Flush() {
 	out := k.conn.Take()
+	refused := false
 	for _, q := range out.Requests {
-		k.toNode(q)
+		if e := k.refusal(q); e != nil {
+			k.conn.Answer(k.place.Clock.Now(), &api.Response{Id: q.Id, Error: e})
+			refused = true
+		} else {
+			k.toNode(q)
+		}
 	}
 	k.received, k.err = append(k.received, bytes.Join(out.Writes, nil)...), out.Err
 	if out.WakeAt != timers.Never {
 		k.place.Clock.WakeAt(out.WakeAt)
 	}
+	if refused {
+		k.Flush()
+	}
+}
+
+func (k *testClient) refusal(q *api.Request) *api.Error {
+	if k.may != nil {
+		if missing, ok := access.Check(q, k.may); !ok {
+			return missing.Error("User:test")
+		}
+	}
+	return nil
 }
 
 func (k *testClient) toNode(q *api.Request) {
