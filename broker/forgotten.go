@@ -8,20 +8,15 @@ import (
 // A batch whose sequence does not follow from the partition's state has one of two causes. Either the
 // partition has forgotten the earlier batches, and the producer must go on. Or the producer has yet to
 // repeat them, and the batch must not overtake them. This file tells the two apart by the batch's
-// api.Precedence, so it does not matter why a partition forgets.
+// api.Precedence, or by the sequence at which the producer was forgotten.
 
 // resumes reports whether a batch is appended at whatever sequence it has.
 func (m *partitionMachine) resumes(info batch.Info, precedence api.Precedence) bool {
 	if precedence == api.Precedence_UNSTATED || info.Sequence == 0 || !m.mayHaveForgotten(info.Producer) || !m.serves() {
 		return false
 	}
-	if precedence != api.Precedence_FIRST_ON_CONNECTION || m.state.Knows(info.Producer) {
-		return precedence == api.Precedence_REPEATED
-	}
-	// An earlier batch may be on its way to another leader, so the producer usually has to repeat this
-	// one. It need not where forgotten producers are common: in a topic that was created again and has
-	// had no other leader, and in a full table.
-	return m.group.replica.IsFirstLeader() && info.Producer <= m.lastProducer || m.state.EvictsProducers()
+	// To be first on its connection is not enough, because an earlier batch may have gone to another node.
+	return precedence == api.Precedence_REPEATED || m.state.FollowsForgotten(info)
 }
 
 // mayHaveForgotten reports whether the log may lack batches that were acknowledged to a producer, at a

@@ -29,8 +29,6 @@ type partitionMachine struct {
 	archiving bool
 	// archivedEnd is the ledger's, as of the last burst of entries.
 	archivedEnd api.Offset
-	// lastProducer is the highest producer id that was given out when this replica was elected.
-	lastProducer api.ProducerID
 }
 
 func newPartitionMachine(g *group, state *partition.State) *partitionMachine {
@@ -96,7 +94,7 @@ func (m *partitionMachine) LogStart() api.Offset { return m.state.LogStart() }
 
 func (m *partitionMachine) logEnd() api.Offset { return m.state.End() }
 func (m *partitionMachine) level() api.Level   { return m.state.Level() }
-func (m *partitionMachine) lead()              { m.lastProducer = m.group.host.meta.state.LastProducer() }
+func (m *partitionMachine) lead()              {}
 
 func (m *partitionMachine) tick(r *reconciler) {
 	r.proposeRetention(m.group)

@@ -40,9 +40,6 @@ func (t *producers) epochs(id api.ProducerID) (low, high api.Epoch) {
 	return 0, t.forgotten
 }
 
-// LastProducer is the highest producer id that was given out.
-func (s *State) LastProducer() api.ProducerID { return s.lastProducer }
-
 // initProducer gives out a new producer id, or the next epoch of a known id, which fences the
 // previous epoch.
 //

@@ -129,6 +129,7 @@ type State struct {
 	start, end api.Offset
 	clock      logclock.Clock
 	producers  producers
+	departed   departed
 	settings   Settings
 	// age is the time since the log began, as its leaders have measured it with their monotonic
 	// clocks. It never decreases.

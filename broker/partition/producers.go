@@ -102,9 +102,6 @@ func (s *State) KnownProducers() int { return s.producers.Len() }
 // Knows reports whether the partition remembers a producer.
 func (s *State) Knows(id api.ProducerID) bool { return s.producers.Get(id) != nil }
 
-// EvictsProducers reports whether the table is so full that each new producer displaces another.
-func (s *State) EvictsProducers() bool { return s.producers.Len() >= MaxProducers-1 }
-
 // expireProducers forgets idle producers, and makes space for one more. A producer with an open
 // transaction is not idle. The loop ends because MaxOpenTransactions is below MaxProducers.
 func (s *State) expireProducers() {
@@ -112,6 +109,8 @@ func (s *State) expireProducers() {
 		for _, e := range s.producers.Expire(s.clock.Elapsed()) {
 			if s.level >= api.IntegrityLevel && s.ledger.openOf(e.Key) != nil {
 				*s.producers.Use(e.Key, s.clock.Elapsed()) = e.Value
+			} else {
+				s.departed.add(e.Key, &e.Value, s.producers.Len())
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/broker/logclock"
 )
 
 func resumed(number uint64, p batch.Producer) []byte {
@@ -56,7 +57,30 @@ func TestOpenTransactionKeepsItsProducer(t *testing.T) {
 	for id := range api.ProducerID(MaxProducers) {
 		s.Apply(write(0, batch.Producer{ID: open + 1 + id}, 1))
 	}
-	if out := s.Apply(write(1, batch.Producer{ID: 1, Sequence: 1}, 1)); out.Code != api.Code_OK || s.Knows(open+1) || !s.EvictsProducers() {
+	if out := s.Apply(write(1, batch.Producer{ID: 1, Sequence: 1}, 1)); out.Code != api.Code_OK || s.Knows(open+1) || s.KnownProducers() < MaxProducers-1 {
 		t.Errorf("%+v, with %d producers", out, s.KnownProducers())
+	}
+}
+
+func TestIdleProducersLeaveTheirNextSequence(t *testing.T) {
+	const last = 3 * minDeparted
+	s, now := New(api.IntegrityLevel, 1<<20), api.Milliseconds(0)
+	for id := range api.ProducerID(last) {
+		s.Apply(write(0, batch.Producer{ID: 1 + id}, 2))
+	}
+	for ; s.KnownProducers() > 0; now += logclock.MaxStep {
+		s.Apply(EncodeRoll(Tag{}, now))
+	}
+	follows := func(id api.ProducerID, epoch api.Epoch, sequence api.Sequence) bool {
+		return s.FollowsForgotten(batch.Info{Producer: id, Epoch: epoch, Sequence: sequence})
+	}
+	if !follows(last, 0, 2) || !follows(last-minDeparted, 0, 2) {
+		t.Error("the next batch is not recognized")
+	}
+	if follows(last, 0, 1) || follows(last, 0, 3) || follows(last, 1, 2) || follows(last+1, 0, 2) {
+		t.Error("another batch is taken for the next")
+	}
+	if follows(1, 0, 2) {
+		t.Error("the oldest producer is still kept")
 	}
 }

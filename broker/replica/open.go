@@ -345,6 +345,3 @@ func removeLeftovers(cfg Config, live uint64, done func()) {
 		next(0)
 	})
 }
-
-// IsFirstLeader reports whether this replica leads, and has won the first election of its group.
-func (r *Replica) IsFirstLeader() bool { return r.Leads() && r.Role().Term == firstTerm+1 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/partition"
 )
 
 // expectOffsets pipelines batches of producer 1. An offset of -1 stands for a retriable refusal.
@@ -46,7 +47,9 @@ func TestProducerGoesOnInATopicThatIsCreatedAgain(t *testing.T) {
 	k := withProducer(t)
 	k.expectOffsets([]api.Sequence{0, 1}, 0, 1)
 	k.askNode(&api.DeleteTopicRequest{Topic: &api.TopicRef{Name: "orders"}})
-	k.cluster.createTopic("orders", 1).expectOffsets([]api.Sequence{2, 3, 2}, 0, 1, 0)
+	k = k.cluster.createTopic("orders", 1)
+	k.expectOffsets([]api.Sequence{2, 3}, -1, -1)
+	k.expectOffsets([]api.Sequence{2, 3, 2}, 0, 1, 0)
 }
 
 func TestNoBatchOvertakesARefusedOne(t *testing.T) {
@@ -63,6 +66,39 @@ func TestNoBatchOvertakesOneThatWentToTheOldLeader(t *testing.T) {
 	old.expectOffsets([]api.Sequence{7}, -1)
 	k.expectOffsets([]api.Sequence{8}, -1)
 	k.expectOffsets([]api.Sequence{7, 8}, 0, 1)
+}
+
+// The producer's metadata still names the leader of the deleted topic.
+func TestNoBatchOvertakesOneThatWentToAFollowerOfANewTopic(t *testing.T) {
+	k := withProducer(t)
+	k.cluster.connect(k.node%3+1, Config{}).expectOffsets([]api.Sequence{7}, -1)
+	k.expectOffsets([]api.Sequence{8}, -1)
+	k.expectOffsets([]api.Sequence{7, 8}, 0, 1)
+}
+
+func TestFullTableOfProducers(t *testing.T) {
+	const others, atOnce = partition.MaxProducers, 500
+	k := newTestCluster(t).createTopic("orders", 1)
+	k.expectOffsets([]api.Sequence{0}, 0)
+	write := func(id api.ProducerID, s api.Sequence) *kmsg.ProduceRequest {
+		return produceRecord(0, batch.Producer{ID: id, Sequence: s}, batch.Record{})
+	}
+	for id := range api.ProducerID(others) {
+		if k.send(write(3+id, 0)); len(k.sent) == atOnce {
+			for range atOnce {
+				receive[*kmsg.ProduceResponse](k)
+			}
+		}
+	}
+	k = k.cluster.connect(k.node, Config{})
+	k.expectOffsets([]api.Sequence{1, 2}, others+1, others+2) // the forgotten producer needs no retry
+
+	got := mapped([]api.Sequence{1, 0, 1}, func(s api.Sequence) int64 {
+		return roundTrip[*kmsg.ProduceResponse](k, write(2, s)).Topics[0].Partitions[0].BaseOffset
+	})
+	if !slices.Equal(got, []int64{-1, others + 3, others + 4}) {
+		t.Errorf("a new producer's second, first and second batch get the offsets %v", got)
+	}
 }
 
 func TestPrecedenceAtItsLimits(t *testing.T) {
