@@ -56,9 +56,13 @@ func TestConfluentKafkaPython(t *testing.T) {
 
 func TestKafkaJS(t *testing.T) {
 	t.Parallel()
+	runScenario(t, kafkaJS(t))
+}
+
+func kafkaJS(t *testing.T) driver {
 	d := programDriver("NODE_PATH="+installed(t, "node_modules"), "node", "testdata/driver.js")
 	d.idempotent, d.redialing = true, 45*time.Second
-	runScenario(t, d)
+	return d
 }
 
 // withEachGroupProtocol runs a test with each value of group.protocol. "consumer" is KIP-848.

@@ -58,7 +58,7 @@ func runScenario(t *testing.T, d driver) {
 	if slices.ContainsFunc(second.records(), func(r record) bool { return r.offset == 0 }) {
 		t.Error("the second member began at offset 0, and not at the first member's commit")
 	}
-	s.checkSeek(stored)
+	s.checkSeek(stored, stored[0][len(stored[0])/2].timestamp)
 }
 
 func (s *scenario) startProducer() {

@@ -91,12 +91,15 @@ func (s *scenario) wasSent(r record) bool {
 
 var digits = regexp.MustCompile(`-?\d+`)
 
-// checkSeek asks the client for the offsets at the timestamp of a record in the middle.
-func (s *scenario) checkSeek(stored storedTopic) {
-	timestamp := stored[0][len(stored[0])/2].timestamp
+// checkSeek asks the client for the offsets at a timestamp.
+func (s *scenario) checkSeek(stored storedTopic, timestamp int64) {
 	var got, want []string
 	for p, log := range stored {
-		want = append(want, fmt.Sprint(p, slices.IndexFunc(log, func(r record) bool { return r.timestamp >= timestamp })))
+		offset := int64(-1)
+		if i := slices.IndexFunc(log, func(r record) bool { return r.timestamp >= timestamp }); i >= 0 {
+			offset = log[i].offset
+		}
+		want = append(want, fmt.Sprint(p, offset))
 	}
 	for line := range strings.Lines(processtest.Must(s.T, s.seek(s.Bootstrap(), fmt.Sprint(timestamp)), "")) {
 		got = append(got, strings.Join(digits.FindAllString(line, -1), " "))
