@@ -41,18 +41,17 @@ func (r *run) endFaults() {
 	r.LogEvent("", recording.Healed)
 }
 
-// untilRecovered waits for the plan's time for recovery. To that it adds what the rate limit makes the
-// rounds of two compaction passes cost: the one that runs, and the one for the records behind it.
+// untilRecovered waits for the plan's time for recovery, plus what the rate limit makes the rounds of
+// compaction passes cost. That ends, because only uncleaned records need rounds.
 func (r *run) untilRecovered(done func() bool) bool {
-	duringRounds := func() bool {
-		more := r.convergence.TimeForRounds()
-		return more > 0 && r.Until(more, done)
+	began := r.World.Agenda.Now()
+	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {
+		if r.Until(limit-waited, done) {
+			return true
+		}
+		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)
 	}
-	recovered := r.Until(r.Liveness(), done)
-	for range 2 {
-		recovered = recovered || duringRounds()
-	}
-	return recovered
+	return false
 }
 
 // awaitRecovery waits until the cluster has recovered and all clients are done. If that takes

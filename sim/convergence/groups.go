@@ -148,16 +148,16 @@ func (c *Check) Unbalanced() testbed.Unmet {
 	return testbed.Unmet{}
 }
 
-// TimeForRounds returns how much longer the running compaction passes take with the plan's key map and
-// rate limit, than with a map that holds all their keys.
-func (c *Check) TimeForRounds() env.Time {
+// TimeForRounds returns how much longer the compaction passes since a time take with the plan's key map
+// and rate limit, than with a map that holds all their keys.
+func (c *Check) TimeForRounds(since env.Time) env.Time {
 	keys, rate := c.run.Plan.Thresholds["node.CleanKeys"], c.run.Plan.Thresholds["node.CleanRate"]
 	if keys == 0 || rate == 0 {
 		return 0
 	}
 	var work int64
 	for _, id := range c.wantedGroups() {
-		work += c.run.Oracle.WorkOfRounds(id, int(keys))
+		work += c.run.Oracle.WorkOfRounds(id, int(keys), since)
 	}
 	return env.Time(work/rate) * env.Second
 }

@@ -26,6 +26,8 @@ type cleanLog struct {
 	pieces []livePiece
 	// copies has what each pass has written, until its files can be dropped.
 	copies []tableCopy
+	// costs has the work of each pass.
+	costs []passCost
 	// segmentBytes is the largest segment.bytes that a pass has begun with.
 	segmentBytes uint64
 }

@@ -49,6 +49,10 @@ func (l *logs) checkCompaction(g *group, f *segment.Frame, e effect, start api.O
 		if what := l.beginPass(g); what != "" {
 			l.fail(WrongPass, about, "entry %d of group %d begins pass %d over the offsets below %d, although %s", f.Index, g.id, pass.Number, pass.End, what)
 		}
+		g.clean.noteCost(start, pass.End)
+	}
+	if _, runs := p.Pass(); !runs {
+		g.clean.endCost(l.world.Now())
 	}
 }
 
@@ -186,30 +190,6 @@ func (l *logs) PendingCompaction(id api.GroupID) string {
 		return fmt.Sprintf("group %d is at offset %d of compaction pass %d, which ends at %d", id, pass.Cursor, pass.Number, pass.End)
 	}
 	return l.overdue(g)
-}
-
-// recordWork is what the cleaner's rate limit charges for a record, besides its bytes.
-const recordWork = 64
-
-// WorkOfRounds returns how many bytes a partition's running pass has to read again, because its key map
-// holds only so many keys. Each further round reads the uncleaned records, and then all records.
-func (l *logs) WorkOfRounds(id api.GroupID, mapKeys int) int64 {
-	if !l.Compacted(id) {
-		return 0
-	}
-	g, keys, work := l.groups[id], make(map[string]bool), int64(0)
-	p := g.machine.partition()
-	if _, runs := p.Pass(); !runs {
-		return 0
-	}
-	for offset, r := range g.clean.between(p.LogStart(), g.pass.End) {
-		reads := int64(1)
-		if offset >= g.clean.point {
-			keys[string(r.Key)], reads = true, 2
-		}
-		work += reads * (recordWork + max(r.bytes, int64(len(r.Key)+len(r.Value))))
-	}
-	return work * int64(len(keys)/mapKeys)
 }
 
 // overdue says why a pass is long due, or returns "". It doubles each limit, because the broker keeps
