@@ -12,7 +12,7 @@ TEST     = $(GO) tool gotestsum --format-hide-empty-pkg --raw-command -- $(GO) t
 # Many tests mostly wait, so more of them run at a time than there are cores.
 CROWD    = -p $$((2 * $(JOBS))) -parallel $$((2 * $(JOBS)))
 
-.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted mutants coverage fuzz build dist bench benchtest benchdiff
+.PHONY: sim test dev demo record-demo e2e clients race lint generate campaign planted regressions mutants coverage fuzz build dist bench benchtest benchdiff
 
 # 60 seeded clusters with faults, every history checked.
 sim:
@@ -113,6 +113,10 @@ campaign: build
 # Plants each bug of the kill sheet, and prints by which seed and verdict it is found.
 planted:
 	$(GO) run ./sim/planted/killsheet --jobs $(JOBS) $(ARGS)
+
+# Undoes the fix of each real bug, and shows that its test fails.
+regressions:
+	$(GO) run ./sim/planted/regressions --jobs $(JOBS) $(ARGS)
 
 # Draws COUNT mechanical bugs from SEED, and prints which ones seeds find in BUDGET CPU seconds each.
 SEED   ?= 1

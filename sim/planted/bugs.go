@@ -19,6 +19,9 @@ var lists embed.FS
 // Bugs reads the planted bugs from all lists. The first lines of bugs/core.txt describe the format.
 func Bugs() ([]Bug, error) { return readFolder(lists, "bugs") }
 
+// Fixed is the folder of the real bugs, from the root of the project.
+const Fixed = "sim/planted/fixed"
+
 // Read reads bugs from a list in the same format, or from all lists (*.txt) in a folder.
 func Read(name string) ([]Bug, error) {
 	info, err := os.Stat(name)
@@ -93,6 +96,9 @@ func (b *Bug) String() string {
 	if b.Verdicts != nil {
 		lines = append(lines, "verdicts "+strings.Join(b.Verdicts, " "))
 	}
+	if b.Test != (Test{}) {
+		lines = append(lines, "test "+b.Test.Package+" "+b.Test.Name)
+	}
 	lines = append(lines, "why "+b.Why)
 	for _, e := range b.Edits {
 		lines = append(lines, "-- "+e.File, "<<<", e.Old, "===", e.New, ">>>")
@@ -147,6 +153,10 @@ func (r *reader) readLine() error {
 		b.Plans = []string{"--" + word, rest}
 	case "verdicts":
 		b.Verdicts = strings.Fields(rest)
+	case "test":
+		if b.Test.Package, b.Test.Name, _ = strings.Cut(rest, " "); !strings.HasPrefix(rest, "./") || b.Test.Name == "" {
+			return fmt.Errorf("test %.80q: give a package and a name, as in \"test ./broker TestProduce\"", rest)
+		}
 	case "why":
 		b.Why = rest
 	case "--":

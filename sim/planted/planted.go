@@ -31,9 +31,19 @@ type Bug struct {
 	// Verdicts are the names of the verdicts that show the bug. A run must fail with one of them.
 	// If there are none, any failure counts.
 	Verdicts []string
+	// Test is set for a real bug, whose edits undo its fix.
+	Test Test
 	// Why says in a sentence why the edit is a bug.
 	Why   string
 	Edits []Edit
+}
+
+// Test names a regression test.
+type Test struct {
+	// Package is a path from the root of the project, such as ./broker.
+	Package string
+	// Name may go on to a subtest, after a slash.
+	Name string
 }
 
 // Edit replaces one piece of text in one file.

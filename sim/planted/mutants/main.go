@@ -125,9 +125,11 @@ func (t *table) hunt(ctx context.Context, s *lab.Simulator, b *planted.Bug, r *r
 			break
 		}
 	}
-	if t.tests {
-		r.tested, err = t.lab.Test(ctx, b)
+	if !t.tests {
+		return nil
 	}
+	failure, err := t.lab.Test(ctx, b)
+	r.tested = failure != nil
 	return err
 }
 

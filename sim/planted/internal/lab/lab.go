@@ -18,15 +18,17 @@ import (
 
 // Lab has the simulators for a list of bugs. Its methods may be called concurrently.
 type Lab struct {
-	root   string
-	folder string // temporary
-	// shared is the simulator that has all bugs of switched, each behind a switch.
-	shared   string
-	switched map[string]bool
+	root     string
+	folder   string // temporary
+	switches *switches
+	// shared builds the simulator that has all switches, when it is first called.
+	shared func() (*Simulator, error)
 	// clean builds the simulator without a bug, when it is first called.
 	clean func() (*Simulator, error)
 	// controls maps a Trial to a function that returns its outcome without a bug.
 	controls sync.Map
+	// testBinaries maps a package to a function that builds its tests with all switches.
+	testBinaries sync.Map
 }
 
 // Root returns the root folder of the checkout.
@@ -38,30 +40,24 @@ func Root(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(where)), nil
 }
 
-// Open builds one simulator for all bugs that change only the bodies of functions. The caller must
-// call Close.
+// Open returns a lab in which all bugs that change only the bodies of functions share one build. The
+// caller must call Close.
 func Open(ctx context.Context, root string, bugs []planted.Bug) (*Lab, error) {
 	all, err := newSwitches(root, bugs)
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{root: root}
+	l := &Lab{root: root, switches: all}
 	if l.folder, err = os.MkdirTemp("", "planted-"); err != nil {
 		return nil, err
 	}
+	l.shared = sync.OnceValues(func() (*Simulator, error) { return l.build(ctx, all.texts()) })
 	l.clean = sync.OnceValues(func() (*Simulator, error) {
-		if l.shared != "" {
-			return &Simulator{path: l.shared}, nil
+		if s, err := l.shared(); err == nil {
+			return s, nil
 		}
 		return l.build(ctx, nil)
 	})
-	if len(all.bugs) == 0 {
-		return l, nil
-	}
-	// If a bug does not compile, each gets a build of its own, whose error then names the right one.
-	if s, err := l.build(ctx, all.texts()); err == nil {
-		l.shared, l.switched = s.path, all.bugs
-	}
 	return l, nil
 }
 
@@ -70,8 +66,11 @@ func (l *Lab) Close() error { return os.RemoveAll(l.folder) }
 
 // With calls use with a simulator that has the bug.
 func (l *Lab) With(ctx context.Context, b *planted.Bug, use func(*Simulator) error) error {
-	if l.switched[b.Name] {
-		return use(&Simulator{path: l.shared, bug: b.Name})
+	if l.switches.bugs[b.Name] {
+		// If a bug does not compile, each gets a build of its own, whose error then names the right one.
+		if s, err := l.shared(); err == nil {
+			return use(&Simulator{path: s.path, bug: b.Name})
+		}
 	}
 	texts, err := b.Apply(l.root)
 	if err != nil {
