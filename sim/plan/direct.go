@@ -2,17 +2,6 @@ package plan
 
 import "github.com/reprise-mq/reprise/broker/prng"
 
-// direct makes the standard plan of a seed, with nodes that write entries directly to segments, and
-// with power failures.
-func direct(seed uint64) *Plan {
-	g := newGenerator(seed)
-	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
-	g.needsProcessFaults = true
-	p := g.standard()
-	p.Config.DirectBytes = drawDirectBytes(g.seed)
-	return p
-}
-
 // drawDirectBytes draws Config.DirectBytes. Depending on the value, all, many or few record batches
 // are large enough for a direct write.
 func drawDirectBytes(seed *prng.Stream) int {

@@ -65,13 +65,12 @@ func (g *generator) lostMajority() {
 	p, s := g.plan, g.seed.Split(string(LostMajority))
 	switch s.Below(5) {
 	case 0, 1:
-		g.transactions()
+		g.standard(transactions)
 	case 2:
-		g.compaction()
+		g.standard(compaction)
 	default:
 		g.setLength(15_000)
-		g.setWorkload([]string{"", workloads.Group, workloads.Group, workloads.Membership, workloads.Mixed}[s.Below(5)])
-		g.standard()
+		g.standard(ordinary([]string{"", workloads.Group, workloads.Group, workloads.Membership, workloads.Mixed}[s.Below(5)]))
 		g.thinFaults(s)
 	}
 	// A survivor's replica may be the last, so its disk must be whole.

@@ -46,6 +46,10 @@ type generator struct {
 	needsProcessFaults bool
 	// shards is the number of shards in a plan with a pipeline.
 	shards int64
+	// own has the random numbers of the pipeline.
+	own *prng.Stream
+	// largeRecords: some records may be enlarged.
+	largeRecords bool
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.
@@ -64,26 +68,13 @@ func newGenerator(seed uint64) *generator {
 func Generate(seed uint64) *Plan {
 	g := newGenerator(seed)
 	if g.seed.Split(workloads.Transactions).Chance(1, 5) {
-		return g.transactions()
+		return g.standard(transactions)
 	}
 	if g.seed.Split(workloads.Compaction).Chance(1, 5) {
-		return g.compaction()
+		return g.standard(compaction)
 	}
 	g.drawLength()
-	g.setWorkload(shares[g.seed.Split("workload").Below(int64(len(shares)))])
-	return g.standard()
-}
-
-func (g *generator) standard() *Plan {
-	g.plan.Workload.Roaming = g.seed.Split("roaming").Chance(1, 4)
-	g.plan.Workload.Scanners = int(max(0, g.seed.Split("scanners").Between(-1, 2)))
-	g.drawFamilies()
-	g.drawFaults()
-	g.drawThresholds()
-	g.drawKafka()
-	g.finish(workloads.Generate(g.plan.Seed, g.plan.Workload))
-	g.enlargeRecords()
-	return g.plan
+	return g.standard(ordinary(g.drawKind()))
 }
 
 // drawFaults draws the settings of the cluster, and then the faults of all families that are on.
@@ -135,6 +126,7 @@ func (g *generator) drawFamilies() {
 	f.Clock = g.seed.Split("clock family").Chance(1, 2)
 	f.Load = g.seed.Split("load family").Chance(1, 2)
 	g.plan.Blackout = f.Process && s.Chance(1, 2)
+	f.Disk = f.Disk || g.plan.Pipeline.Compacts() && f.Process && g.own.Chance(1, 2)
 }
 
 // drawConfig draws the settings of the cluster and its machines. Files are small, so that a run

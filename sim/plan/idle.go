@@ -19,14 +19,6 @@ func (g *generator) addColdPartitions() {
 // Each partition then has pauses in which its raft group quiesces.
 const idlePartitions = 40
 
-// idle makes a standard plan with many partitions, whose raft groups may quiesce.
-func (g *generator) idle() *Plan {
-	g.plan.Workload.Partitions = idlePartitions
-	p := g.standard()
-	p.Config.Quiesce = true
-	return p
-}
-
 // troubleWhileIdle twice kills, pauses or isolates a leader's node while many of its groups are
 // quiescent. A short absence makes only one of two nodes give up the session between them (see
 // package liveness).

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // ErrScenario: there is no scenario with this name. The wrapping error lists the existing ones.
@@ -146,15 +145,18 @@ func GenerateScenario(name string, seed uint64) (*Plan, error) {
 		all[at].draw(g)
 		return g.plan, nil
 	}
-	g.plan.Families = all[at].families
+	return g.generate(ordinary(""), all[at].stage, usualSettings), nil
+}
+
+// stage plays the scenario several times.
+func (c Scenario) stage(g *generator) {
+	g.plan.Families = c.families
 	g.drawConfig()
-	s := g.seed.Split("scenario " + name)
+	s := g.seed.Split("scenario " + c.Name)
 	for when := firstStage; when+nextStage <= g.plan.Safety; when += nextStage {
-		all[at].play(script{g}, s, when+between(s, 0, 2_000))
+		c.play(script{g}, s, when+between(s, 0, 2_000))
 	}
-	g.plan.Scenario = &Staged{Name: name, Kinds: g.kinds()}
-	g.finish(workloads.Generate(seed, g.plan.Workload))
-	return g.plan, nil
+	g.plan.Scenario = &Staged{Name: c.Name, Kinds: g.kinds()}
 }
 
 // kinds returns the kinds of faults that the plan has so far, in the order of Kinds.

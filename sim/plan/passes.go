@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// compaction makes a plan of the workload of that name: a pipeline of one step, whose topic is compacted.
+// compaction adds a pipeline of one step, whose topic is compacted.
 // Segments are small and lags are short, so that one pass follows another.
-func (g *generator) compaction() *Plan {
+func (g *generator) compaction() {
 	p, s := g.plan, g.seed.Split("compacted topic")
 	g.beginPipeline(workloads.Compaction)
 	g.shards = 1
@@ -24,9 +24,12 @@ func (g *generator) compaction() *Plan {
 		c, lag := &p.Pipeline.Compaction, between(s, longLag, 2*longLag)
 		c.Keys, c.MinLag, c.MaxLag, p.Pipeline.Bystander = s.Between(100, 400), lag, lag, true
 	}
-	g.drawFamilies()
-	p.Families.Disk = p.Families.Disk || p.Families.Process && s.Chance(1, 2)
-	g.drawPipelineRun(s)
+	g.own = s
+}
+
+func (g *generator) tuneCompaction() {
+	p, s := g.plan, g.own
+	g.tunePipeline(s)
 	for _, t := range thresholds {
 		if s := s.Split(t.name); (t.limitsPasses() || t.name == WithGzip) && s.Chance(1, 2) {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
@@ -36,8 +39,6 @@ func (g *generator) compaction() *Plan {
 	if p.Families.Disk { // so that passes read synced files, and meet their damage
 		p.Config.CheckpointBytes, p.Thresholds["node.TailBytes"] = 4*kibi, 64
 	}
-	g.finish(workloads.Generate(p.Seed, p.Workload))
-	return p
 }
 
 // longLag is the least minimum lag of a large table, in milliseconds.

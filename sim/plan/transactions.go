@@ -23,8 +23,8 @@ const (
 // run out, and readers get records and aborted transactions from the disk.
 var transactionThresholds = []string{"node.TransactionEpochs", "node.RecentAborts", "node.CachedOutcomes", "node.TailBytes"}
 
-// transactions makes a plan of the workload of that name.
-func (g *generator) transactions() *Plan {
+// transactions adds a pipeline of two or three steps.
+func (g *generator) transactions() {
 	p, s := g.plan, g.seed.Split("pipeline")
 	g.beginPipeline(workloads.Transactions)
 	g.shards = s.Between(1, 3)
@@ -35,12 +35,14 @@ func (g *generator) transactions() *Plan {
 	for i := range 2 + s.Below(3)/2 {
 		p.Pipeline.Steps = append(p.Pipeline.Steps, drawStep(s.Split(StepName(int(i)))))
 	}
-	g.drawFamilies()
-	g.drawPipelineRun(s)
+	g.own = s
+}
+
+func (g *generator) tuneTransactions() {
+	p, s := g.plan, g.own
+	g.tunePipeline(s)
 	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
 	p.Liveness += p.Pipeline.ExtraLiveness()
-	g.finish(workloads.Generate(p.Seed, p.Workload))
-	return p
 }
 
 // beginPipeline sets the workload. A transaction costs as much as ten produces, so the plan is short,
@@ -51,11 +53,9 @@ func (g *generator) beginPipeline(kind string) {
 	g.setLength(15_000)
 }
 
-// drawPipelineRun draws the faults and the thresholds.
-func (g *generator) drawPipelineRun(s *prng.Stream) {
+// tunePipeline lowers the thresholds of transactions.
+func (g *generator) tunePipeline(s *prng.Stream) {
 	p := g.plan
-	g.drawFaults()
-	g.drawThresholds()
 	p.Thresholds = p.Thresholds.with(groupShards, g.shards)
 	for _, t := range thresholds {
 		if slices.Contains(transactionThresholds, t.name) && s.Chance(1, 2) {

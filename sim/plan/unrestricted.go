@@ -1,19 +1,18 @@
 package plan
 
-import "github.com/reprise-mq/reprise/workloads"
-
 // GenerateUnrestricted makes a plan that may damage the data of a majority of the nodes. No fault
 // rolls a node back to an older state, because no node can notice that by itself. If a majority
 // were rolled back, acknowledged records would be lost without a trace.
 func GenerateUnrestricted(seed uint64) *Plan {
-	g := newGenerator(seed)
+	return newGenerator(seed).generate(ordinary(""), (*generator).unrestricted, usualSettings)
+}
+
+func (g *generator) unrestricted() {
 	g.plan.Unrestricted = true
 	g.drawFamilies()
 	g.plan.Families.Process, g.plan.Families.Disk, g.plan.Blackout = true, true, false
 	g.drawFaults()
 	g.damageManyNodes()
-	g.finish(workloads.Generate(seed, g.plan.Workload))
-	return g.plan
 }
 
 // damageManyNodes damages several nodes: the same place of a segment on each of them, their

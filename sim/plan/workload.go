@@ -35,21 +35,18 @@ func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
 	g := newGenerator(seed)
 	switch kind {
 	case "idle":
-		return g.idle(), nil
+		return g.standard(idle), nil
 	case "direct":
-		return direct(seed), nil
+		return g.standard(direct), nil
 	case workloads.Transactions:
-		return g.transactions(), nil
+		return g.standard(transactions), nil
 	case workloads.Compaction:
-		return g.compaction(), nil
+		return g.standard(compaction), nil
 	}
 	if !slices.Contains(Workloads(), kind) {
 		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))
 	}
-	if kind != "log" {
-		g.setWorkload(kind)
-	}
-	return g.standard(), nil
+	return g.standard(ordinary(strings.TrimPrefix(kind, "log"))), nil
 }
 
 // setWorkload sets the kind of the workload.
@@ -65,4 +62,31 @@ func (g *generator) setWorkload(kind string) {
 	if w.Grouped() {
 		g.addGroup()
 	}
+}
+
+// workload is what the clients of a plan do.
+type workload struct {
+	// begin adds the clients. tune, if set, overrides drawn settings.
+	begin, tune func(*generator)
+}
+
+var (
+	transactions = workload{(*generator).transactions, (*generator).tuneTransactions}
+	compaction   = workload{(*generator).compaction, (*generator).tuneCompaction}
+	idle         = workload{
+		func(g *generator) { g.plan.Workload.Partitions = idlePartitions },
+		func(g *generator) { g.plan.Config.Quiesce = true },
+	}
+	direct = workload{
+		func(g *generator) { g.setWorkload(g.drawKind()); g.needsProcessFaults = true },
+		func(g *generator) { g.plan.Config.DirectBytes = drawDirectBytes(g.seed) },
+	}
+)
+
+func ordinary(kind string) workload {
+	return workload{begin: func(g *generator) { g.setWorkload(kind) }}
+}
+
+func (g *generator) drawKind() string {
+	return shares[g.seed.Split("workload").Below(int64(len(shares)))]
 }
