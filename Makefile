@@ -105,10 +105,12 @@ benchdiff:
 generate:
 	$(BUF) generate --path broker/api --path broker/rpc
 
-# Fresh seeds for a given time; a seed that fails is kept under out/.
+# Searches for MINUTES, plus builds: 70 % fresh seeds, 20 % the broker's property tests, 10 % fuzzers.
+# A seed that fails is kept under out/.
 MINUTES ?= 10
 campaign: build
-	bin/reprise-sim campaign --minutes $(MINUTES) --jobs $(JOBS) --save out/campaign
+	bin/reprise-sim campaign --minutes $$(((7 * $(MINUTES) + 5) / 10)) --jobs $(JOBS) --save out/campaign
+	$(GO) run ./sim/planted/properties --jobs $(JOBS) --rapid-time $$((12 * $(MINUTES)))s --fuzzers $(MINUTES) --fuzz-time 6s
 
 # Plants each bug of the kill sheet, and prints by which seed and verdict it is found.
 planted:
@@ -130,14 +132,7 @@ SEEDS ?= 200
 coverage:
 	$(GO) run ./sim/planted/coverage --seeds $(SEEDS) --jobs $(JOBS)
 
-# Every decoder, fuzzed for FUZZTIME each. What is found is kept under testdata. Without the bound on
-# minimizing, most of the time would go into making large inputs smaller.
+# Every decoder, fuzzed for FUZZTIME each. What is found is kept under testdata.
 FUZZTIME ?= 5m
 fuzz:
-	@set -e; mkdir -p out; for dir in $$(git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u); do \
-	  for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$dir/*_test.go | cut -c6-); do \
-	    echo "== $$dir $$target"; \
-	    $(GO) test ./$$dir -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x >out/fuzz.log 2>&1 \
-	      || { cat out/fuzz.log; exit 1; }; \
-	    tail -n 3 out/fuzz.log; \
-	  done; done
+	$(GO) run ./sim/planted/properties --jobs $(JOBS) --rapid-time 0 --fuzz-time $(FUZZTIME)

@@ -147,6 +147,8 @@ var plan = map[string]int{
 	"sim/planted/demo":            16,
 	"sim/planted/killsheet":       16,
 	"sim/planted/mutants":         16,
+	"sim/planted/properties":      16,
+	"sim/planted/regressions":     16,
 
 	"cmd/bare":          8,
 	"cmd/bench/machine": 8,

@@ -122,25 +122,25 @@ func (l *Lab) Control(ctx context.Context, t Trial) (*Outcome, error) {
 	return once.(func() (*Outcome, error))()
 }
 
-// Each calls do for every bug, jobs at a time, and report with each result as it comes. report is
+// Each calls do for every item, jobs at a time, and report with each result as it comes. report is
 // never called concurrently. Each returns early only if ctx is done.
-func Each[R any](ctx context.Context, bugs []planted.Bug, jobs int, do func(*planted.Bug) R, report func(*planted.Bug, R)) error {
+func Each[T, R any](ctx context.Context, items []T, jobs int, do func(*T) R, report func(*T, R)) error {
 	var (
 		wait    sync.WaitGroup
 		lock    sync.Mutex
 		running = make(chan struct{}, jobs)
 	)
-	for i := range bugs {
+	for i := range items {
 		if running <- struct{}{}; ctx.Err() != nil {
 			break
 		}
 		wait.Go(func() {
 			defer func() { <-running }()
-			result := do(&bugs[i])
+			result := do(&items[i])
 			lock.Lock()
 			defer lock.Unlock()
 			if ctx.Err() == nil {
-				report(&bugs[i], result)
+				report(&items[i], result)
 			}
 		})
 	}
