@@ -96,6 +96,9 @@ func (b *Bug) String() string {
 	if b.Verdicts != nil {
 		lines = append(lines, "verdicts "+strings.Join(b.Verdicts, " "))
 	}
+	if b.Missed != "" {
+		lines = append(lines, "missed "+b.Missed)
+	}
 	if b.Test != (Test{}) {
 		lines = append(lines, "test "+b.Test.Package+" "+b.Test.Name)
 	}
@@ -157,6 +160,8 @@ func (r *reader) readLine() error {
 		if b.Test.Package, b.Test.Name, _ = strings.Cut(rest, " "); !strings.HasPrefix(rest, "./") || b.Test.Name == "" {
 			return fmt.Errorf("test %.80q: give a package and a name, as in \"test ./broker TestProduce\"", rest)
 		}
+	case "missed":
+		b.Missed = rest
 	case "why":
 		b.Why = rest
 	case "--":

@@ -25,9 +25,11 @@ type Bug struct {
 	// Loses: the bug loses or duplicates data, or makes a client read wrong data. The clients'
 	// history alone must show such a bug.
 	Loses bool
-	// Plans are arguments of reprise-sim run that choose the plans. If there are none, each seed
-	// makes its own plan.
+	// Plans is a hint: arguments of reprise-sim run that choose the plans, in case standard seeds do not
+	// find the bug.
 	Plans []string
+	// Missed says why seeds do not find the bug; "" if they do.
+	Missed string
 	// Verdicts are the names of the verdicts that show the bug. A run must fail with one of them.
 	// If there are none, any failure counts.
 	Verdicts []string

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -17,6 +18,13 @@ import (
 
 // choice holds the flags that choose the bugs.
 type choice struct{ list, only, since string }
+
+// sample returns so many of the bugs that are not listed as missed, drawn by a seed.
+func sample(bugs []planted.Bug, count int, seed uint64) []planted.Bug {
+	bugs = slices.DeleteFunc(slices.Clone(bugs), func(b planted.Bug) bool { return b.Missed != "" })
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(bugs), func(i, j int) { bugs[i], bugs[j] = bugs[j], bugs[i] })
+	return bugs[:min(count, len(bugs))]
+}
 
 // bugs returns the chosen bugs. It returns an error if one of them cannot be planted or found.
 func (c choice) bugs(ctx context.Context, root string) ([]planted.Bug, error) {

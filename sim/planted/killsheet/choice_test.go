@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-mq/reprise/sim/planted"
 )
 
 // The verdicts, scenarios and workloads on the kill sheet exist.
@@ -56,5 +58,18 @@ func TestChoice(t *testing.T) {
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+func TestSampleRotates(t *testing.T) {
+	bugs, drawn := []planted.Bug{{Name: "a"}, {Name: "b", Missed: "so"}, {Name: "c"}, {Name: "d"}}, make(map[string]bool)
+	for seed := range uint64(50) {
+		got := sample(bugs, 1, seed)
+		if drawn[got[0].Name] = true; len(got) != 1 || sample(bugs, 9, seed)[0].Name != got[0].Name {
+			t.Fatalf("seed %d draws %v, and then %v", seed, got, sample(bugs, 9, seed))
+		}
+	}
+	if len(drawn) != 3 || drawn["b"] {
+		t.Errorf("drawn: %v, want all but the miss", drawn)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,10 +26,10 @@ func main() { cli.Main(newCommand()) }
 
 func newCommand() *cobra.Command {
 	var (
-		s      sheet
-		c      choice
-		seeds  string
-		budget uint32
+		s                 sheet
+		c                 choice
+		seeds             string
+		budget, hintAfter uint32
 	)
 	cmd := &cobra.Command{
 		Use: "killsheet", Args: cli.NoArguments,
@@ -42,6 +43,7 @@ func newCommand() *cobra.Command {
 				return cli.Usagef("--jobs %d: give at least 1", s.jobs)
 			}
 			s.out, s.search.Budget = cmd.OutOrStdout(), time.Duration(budget)*time.Second
+			s.hintAfter = time.Duration(hintAfter) * time.Second
 			return s.run(cmd.Context(), c)
 		},
 	}
@@ -49,8 +51,10 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&c.list, "list", "", "take the bugs from this `file`, or from the *.txt of this folder, instead of sim/planted/bugs")
 	flags.StringVar(&c.only, "only", "", "plant only the bugs whose name matches this `regexp`")
 	flags.StringVar(&c.since, "since", "", "plant only the bugs in source files that have changed since this `commit`")
-	flags.StringVar(&seeds, "seeds", "1..300", "look for each bug in the seeds `A..B`, both included")
+	flags.StringVar(&seeds, "seeds", "1..2000", "look for each bug in the seeds `A..B`, both included")
 	flags.Uint32Var(&budget, "budget", 0, "begin no further seed for a bug after so many CPU `seconds`; 0 for no limit")
+	flags.Uint32Var(&hintAfter, "hint-after", 20, "use a bug's hint if standard seeds have not found it in so many CPU `seconds`")
+	flags.Uint16Var(&s.sample, "sample", 0, "plant only this `number` of bugs, drawn by the first seed, and none that is listed as missed")
 	flags.IntVar(&s.jobs, "jobs", 1, "how many bugs to look for at the same time")
 	flags.DurationVar(&s.shrink, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
 	flags.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
@@ -61,13 +65,18 @@ func newCommand() *cobra.Command {
 type sheet struct {
 	out    io.Writer
 	search lab.Search
-	jobs   int
-	shrink time.Duration
-	keep   string
-	lab    *lab.Lab
+	// hintAfter is the budget of standard seeds for a bug with a hint.
+	hintAfter time.Duration
+	sample    uint16
+	jobs      int
+	shrink    time.Duration
+	keep      string
+	lab       *lab.Lab
 	// found has the rows of the bugs that were found as they must be, missed the names of the others.
 	found  []*row
 	missed []string
+	// unhinted counts the bugs that standard seeds found.
+	unhinted int
 }
 
 // row is what became of one bug.
@@ -76,8 +85,10 @@ type row struct {
 	// all is the search with all judges. box is the one with the clients' history alone, nil unless
 	// the bug loses data.
 	all, box *lab.Hunt
-	small    *lab.Reduction // nil unless the plan was shrunk
-	err      error
+	// hinted: the search with all judges needed the bug's hint.
+	hinted bool
+	small  *lab.Reduction // nil unless the plan was shrunk
+	err    error
 }
 
 // rowFormat has the columns bug, class, build, judge, and those of a lab.Hunt.
@@ -92,6 +103,9 @@ func (s *sheet) run(ctx context.Context, c choice) (err error) {
 	bugs, err := c.bugs(ctx, root)
 	if err != nil {
 		return cli.Exit(cli.Usage, err)
+	}
+	if s.sample > 0 {
+		bugs = sample(bugs, int(s.sample), s.search.First)
 	}
 	if s.lab, err = lab.Open(ctx, root, bugs); err != nil {
 		return err
@@ -112,17 +126,28 @@ func (s *sheet) run(ctx context.Context, c choice) (err error) {
 // hunt fills the row of a bug.
 func (s *sheet) hunt(ctx context.Context, sim *lab.Simulator, b *planted.Bug, r *row) (err error) {
 	r.built = sim.Built
-	if r.all, err = s.lab.Hunt(ctx, sim, b, s.search); err != nil {
+	sought, search := *b, s.search
+	if b.Plans != nil && s.hintAfter > 0 {
+		sought.Plans, search.Budget = nil, s.hintAfter
+	}
+	r.all, err = s.lab.Hunt(ctx, sim, &sought, search)
+	if err == nil && !r.all.Found() && !slices.Equal(sought.Plans, b.Plans) {
+		sought = *b
+		r.all, err = s.lab.Hunt(ctx, sim, b, s.search)
+	}
+	if r.hinted = sought.Plans != nil; err != nil || !r.all.Found() {
 		return err
 	}
-	if r.all.Found() && s.shrink > 0 {
-		if r.small, err = s.reduce(ctx, sim, b, r.all.Seed); err != nil {
+	if s.shrink > 0 {
+		if r.small, err = s.reduce(ctx, sim, &sought, r.all.Seed); err != nil {
 			return err
 		}
 	}
 	if b.Loses {
 		search := s.search
-		search.BlackBox, search.Skip = true, r.all.Tried
+		if search.BlackBox = true; slices.Equal(sought.Plans, b.Plans) {
+			search.Skip = r.all.Tried
+		}
 		r.box, err = s.lab.Hunt(ctx, sim, b, search)
 	}
 	return err
@@ -134,7 +159,16 @@ func (s *sheet) print(b *planted.Bug, r *row) {
 		if r.built > 0 {
 			built = fmt.Sprintf("%.1f", r.built.Seconds())
 		}
-		fmt.Fprintf(s.out, rowFormat, b.Name, b.Class, built, "all", r.all)
+		judge := "all"
+		if r.hinted {
+			judge = "hint"
+		} else if r.all.Found() {
+			s.unhinted++
+		}
+		fmt.Fprintf(s.out, rowFormat, b.Name, b.Class, built, judge, r.all)
+	}
+	if b.Missed != "" {
+		fmt.Fprintf(s.out, rowFormat, "", "", "", "", "listed as missed: "+b.Missed)
 	}
 	if r.small != nil {
 		fmt.Fprintf(s.out, rowFormat, "", "", "", "", r.small)
@@ -157,6 +191,7 @@ func (s *sheet) summarize() error {
 		len(s.found), len(s.found)+len(s.missed), s.search.First, s.search.Last,
 		middle(s.found, func(r *row) int64 { return int64(len(r.all.Tried)) }),
 		time.Duration(middle(s.found, func(r *row) int64 { return int64(r.all.CPU) })).Seconds())
+	fmt.Fprintf(s.out, "standard seeds found %d without a hint\n", s.unhinted)
 	if s.shrink > 0 {
 		fmt.Fprintln(s.out, medians(s.found))
 	}
