@@ -94,9 +94,7 @@ func (a *audit) recordOffsets(processes []histories.Process, final bool, result 
 }
 
 func (c *Clients) stopMembers() {
-	for _, one := range c.All {
-		if one.member != nil {
-			one.Host.Do(func(env.Process) { one.member.Stop(func() { one.done = true }) })
-		}
+	for _, m := range c.members {
+		m.Host.Do(func(env.Process) { m.runner.Stop(m.finish) })
 	}
 }

@@ -7,13 +7,9 @@
 package clients
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
-	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/pipeline"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
@@ -21,7 +17,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/world"
-	"github.com/reprise-mq/reprise/workloads"
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
@@ -35,8 +30,7 @@ type Cluster interface {
 
 // Clients are all clients of a run that behave well.
 type Clients struct {
-	// All are the clients of the workload, then the members of our own consumer group, those of the
-	// Kafka group, and the clients of the pipeline.
+	// All has a client for each of Plan.Clients.
 	All []*Client
 	// Admin is the administrator's client. It is not among All.
 	Admin *Admin
@@ -51,6 +45,8 @@ type Clients struct {
 
 	run      *testbed.Run
 	cluster  Cluster
+	workers  []*worker
+	members  []*member
 	topics   incarnations
 	promises *promises.Judge
 	audit    *audit  // reads the consumer group's committed offsets; nil without a group
@@ -67,31 +63,6 @@ func New(run *testbed.Run, c Cluster, admin *Admin) *Clients {
 	return all
 }
 
-// Client is a machine with a client core, and its part of the workload. After a crash, the same
-// workload continues on a new core.
-type Client struct {
-	Host *world.Host
-
-	clients *Clients
-	// runner is nil for a member of the consumer group. member is nil for every other client.
-	runner *runner.Runner
-	member *runner.Member
-	// kafka is set if the client speaks Kafka's protocol. It then has no core, runner or member.
-	kafka *kafkaclient.Client
-	// piped is set for a client of the pipeline, which has no runner or member.
-	piped pipeline.Application
-	// writes: the client carries out operations of the plan, and is no member of a group.
-	writes bool
-	// scans: the client also runs a scanner. scanner is that of the current core.
-	scans   bool
-	scanner *scanner
-	// attempt is how long the client waits for a response before it retries the request.
-	attempt env.Time
-	// started is when the current core began.
-	started env.Time
-	done    bool
-}
-
 const (
 	// timeout is how long an operation of the workload may take.
 	timeout = 8 * env.Second
@@ -101,6 +72,8 @@ const (
 	longAttempt  = 2 * env.Second
 	shortAttempt = 400 * env.Millisecond
 )
+
+func attemptOf(client int) env.Time { return [...]env.Time{shortAttempt, longAttempt}[client%2] }
 
 // startCore starts or restarts a client core on h, with the cluster's bootstrap addresses.
 func (c *Clients) startCore(h *world.Host, attempt env.Time) {
@@ -135,43 +108,24 @@ func (c *Clients) logOf(h *world.Host) runner.Log {
 
 // Add makes the clients of the plan. Start starts them.
 func (c *Clients) Add() {
-	w := &c.run.Plan.Workload
-	for i := range w.Clients {
-		var ops []workloads.Op
-		for _, op := range c.run.Plan.Operations {
-			if op.Client == i {
-				ops = append(ops, op)
-			}
+	group := kafkaclient.NewGroup(c.run, c.cluster, c.isProducingDone)
+	for _, who := range c.run.Plan.Clients() {
+		one := &Client{Client: who, clients: c, Host: c.run.ClientHost(who.Name())}
+		switch who.Kind {
+		case plan.WorkloadClient:
+			one.app = c.newWorker(one)
+		case plan.GroupMember:
+			one.app = c.newMember(one)
+		case plan.KafkaMember:
+			one.app = group.NewMember(one.kafkaConfig())
+		default:
+			one.app = c.newPiped(one)
 		}
-		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("c%d", i+1)), attempt: longAttempt, writes: true}
 		c.All = append(c.All, one)
-		if slices.Contains(c.run.Plan.Kafka.Clients, i) {
-			one.kafka = kafkaclient.NewWorker(one.kafkaConfig(), ops)
-			continue
-		}
-		if i%2 == 0 {
-			one.attempt = shortAttempt
-		}
-		one.scans = i < w.Scanners && !c.run.Plan.Unrestricted
-		one.runner = runner.New(runner.Config{
-			Log: c.logOf(one.Host), Ops: ops, Window: w.Window(i), There: c.exists, Timeout: timeout, Done: func() { one.done = true },
-			Keyed: c.run.Plan.NeedsKeys(),
-		})
 	}
 	if c.Group != nil {
-		c.addMembers()
+		c.watchGroup()
 	}
-	group := kafkaclient.NewGroup(c.run, c.cluster, c.isProducingDone)
-	for i := range c.run.Plan.Kafka.Members {
-		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("k%d", i+1))}
-		one.kafka = group.NewMember(one.kafkaConfig())
-		c.All = append(c.All, one)
-	}
-	c.addPipeline()
-}
-
-func (c *Client) kafkaConfig() kafkaclient.Config {
-	return kafkaclient.Config{Run: c.clients.run, Cluster: c.clients.cluster, Host: c.Host, Done: func() { c.done = true }}
 }
 
 // exists reports whether partition p of a topic exists.
@@ -209,58 +163,5 @@ func (c *Clients) Sent(from, to env.Endpoint, m *api.Message) {
 	if c.Group != nil {
 		c.topics.sent(from, to, m)
 		c.Group.Contacts.Sent(from, to, m)
-	}
-}
-
-// Done reports whether the client has carried out its part of the workload.
-func (c *Client) Done() bool { return c.done }
-
-// SpeaksKafka reports whether the client uses Kafka's protocol.
-func (c *Client) SpeaksKafka() bool { return c.kafka != nil }
-
-// start gives the client a new process and continues its part of the workload.
-func (c *Client) start() {
-	if c.kafka != nil {
-		c.kafka.Start()
-		return
-	}
-	c.started = c.clients.run.World.Agenda.Now()
-	c.clients.startCore(c.Host, c.attempt)
-	c.Host.Do(func(p env.Process) {
-		if c.piped != nil {
-			random := prng.New(c.clients.run.Plan.Seed + uint64(c.started)).Split(string(c.Host.Name))
-			c.piped.Start(pipeline.Own(p.(*core.Client), random))
-			return
-		}
-		if c.member != nil {
-			c.member.Start(p.(*core.Client))
-			return
-		}
-		c.runner.Start(p.(*core.Client))
-		if c.scans {
-			c.startScanner(p.(*core.Client))
-		}
-	})
-}
-
-// Crash kills the client and its operations under way.
-func (c *Client) Crash() {
-	c.Host.Kill()
-	switch {
-	case c.kafka != nil:
-		c.kafka.Crashed()
-	case c.piped != nil:
-		c.piped.Crashed()
-	case c.member != nil:
-		c.member.Crash()
-	default:
-		c.runner.Crash()
-	}
-}
-
-// Restart starts a client that is down.
-func (c *Client) Restart() {
-	if !c.Host.Up() {
-		c.start()
 	}
 }

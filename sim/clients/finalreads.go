@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads/runner"
@@ -21,17 +22,15 @@ type FinalReads struct {
 	done     bool
 	searches []*search
 	// checking are the Kafka clients whose last check has not ended.
-	checking []*Client
+	checking []application
 }
 
 // StartFinalReads starts reading back all partitions at the end of a run; see FinalReads.
 func (c *Clients) StartFinalReads() *FinalReads {
 	w := &c.run.Plan.Workload
 	topics := []runner.Topic{{Name: w.Topic, Recorded: w.Topic, Partitions: c.partitions()}}
-	for _, one := range c.All {
-		if one.runner != nil {
-			topics = append(topics, one.runner.Topics()...)
-		}
+	for _, one := range c.workers {
+		topics = append(topics, one.runner.Topics()...)
 	}
 	if c.audit != nil {
 		c.audit.read() // the committed offsets must still be there
@@ -41,9 +40,11 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		topics = append(topics, runner.Topic{Name: name, Recorded: name, Partitions: c.run.Plan.Pipeline.Width()})
 	}
 	for _, one := range c.All {
-		if one.kafka != nil {
-			f.checking = append(f.checking, one)
-			one.kafka.Check(func() { f.checking = slices.DeleteFunc(f.checking, func(other *Client) bool { return other == one }) })
+		if app, ok := one.app.(*kafkaclient.Client); ok {
+			f.checking = append(f.checking, app)
+			app.Check(func() {
+				f.checking = slices.DeleteFunc(f.checking, func(other application) bool { return other == app })
+			})
 		}
 	}
 	c.Admin.Do(func(client *core.Client) {
@@ -67,7 +68,7 @@ func (f *FinalReads) Done() bool {
 // Missing describes a client that has not found a partition's leader yet, if there is one.
 func (f *FinalReads) Missing() testbed.Unmet {
 	if len(f.checking) > 0 {
-		return f.checking[0].kafka.Missing()
+		return f.checking[0].Missing()
 	}
 	for _, s := range f.searches {
 		if !s.found {

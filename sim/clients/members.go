@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,31 +16,41 @@ import (
 	"github.com/reprise-mq/reprise/workloads/runner"
 )
 
-// addMembers makes the members of the run's consumer group.
-func (c *Clients) addMembers() {
-	static, hasDynamic := "", false
-	for i := range c.run.Plan.Workload.Members {
-		one := &Client{clients: c, Host: c.run.ClientHost(fmt.Sprintf("m%d", i+1)), attempt: shortAttempt}
-		config := c.memberConfig(i)
-		config.Log = c.logOf(one.Host)
-		config.Subscribe = func(options core.ConsumerOptions, events core.ConsumerEvents) (runner.Consumer, *api.Error) {
-			return c.promises.Subscribe(one.Host.Name, options, events)
-		}
-		config.Begins = func(member uint64, p core.AssignedPartition) {
-			c.Group.Assigned(member, p)
-			c.Assigned(one)
-		}
-		config.Closes = func(reason string) { c.run.Recording.NoteAs(recording.Closes, one.Host.Name, recording.Closes+reason) }
-		if config.Options.Instance != "" {
-			static = config.Options.Instance
-		} else {
-			hasDynamic = true
-		}
-		one.member = runner.NewMember(config)
-		c.All = append(c.All, one)
+// member is a member of the consumer group that uses our own client.
+type member struct {
+	*Client
+	runner *runner.Member
+	// instance is "" unless the member is static.
+	instance string
+}
+
+func (c *Clients) newMember(one *Client) *member {
+	config := c.memberConfig(one.Index)
+	config.Log = c.logOf(one.Host)
+	config.Subscribe = func(options core.ConsumerOptions, events core.ConsumerEvents) (runner.Consumer, *api.Error) {
+		return c.promises.Subscribe(one.Host.Name, options, events)
 	}
-	if hasDynamic {
-		c.Group.Replaceable = static
+	config.Begins = func(member uint64, p core.AssignedPartition) {
+		c.Group.Assigned(member, p)
+		c.Assigned(one)
+	}
+	config.Closes = func(reason string) { c.run.Recording.NoteAs(recording.Closes, one.Host.Name, recording.Closes+reason) }
+	m := &member{one, runner.NewMember(config), config.Options.Instance}
+	c.members = append(c.members, m)
+	return m
+}
+
+func (m *member) Start()                 { m.startOwn(shortAttempt, m.runner.Start) }
+func (m *member) Crashed()               { m.runner.Crash() }
+func (m *member) Missing() testbed.Unmet { return m.clients.audit.missing() }
+
+// watchGroup begins to read the group's offsets. If a dynamic member can take the work over, it offers
+// the last static member's name to rogues.
+func (c *Clients) watchGroup() {
+	if slices.ContainsFunc(c.members, func(m *member) bool { return m.instance == "" }) {
+		for _, m := range c.members {
+			c.Group.Replaceable = cmp.Or(m.instance, c.Group.Replaceable)
+		}
 	}
 	c.audit = &audit{clients: c}
 	c.run.World.Agenda.After(auditEvery, c.audit.readRegularly)
@@ -91,8 +102,8 @@ func (c *Clients) memberConfig(i int) runner.MemberConfig {
 }
 
 // isStatic reports whether a member of the group has an instance name.
-func (c *Clients) isStatic(member uint64) bool {
-	return slices.ContainsFunc(c.All, func(one *Client) bool { return one.member != nil && one.member.IsStatic(member) })
+func (c *Clients) isStatic(id uint64) bool {
+	return slices.ContainsFunc(c.members, func(m *member) bool { return m.runner.IsStatic(id) })
 }
 
 // recordedTopic returns the name that the history uses for a partition's topic. Clients delete

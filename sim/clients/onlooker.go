@@ -38,11 +38,9 @@ func (c *Clients) startOnlooker() {
 // ownTopic returns the history's name for a topic that a client of the workload created for itself.
 // It returns "" until that client has learned that the creation succeeded.
 func (c *Clients) ownTopic(id api.TopicID) string {
-	for _, one := range c.All {
-		if one.runner != nil {
-			if name := one.runner.Recorded(id); name != "" {
-				return name
-			}
+	for _, w := range c.workers {
+		if name := w.runner.Recorded(id); name != "" {
+			return name
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
@@ -17,24 +18,13 @@ func (c *Clients) Answered() bool {
 
 // isProducingDone reports whether all clients outside consumer groups are done.
 func (c *Clients) isProducingDone() bool {
-	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.writes && !one.done })
+	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.Kind == plan.WorkloadClient && !one.done })
 }
 
 // Missing describes what the clients still have to do, if anything.
 func (c *Clients) Missing() testbed.Unmet {
-	for _, one := range c.All {
-		if one.kafka != nil && one.piped == nil && !one.done && (one.writes || c.isProducingDone()) {
-			return one.kafka.Missing()
-		}
-	}
-	if c.audit != nil && c.isProducingDone() && !c.Answered() {
-		return c.audit.missing()
-	}
-	for _, one := range c.All {
-		if !one.done && one.runner != nil {
-			oldest := c.Unanswered()
-			return testbed.NotYet(oldest.About.On(one.Host.Name), "client %s is not done (operations not begun: %d); %s", one.Host.Name, one.runner.Left(), oldest.Text)
-		}
+	if i := slices.IndexFunc(c.All, func(one *Client) bool { return !one.done }); i >= 0 {
+		return c.All[i].app.Missing()
 	}
 	return c.Pipeline.Missing()
 }

@@ -37,10 +37,10 @@ const (
 )
 
 // startScanner starts a scanner on a client's new core.
-func (c *Client) startScanner(client *core.Client) {
-	seed := prng.Hash(c.clients.run.Plan.Seed, prng.HashString("scanner"), prng.HashString(string(c.Host.Name)), c.Host.Life())
-	c.scanner = &scanner{Clients: c.clients, host: c, client: client, random: prng.New(seed)}
-	c.scanner.open()
+func (w *worker) startScanner(client *core.Client) {
+	seed := prng.Hash(w.clients.run.Plan.Seed, prng.HashString("scanner"), prng.HashString(w.Name()), w.Host.Life())
+	w.scanner = &scanner{Clients: w.clients, host: w.Client, client: client, random: prng.New(seed)}
+	w.scanner.open()
 }
 
 // open makes the next reader.
@@ -144,11 +144,11 @@ func (s *scanner) untilHeal() env.Time {
 // AwaitRest lets the scanners catch up, and then checks that nodes and clients come to rest. Call it
 // when the cluster has recovered and all other clients are done. nodes returns the running nodes.
 func (c *Clients) AwaitRest(nodes func() map[env.Endpoint]promises.Holder) {
-	var late *Client
+	var late *worker
 	done := c.run.Until(c.run.Liveness(), func() bool {
-		i := slices.IndexFunc(c.All, func(one *Client) bool { return one.scanner != nil && one.scanner.reader != nil })
+		i := slices.IndexFunc(c.workers, func(one *worker) bool { return one.scanner != nil && one.scanner.reader != nil })
 		if i >= 0 {
-			late = c.All[i]
+			late = c.workers[i]
 		}
 		return i < 0
 	})

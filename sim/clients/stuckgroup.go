@@ -25,7 +25,7 @@ func (a *audit) missing() testbed.Unmet {
 		return a.describeLag()
 	}
 	var open []string
-	for _, one := range a.clients.All {
+	for _, one := range a.clients.members {
 		if !one.done {
 			open = append(open, string(one.Host.Name))
 			about = about.On(one.Host.Name)

@@ -89,7 +89,7 @@ func (g *generator) addCoordinatorFaults() {
 		// A member that cannot reach its coordinator reads on until its session expires.
 		g.maybeAddFaults(CutClient, 1, 3, func(s *prng.Stream, f *Fault) {
 			f.Target, f.Length = leader, between(s, 3_000, 15_000)
-			f.Client = g.plan.Workload.Clients + int(s.Below(int64(g.plan.Workload.Members)))
+			f.Client = g.plan.drawClient(s, GroupMember)
 		})
 	}
 }

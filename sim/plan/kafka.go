@@ -93,7 +93,7 @@ func (g *generator) addKafkaGroupFaults(s *prng.Stream) {
 			if kind == Crash {
 				drawCrash(s, f)
 			} else if kind != Isolate {
-				f.Client = p.Workload.Clients + p.Workload.Members + int(s.Below(int64(p.Kafka.Members)))
+				f.Client = p.drawClient(s, KafkaMember)
 			}
 		})
 	}

@@ -82,7 +82,7 @@ func (p *Pipeline) ExtraLiveness() Milliseconds {
 }
 
 // FirstWorker is the number that the pipeline's first worker has in Fault.Client.
-func (p *Plan) FirstWorker() int { return p.Workload.Clients + p.Workload.Members + p.Kafka.Members }
+func (p *Plan) FirstWorker() int { return p.FirstClient(PipelineWorker) }
 
 // SpeaksKafka reports whether any client of the plan speaks Kafka's protocol.
 func (p *Plan) SpeaksKafka() bool {

@@ -86,7 +86,7 @@ func (g *generator) participant(s *prng.Stream) Target {
 
 // worker chooses a worker of the pipeline.
 func (g *generator) worker(s *prng.Stream) int {
-	return g.plan.FirstWorker() + int(s.Below(int64(g.plan.Pipeline.Workers())))
+	return g.plan.drawClient(s, PipelineWorker)
 }
 
 // The requests of a transaction: those of its worker, and those between nodes.

@@ -28,7 +28,7 @@ var fewestNodes = map[plan.Kind]int{plan.Isolate: 2, plan.OneWay: 2, plan.CutPai
 // checkFaults refuses the faults that cannot fire under any seed.
 func (d *decoder) checkFaults() error {
 	p := d.plan
-	clients := p.FirstWorker() + p.Pipeline.Workers() + p.Pipeline.Readers + p.Pipeline.KafkaReaders
+	clients := len(p.Clients())
 	for i := range p.Faults {
 		f, at := planned{&p.Faults[i], p}, path("faults").item(i)
 		if f.At+plan.Milliseconds(f.Delay/1000) >= p.Safety {

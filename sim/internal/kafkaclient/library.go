@@ -75,5 +75,5 @@ func (l *library) check(done func()) { done() }
 func (l *library) crashed()          { l.app.Crashed() }
 
 func (l *library) missing() testbed.Unmet {
-	return testbed.NotYet(oracle.About(oracle.Clients), "it works for the pipeline")
+	return l.app.Missing().Or(testbed.NotYet(oracle.About(oracle.Clients), "it works for the pipeline"))
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // Application is a worker or a reader. It outlives the crashes of its process.
@@ -14,6 +15,8 @@ type Application interface {
 	Start(Library)
 	// Crashed is called when the process has ended.
 	Crashed()
+	// Missing describes what the pipeline waits for.
+	Missing() testbed.Unmet
 }
 
 // Library is a client library in one process: our own, or one that speaks Kafka's protocol. It

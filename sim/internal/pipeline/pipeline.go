@@ -6,8 +6,6 @@
 package pipeline
 
 import (
-	"fmt"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -46,29 +44,22 @@ func New(run *testbed.Run, admin func(func(*core.Client))) *Pipeline {
 	}
 }
 
-// Client is a worker or a reader that needs a machine.
-type Client struct {
-	Application
-	Name string
-	// Kafka: its Library has to speak Kafka's protocol.
-	Kafka bool
-}
-
-// Clients makes the workers and readers, in the order in which faults count them. done is called with
-// the name of each that has ended its work.
-func (p *Pipeline) Clients(done func(name string)) (all []Client) {
-	l := &p.run.Plan.Pipeline
-	for step, s := range l.Steps {
-		for i := range s.Workers + s.Rivals {
-			w := newWorker(p.newProcess(fmt.Sprint("w", len(all)+1), done), step, i)
-			p.workers, all = append(p.workers, w), append(all, Client{w, w.name, s.Kafka > 0})
-		}
+// Add makes a worker or a reader, and reports whether its Library has to speak Kafka's protocol. done is
+// called when it has ended its work.
+func (p *Pipeline) Add(who plan.Client, done func()) (app Application, kafka bool) {
+	l, name := &p.run.Plan.Pipeline, who.Name()
+	common := process{Pipeline: p, name: name, random: p.stream(name), history: history{run: p.run}, done: done}
+	if who.Kind == plan.PipelineReader {
+		r := &reader{process: common, kafka: who.Index >= l.Readers}
+		return r, r.kafka
 	}
-	for i := range l.Readers + l.KafkaReaders {
-		r := &reader{process: p.newProcess(fmt.Sprint("r", i+1), done), kafka: i >= l.Readers}
-		all = append(all, Client{r, r.name, r.kafka})
+	step, number := 0, who.Index
+	for ; number >= l.Steps[step].Workers+l.Steps[step].Rivals; step++ {
+		number -= l.Steps[step].Workers + l.Steps[step].Rivals
 	}
-	return all
+	w := newWorker(common, step, number)
+	p.workers = append(p.workers, w)
+	return w, w.job.Kafka > 0
 }
 
 // Start notes the compacted topic in the history and starts the bystander, if the plan has them.
@@ -131,11 +122,7 @@ type process struct {
 	random  *prng.Stream
 	library Library
 	history history
-	done    func(name string)
-}
-
-func (p *Pipeline) newProcess(name string, done func(string)) process {
-	return process{Pipeline: p, name: name, random: p.stream(name), history: history{run: p.run}, done: done}
+	done    func()
 }
 
 // Crashed implements Application.

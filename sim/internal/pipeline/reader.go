@@ -34,7 +34,7 @@ func (r *reader) read(at histories.GroupOffset) {
 	switch {
 	case r.run.Healed():
 		if r.reading--; r.reading == 0 {
-			r.done(r.name)
+			r.done()
 		}
 	case !r.isServed():
 		r.readLater(at)

@@ -77,7 +77,7 @@ func (w *worker) open() {
 	switch {
 	case w.isOver():
 		w.stopped = true
-		w.done(w.name)
+		w.done()
 	case !w.isServed():
 		w.openWithin(100)
 	default:
