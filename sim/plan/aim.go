@@ -114,9 +114,6 @@ func (g *generator) addPairs() {
 	}
 }
 
-// restarting lists the kinds of faults after which a node starts.
-var restarting = []Kind{Crash, CrashAll, Kill, Shutdown, CrashLoop, RollingRestart, Upgrade, Readdress, LostSegment, FailWrite, FailSync, Join}
-
 // hitRecovery hits the node that starts after the first fault, and sometimes hits its next start, too.
 func (g *generator) hitRecovery(s *prng.Stream, first Fault, kinds []Kind) {
 	at := first.At + first.Length - 1

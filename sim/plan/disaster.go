@@ -15,9 +15,6 @@ import (
 // The run goes on with Plan.Sequel.
 const LostMajority Kind = "lost-majority"
 
-// interruptions are the kinds of faults that may wait for the moment Recovering.
-var interruptions = []Kind{Crash, Kill, FailWrite, FailSync}
-
 // Sequel returns the plan for the rest of a run that has lost its majority at a given time, and goes on
 // now. All that remains is put off by the time in between.
 //

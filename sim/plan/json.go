@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/histories/textfile"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/workloads"
 )
 
@@ -50,11 +51,8 @@ const (
 	maxMillis     = 60_000
 	maxCount      = 1_000_000
 	maxSize       = 1 << 20
-	minRate       = 500 // of a drifting clock, in thousandths of the true rate
-	maxRate       = 2_000
 	maxClients    = 1_000
 	maxPartitions = 10_000
-	maxLoop       = 100
 )
 
 func (p *Plan) check() error {
@@ -99,12 +97,9 @@ func (p *Plan) checkFaults() error {
 
 var roles = []Role{Leader, Follower, MetaLeader}
 
-// repeated lists the kinds of faults whose cost grows with their strength, up to maxCount.
-var repeated = []Kind{BitFlip, BadSector, StaleRead, LostSegment, Malformed, RogueProducer, RogueMember, Flap, SlowDisk, SlowNode}
-
 // Check returns an error if the fault has an unknown name, or a number that is out of range.
 func (f *Fault) Check() error {
-	switch {
+	switch limits := faultkind.Of(f.Kind).Limits; {
 	case !slices.Contains(Kinds, f.Kind):
 		return fmt.Errorf("there is no kind %q; the kinds are %v", f.Kind, Kinds)
 	case f.Target.Role != "" && !slices.Contains(roles, f.Target.Role):
@@ -115,16 +110,8 @@ func (f *Fault) Check() error {
 		return errors.New("the numbers of nodes, followers and partitions are not negative")
 	case (f.Kind == BitFlip || f.Kind == BadSector) && f.Target.Node == 0:
 		return errors.New("name the node with the damaged disk by its number, target.node, from 1")
-	case (f.Kind == Drift || f.Kind == ClientClock) && (f.Strength < minRate || f.Strength > maxRate):
-		return fmt.Errorf("strength %d; a clock runs at %d to %d thousandths of the true rate", f.Strength, minRate, maxRate)
-	case f.Kind == LostMajority && (f.Strength < 1 || f.Strength > maxNodes/2):
-		return fmt.Errorf("strength %d; from 1 to %d survivors are possible", f.Strength, maxNodes/2)
-	case f.Kind == SetReplicas && (f.Strength < 1 || f.Strength > maxReplicas):
-		return fmt.Errorf("strength %d; from 1 to %d replicas are possible", f.Strength, maxReplicas)
-	case (f.Kind == Permit || f.Kind == SetOffsets || f.Kind == CrashLoop) && f.Strength > maxLoop:
-		return fmt.Errorf("strength %d; at most %d is possible", f.Strength, maxLoop)
-	case slices.Contains(repeated, f.Kind) && f.Strength > maxCount:
-		return fmt.Errorf("strength %d; at most %d is possible", f.Strength, maxCount)
+	case limits != faultkind.Range{} && !limits.Has(f.Strength):
+		return fmt.Errorf("strength %d; from %d to %d is possible", f.Strength, limits.Low, limits.High)
 	}
 	return errors.Join(f.Worse.Check(), f.checkMoment(), CheckRacks(f.Rack))
 }

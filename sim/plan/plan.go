@@ -7,6 +7,7 @@ package plan
 
 import (
 	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/workloads"
 )
 
@@ -281,40 +282,18 @@ const (
 const NewestFileOnly = 2
 
 // Kinds lists all kinds of faults and operator actions, including those declared in other files.
-var Kinds = []Kind{
-	Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, SlowDisk, StallDisk, FullDisk,
-	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, JournalRot, LostJournal, OldImage, FailWrite, FailSync,
-	Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Join, Move, Leave, Elect,
-	CrashLoop, RollingRestart, Bridge, Ring, Drift, Freeze, WallJump, PauseClient, ClientClock,
-	Upgrade, Malformed, RogueProducer, RogueMember, RetainTime, RetainBytes, SegmentBytes, MessageBytes, AddPartitions, Permit,
-	Readdress, SecondCluster, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, SetOffsets, Reassign, CleanupPolicy,
-	AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio, LostMajority,
-	RackLoss, SetRack, Rebalance,
-}
+var Kinds = faultkind.All[Kind]()
 
-// Family returns the family of faults that a kind belongs to.
-func (k Kind) Family() string {
-	switch k {
-	case Crash, CrashAll, Kill, Pause, SlowNode, Shutdown, CrashClient, PauseClient, CrashLoop, RollingRestart, Upgrade, Readdress, RackLoss, SetRack:
-		return "process"
-	case SlowDisk, StallDisk, FullDisk, BitFlip, BadSector, Misdirect, StaleRead, LostSegment,
-		LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite, FailSync, LostMajority:
-		return "disk"
-	case Weather, Isolate, CutOff, OneWay, CutPair, Flap, CutClients, CutClient, Bridge, Ring:
-		return "network"
-	case Drift, Freeze, WallJump, ClientClock:
-		return "clock"
-	case Malformed, RogueProducer:
-		return "load"
-	case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests:
-		return "groups"
-	case RetainTime, RetainBytes, CleanupPolicy, SegmentBytes, MessageBytes, AddPartitions, DeleteRetention, MinLag, MaxLag, DirtyRatio:
-		return "topics"
-	case Join, Move, Leave, Elect, Permit, AddReplica, DropReplica, RenewReplica, CancelMove, SetReplicas, Reassign, Rebalance:
-		return "membership"
-	}
-	return "" // k is not a valid Kind
-}
+// Family returns the family of faults that a kind belongs to, or "" for an unknown kind.
+func (k Kind) Family() string { return faultkind.Of(k).Family }
+
+// The kinds that share a trait.
+var (
+	damaging      = faultkind.With[Kind](faultkind.Damages | faultkind.Endangers)
+	restarting    = faultkind.With[Kind](faultkind.Restarts)
+	interruptions = faultkind.With[Kind](faultkind.Interrupts)
+	unthinned     = faultkind.With[Kind](faultkind.Slows | faultkind.Destroys)
+)
 
 // Role selects the node that a fault hits, at the time of the fault.
 type Role string

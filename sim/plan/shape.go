@@ -23,13 +23,6 @@ func (p *Plan) Fragile() bool {
 	})
 }
 
-// damaging lists the kinds of faults that destroy or falsify what a disk has synced, and those that
-// depend on such a fault. A failed write counts, too. The oracle reads committed entries from
-// segments, so it would miss one that a sole voter has failed to write there.
-var damaging = []Kind{
-	BitFlip, BadSector, Misdirect, StaleRead, LostSegment, LostDisk, SecondCluster, JournalRot, LostJournal, OldImage, FailWrite,
-}
-
 // drawShape gives a third of the plans 1 to 7 nodes, and 1, 2, 3 or 5 replicas. The others keep the
 // shapes that most clusters have: 3 replicas on 3 or 5 nodes.
 func (g *generator) drawShape() {

@@ -95,9 +95,6 @@ var (
 	nodeRequests   = []string{"enlist", "write_marker", "write_marker"}
 )
 
-// unthinned are the faults during which transactions go on, and those that come once in a plan.
-var unthinned = []Kind{SlowDisk, Weather, LostDisk, SecondCluster, JournalRot, LostJournal}
-
 // thinFaults drops most of the faults that stop or cut off a node, and shortens most others. Upgrades
 // come sooner. A transaction needs several raft groups at once, so hardly any would begin otherwise.
 func (g *generator) thinFaults(s *prng.Stream) {

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -102,7 +103,7 @@ func (d *decoder) object(n *yaml.Node, v reflect.Value, at path) error {
 			continue
 		}
 		if fault, ok := reflect.TypeAssert[*plan.Fault](v.Addr()); ok && f.name == "strength" {
-			f.unit = usages[fault.Kind].strength.unit
+			f.unit = faultkind.Of(fault.Kind).Strength.Unit
 		}
 		if err := d.value(values[f.name], v.Field(f.index), at.field(f.name), f); err != nil {
 			return err

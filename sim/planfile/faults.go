@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -39,19 +40,19 @@ func (d *decoder) completeFaults() error {
 }
 
 func (d *decoder) fillFault(f *plan.Fault, at path) {
-	u := usages[f.Kind]
-	fill(d, at.field("strength"), &f.Strength, u.strength.usual)
+	row := faultkind.Of(f.Kind)
+	fill(d, at.field("strength"), &f.Strength, row.Strength.Usual)
 	if f.Moment == plan.AtOnce {
 		fill(d, at.field("at"), &f.At, 5_000)
 	}
-	if u.takes("for") {
+	if row.Takes("for") {
 		fill(d, at.field("for"), &f.Length, 5_000)
 	}
-	if u.takes("lose") {
+	if row.Takes("lose") {
 		fill(d, at.field("lose"), &f.Lose, max(0, 100-f.Mix))
 		fill(d, at.field("tear"), &f.Tear, 50)
 	}
-	if u.takes("worse") {
+	if row.Takes("worse") {
 		fill(d, at.field("worse"), &f.Worse, badWeather)
 	}
 }
@@ -59,17 +60,17 @@ func (d *decoder) fillFault(f *plan.Fault, at path) {
 // fillTarget aims at the leader of the workload's first partition, unless the moment picks the node.
 // A compacted topic takes the place of the workload's.
 func (d *decoder) fillTarget(f *plan.Fault, at path) {
-	t, hits := &f.Target, usages[f.Kind].hits
+	t, hits := &f.Target, faultkind.Of(f.Kind).Hits
 	partition := d.given(at.field("partition")) || d.given(at.field("topic"))
 	switch {
 	case t.Node != 0 || t.Role != "" || d.given(at) && !partition:
 	case f.Kind == plan.BitFlip || f.Kind == plan.BadSector:
 		t.Node = 1
-	case hits == aNode && !f.Moment.Aimed() && f.Moment != plan.Voting && f.Moment != plan.Copying:
+	case hits == faultkind.Node && !f.Moment.Aimed() && f.Moment != plan.Voting && f.Moment != plan.Copying:
 		t.Role = plan.Leader
 	}
 	inPartition := t.Role == plan.Leader || t.Role == plan.Follower || t.Role == "" && slices.Contains(raftMoments, f.Moment)
-	if t.Topic == "" && (partition || inPartition || hits == aPartition || hits == aTopic) {
+	if t.Topic == "" && (partition || inPartition || hits == faultkind.Partition || hits == faultkind.Topic) {
 		t.Topic = d.plan.Workload.Topic
 		if l := &d.plan.Pipeline; l.Compacts() && stepAdmits(l, f.Kind, l.LastTopic()) {
 			t.Topic = l.LastTopic()
@@ -91,30 +92,46 @@ var raftMoments = []plan.Moment{plan.Proposing, plan.Asking, plan.Voting, plan.E
 
 // checkFields refuses values that are out of range, and fields that the fault would ignore.
 func (d *decoder) checkFields(f *plan.Fault, at path) error {
-	u, known := usages[f.Kind]
-	if !known {
+	row := faultkind.Of(f.Kind)
+	if row.Name == "" {
 		return d.blame(at.field("kind"), f.Check())
 	}
-	takes := u.fields(f.Moment)
+	takes := fieldsTaken(f)
 	for _, name := range namesOf(fieldsOf(reflect.TypeFor[plan.Fault]())) {
 		if d.given(at.field(name)) && !slices.Contains(takes, name) {
 			return d.errorf(at.field(name), "it has no effect here; this %s takes %s", f.Kind, strings.Join(takes, ", "))
 		}
 	}
 	moment, role := plan.Fault{Kind: plan.Kill, Moment: f.Moment, Event: f.Event}, plan.Fault{Kind: plan.Kill, Target: f.Target}
-	switch s := u.strength; {
+	switch s := row.Strength; {
 	case moment.Check() != nil:
 		return d.blame(at.field("moment"), moment.Check())
 	case role.Check() != nil:
 		return d.blame(at.field("target.role"), role.Check())
-	case f.Strength < s.low || f.Strength > s.high:
-		return d.errorf(at.field("strength"), "for %s it is from %s to %s", f.Kind, s.text(s.low), s.text(s.high))
-	case u.takes("for") && f.Length == 0:
+	case !s.Has(f.Strength):
+		return d.errorf(at.field("strength"), "for %s it is from %s to %s", f.Kind, s.Text(s.Low), s.Text(s.High))
+	case row.Takes("for") && f.Length == 0:
 		return d.errorf(at.field("for"), "it must be above 0")
-	case u.takes("worse") && f.Worse == netsim.Profile{}:
+	case row.Takes("worse") && f.Worse == netsim.Profile{}:
 		return d.errorf(at.field("worse"), "nothing gets worse; try {loss: 5%%}")
 	case f.Lose > 100-f.Mix || f.Tear > 100:
 		return d.errorf(at, "lose and mix are at most 100 together, and so is tear")
 	}
 	return d.blame(at, f.Check())
+}
+
+// fieldsTaken lists the fields that a fault takes. A moment gives any fault a target, whose events count.
+func fieldsTaken(f *plan.Fault) []string {
+	row := faultkind.Of(f.Kind)
+	names := append([]string{"kind", "at", "moment"}, strings.Fields(row.Fields)...)
+	if row.Hits != faultkind.Nothing || f.Moment != plan.AtOnce {
+		names = append(names, "target")
+	}
+	if row.HasStrength() {
+		names = append(names, "strength")
+	}
+	if f.Moment != plan.AtOnce {
+		names = append(names, "event", "nth", "delay")
+	}
+	return names
 }

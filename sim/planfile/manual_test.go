@@ -1,6 +1,7 @@
 package planfile
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"reflect"
@@ -9,11 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
+const manualPath = "../../docs/plans.md"
+
 func manual(t testing.TB) string {
-	text, err := os.ReadFile("../../docs/plans.md")
+	text, err := os.ReadFile(manualPath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,20 +61,25 @@ func TestManualListsEveryField(t *testing.T) {
 	visit("the plan", reflect.TypeFor[plan.Plan]())
 }
 
+var rewrite = flag.Bool("rewrite", false, "write the table of kinds in docs/plans.md")
+
 func TestManualListsEveryKind(t *testing.T) {
-	page := manual(t)
+	const head = "| kind | its target | further fields | strength: default (range) |\n|---|---|---|---|"
+	want := ""
 	for _, kind := range slices.Sorted(slices.Values(plan.Kinds)) {
-		u, ok := usages[kind]
-		if !ok {
-			t.Fatalf("usage.go has no row for %s", kind)
+		row, strength := faultkind.Of(kind), ""
+		if s := row.Strength; row.HasStrength() {
+			strength = fmt.Sprintf("%s (%s to %s)", s.Text(s.Usual), s.Text(s.Low), s.Text(s.High))
 		}
-		strength := ""
-		if s := u.strength; u.takes("strength") {
-			strength = fmt.Sprintf("%s (%s to %s)", s.text(s.usual), s.text(s.low), s.text(s.high))
+		want += fmt.Sprintf("\n| `%s` | %s | %s | %s |", kind, row.Hits, strings.ReplaceAll(row.Fields, " ", ", "), strength)
+	}
+	before, rest, found := strings.Cut(manual(t), head)
+	got, after, _ := strings.Cut(rest, "\n\n")
+	if found && *rewrite {
+		if err := os.WriteFile(manualPath, []byte(before+head+want+"\n\n"+after), 0o644); err != nil {
+			t.Fatal(err)
 		}
-		row := fmt.Sprintf("| `%s` | %s | %s | %s |", kind, u.hits, strings.ReplaceAll(u.extra, " ", ", "), strength)
-		if !strings.Contains(page, row) {
-			t.Errorf("docs/plans.md lacks the row %s", row)
-		}
+	} else if got != want {
+		t.Error("the table of kinds in docs/plans.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
 	}
 }

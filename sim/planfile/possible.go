@@ -7,23 +7,16 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // Kinds of faults on which others depend.
 var (
-	// losses destroy a node, which a new one replaces.
-	losses = []plan.Kind{plan.LostDisk, plan.SecondCluster, plan.JournalRot, plan.LostJournal}
-	// damages strike only while every raft group can afford to lose a disk.
-	damages = append([]plan.Kind{plan.BitFlip, plan.BadSector, plan.Misdirect, plan.LostSegment}, losses...)
-	// moves change the replicas of partitions.
-	moves = append([]plan.Kind{
-		plan.Move, plan.AddReplica, plan.DropReplica, plan.RenewReplica, plan.SetReplicas, plan.Reassign, plan.Rebalance, plan.Join, plan.Leave,
-	}, losses...)
+	losses  = faultkind.With[plan.Kind](faultkind.Destroys)
+	damages = faultkind.With[plan.Kind](faultkind.Damages)
+	moves   = faultkind.With[plan.Kind](faultkind.Moves)
 )
-
-// fewestNodes has the cuts that leave a smaller cluster whole.
-var fewestNodes = map[plan.Kind]int{plan.Isolate: 2, plan.OneWay: 2, plan.CutPair: 2, plan.Flap: 2, plan.Bridge: 3, plan.Ring: 4}
 
 // checkFaults refuses the faults that cannot fire under any seed.
 func (d *decoder) checkFaults() error {
@@ -72,10 +65,10 @@ func (f planned) nodes() int {
 
 // lacks says what the plan would need for the fault to fire, or "".
 func (f planned) lacks() string {
-	p := f.in
+	p, row := f.in, faultkind.Of(f.Kind)
 	switch {
-	case f.nodes() < fewestNodes[f.Kind]:
-		return fmt.Sprintf("at least %d nodes", fewestNodes[f.Kind])
+	case f.nodes() < row.FewestNodes:
+		return fmt.Sprintf("at least %d nodes", row.FewestNodes)
 	case slices.Contains(damages, f.Kind) && p.Fragile() && !p.Unrestricted:
 		return `3 replicas throughout the run, or "unrestricted: true"`
 	case (f.Kind == plan.RogueMember || f.Moment == plan.Beginning) && !p.Workload.Grouped():
@@ -146,18 +139,18 @@ func stepAdmits(l *plan.Pipeline, kind plan.Kind, topic string) bool {
 
 // checkTargetFits refuses a target of which the fault would ignore a part.
 func (f planned) checkTargetFits() error {
-	t, hits := f.Target, usages[f.Kind].hits
+	t, hits := f.Target, faultkind.Of(f.Kind).Hits
 	raft := slices.Contains(raftMoments, f.Moment)
 	switch {
 	case t.Nth > 0 && t.Role != plan.Follower:
 		return errors.New("nth is for the role follower")
 	case t.Role == plan.MetaLeader && t.Topic != "":
 		return errors.New("meta-leader has no topic or partition")
-	case hits != aNode && f.Moment == plan.AtOnce && (t.Node != 0 || t.Role != "") || hits == aTopic && t.Partition != 0:
+	case hits != faultkind.Node && f.Moment == plan.AtOnce && (t.Node != 0 || t.Role != "") || hits == faultkind.Topic && t.Partition != 0:
 		return fmt.Errorf("%s acts on a whole %s; leave the target out, or give only its field %s", f.Kind, hits, hits)
 	case (raft || f.Moment == plan.Copying) && t.Node != 0, raft && t.Role == plan.Follower, f.Moment == plan.Voting && t.Role == plan.Leader:
 		return fmt.Errorf("the moment %s picks the node; leave the target out, or give only a partition", f.Moment)
-	case hits == aNode && t.Node != 0 && (t.Role != "" || t.Topic != "") && !f.Moment.Aimed():
+	case hits == faultkind.Node && t.Node != 0 && (t.Role != "" || t.Topic != "") && !f.Moment.Aimed():
 		return errors.New("give either a node, or a role and its partition")
 	}
 	return nil

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -44,25 +44,25 @@ func Sketch(p *plan.Plan) string {
 }
 
 func sketchFault(p *plan.Plan, f *plan.Fault) string {
-	u := usages[f.Kind]
+	row := faultkind.Of(f.Kind)
 	text := fmt.Sprintf("kind: %s, at: %s", f.Kind, duration(f.At))
-	if u.takes("for") {
+	if row.Takes("for") {
 		text += ", for: " + duration(f.Length)
 	}
-	switch u.hits {
-	case aNode:
+	switch row.Hits {
+	case faultkind.Node:
 		text += ", target: " + sketchNode(p, f.Target)
-	case aPartition:
+	case faultkind.Partition:
 		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
 	}
 	if f.Rack != "" {
 		text += fmt.Sprintf(", rack: %q", f.Rack)
 	}
-	if u.takes("client") {
+	if row.Takes("client") {
 		text += fmt.Sprintf(", client: %d", f.Client)
 	}
-	if u.takes("strength") {
-		text += ", strength: " + u.strength.text(f.Strength)
+	if row.HasStrength() {
+		text += ", strength: " + row.Strength.Text(f.Strength)
 	}
 	return text
 }
@@ -84,11 +84,3 @@ func sketchNode(p *plan.Plan, t plan.Target) string {
 }
 
 func duration(t plan.Milliseconds) string { return (time.Duration(t) * time.Millisecond).String() }
-
-// text writes a strength as a plan has it.
-func (s span) text(strength int64) string {
-	if s.unit > 0 {
-		return (time.Duration(strength) * s.unit).String()
-	}
-	return strconv.FormatInt(strength, 10)
-}

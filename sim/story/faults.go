@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -99,8 +99,8 @@ func (f *faults) isSingle(target string) bool {
 // fault says in words where a fault strikes, and what it does.
 func fault(e *recording.Event) string {
 	text, f := cmp.Or(e.Host, "the cluster")+": "+e.Detail, e.Fault
-	if effect := cmp.Or(variants[variant{f.Kind, f.Strength}], effects[f.Kind]); effect != "" {
-		text += " (" + strings.ReplaceAll(effect, "#", fmt.Sprint(f.Strength)) + ")"
+	if effect := faultkind.Of(f.Kind).Describe(f.Strength); effect != "" {
+		text += " (" + effect + ")"
 	}
 	return text
 }

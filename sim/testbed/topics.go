@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -18,13 +19,6 @@ const (
 	MessageBytes   = "max.message.bytes"
 )
 
-// configNames says which config of a topic each kind of fault changes.
-var configNames = map[plan.Kind]string{
-	plan.RetainTime: RetentionTime, plan.RetainBytes: RetentionBytes, plan.SegmentBytes: SegmentBytes, plan.MessageBytes: MessageBytes,
-	plan.SetReplicas: "replication.factor", plan.CleanupPolicy: "cleanup.policy", plan.DeleteRetention: "delete.retention.ms",
-	plan.MinLag: "min.compaction.lag.ms", plan.MaxLag: "max.compaction.lag.ms", plan.DirtyRatio: "min.cleanable.dirty.ratio",
-}
-
 // TopicConfig returns the config that a kind of fault changes, with the value that a strength stands for.
 func TopicConfig(kind plan.Kind, strength int64) *api.TopicConfig {
 	value := fmt.Sprint(strength)
@@ -34,7 +28,7 @@ func TopicConfig(kind plan.Kind, strength int64) *api.TopicConfig {
 	case plan.DirtyRatio:
 		value = fmt.Sprintf("%d.%02d", strength/100, strength%100)
 	}
-	return &api.TopicConfig{Name: configNames[kind], Value: value}
+	return &api.TopicConfig{Name: faultkind.Of(kind).Config, Value: value}
 }
 
 // Partition returns the metadata of a fault's target partition, or nil for an unknown partition.

@@ -40,6 +40,7 @@ var plan = map[string]int{
 	"histories":        1,
 
 	"broker/internal/placement": 1,
+	"sim/internal/faultkind":    1,
 
 	"broker/batch/zstd":    2,
 	"broker/env/envtest":   2,
