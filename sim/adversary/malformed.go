@@ -1,11 +1,15 @@
 package adversary
 
 import (
-	"bytes"
+	_ "embed"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -16,183 +20,160 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// SendMalformed sends a node many invalid requests at the same time. Each must get an error. If a
-// record gets into the log nevertheless, the checker finds it.
+// badRequest is a request that must get an error, and its description.
+type badRequest struct {
+	*api.Request
+	what string
+	// ofShard: the request names the topic of consumer groups.
+	ofShard bool
+}
+
+// SendMalformed sends a node many invalid requests at the same time, and repeats none before it has sent
+// all. Each must get an error. If a record gets into the log nevertheless, the checker finds it.
 func (a *Adversary) SendMalformed(node env.Endpoint, f *plan.Fault) {
-	client, topic := a.client(), f.Target.Topic
-	if topic == "" {
-		topic = a.run.Plan.Workload.Topic
-	}
 	a.run.LogFault(f, string(node), histories.Point)
-	for i := range f.Strength {
-		draw := func(purpose uint64, below int64) int64 {
-			return prng.Scale(prng.Hash(a.run.Plan.Seed, prng.HashString("malformed"), uint64(f.Number), uint64(i), purpose), below)
+	random, target := prng.New(a.run.Plan.Seed).Split(fmt.Sprint("malformed ", f.Number)), f.Target
+	if target.Topic == "" || target.Topic == api.GroupsTopic {
+		target = plan.Target{Topic: a.run.Plan.Workload.Topic}
+	}
+	// A cluster without shards would only answer that it is creating them.
+	hasShards := a.run.Oracle.Meta().TopicByName(api.GroupsTopic) != nil
+	var left []badRequest
+	for range f.Strength {
+		if len(left) == 0 {
+			left = slices.DeleteFunc(slices.Concat(malformed(target), badProduces(random, target)), func(q badRequest) bool { return q.ofShard && !hasShards })
 		}
-		q, what := makeBad(draw, &api.TopicRef{Name: topic}, f.Target.Partition)
-		client.ask(node, q, func(answer *api.Response) {
-			if answer != nil && answer.GetError() == nil {
-				a.run.FailAbout(BadInputTaken, oracle.About().On(node, rawName),
-					"%s gets %s from the client raw and must refuse it, but answers without an error: %v", node, what, answer)
+		i := int(random.Below(int64(len(left))))
+		a.expectRefusal(node, left[i], true)
+		left = slices.Delete(left, i, i+1)
+	}
+}
+
+// expectRefusal sends a request. It may follow a redirect, because most checks are the leader's.
+func (a *Adversary) expectRefusal(node env.Endpoint, q badRequest, follows bool) {
+	a.client().ask(node, &api.Request{Body: q.Body, IdempotencyToken: q.IdempotencyToken}, func(answer *api.Response) {
+		switch leader := env.Endpoint(answer.GetError().GetLeaderAddress()); {
+		case answer != nil && answer.GetError() == nil:
+			a.run.FailAbout(BadInputTaken, oracle.About().On(node, rawName),
+				"%s gets %s from the client raw and must refuse it, but answers without an error: %v", node, q.what, answer)
+		case leader != "" && follows:
+			a.run.BeforeHeal(0, func() { a.expectRefusal(leader, q, false) })
+		}
+	})
+}
+
+//go:embed malformed.txt
+var malformedText string
+
+// malformed returns the requests of malformed.txt.
+func malformed(t plan.Target) (all []badRequest) {
+	topic, shard := fmt.Sprintf("topic {name: %q}", t.Topic), fmt.Sprintf("shard {name: %q}", api.GroupsTopic)
+	key := fmt.Sprintf("%q", strings.Repeat("k", 32))
+	names := strings.NewReplacer(
+		"$TOPIC", topic, "$PARTITION", fmt.Sprint(topic, " partition: ", t.Partition),
+		"$SHARD", shard, "$GROUP", fmt.Sprintf("%s group: %q", shard, plan.GroupName),
+		"$BATCH", fmt.Sprintf("%+q", smallBatch(batch.NoProducer)),
+		"$JOIN", `rebalance_ms: 10000 token: "malformed"`, "$RULE", `name: "t" pattern: LITERAL permission: ALLOW`,
+		"$KEYS", fmt.Sprintf(`salt: "16 bytes of salt" stored_key: %s server_key: %s`, key, key), "$KEY", key,
+		"$LONG", fmt.Sprintf("%q", strings.Repeat("x", 300)),
+		"$MAX32", fmt.Sprint(math.MaxInt32), "$MAX64", fmt.Sprint(int64(math.MaxInt64)), "$MIN64", fmt.Sprint(int64(math.MinInt64)),
+	)
+	for line := range strings.SplitSeq(malformedText, "\n") {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		for _, what := range alternatives(line) {
+			q, text := &api.Request{}, names.Replace(what)
+			if err := prototext.Unmarshal([]byte(text), q); err != nil {
+				panic(fmt.Sprintf("adversary: %s: %v", what, err))
 			}
-		})
+			all = append(all, badRequest{q, what, strings.Contains(text, api.GroupsTopic)})
+		}
 	}
+	return all
 }
 
-// makeBad draws an invalid request, and describes what is wrong with it.
-func makeBad(draw func(purpose uint64, below int64) int64, topic *api.TopicRef, partition int32) (q *api.Request, what string) {
-	all := []func() (*api.Request, string){
-		func() (*api.Request, string) { return badProduce(draw, topic, partition) },
-		func() (*api.Request, string) { return badFetch(draw, topic, partition) },
-		func() (*api.Request, string) { return badCreate(draw) },
-		func() (*api.Request, string) { return badChange(draw, topic, partition) },
-		func() (*api.Request, string) { return badGroup(draw) },
-		func() (*api.Request, string) { return badAccess(draw) },
-		func() (*api.Request, string) { return badConfig(draw, topic) },
+// alternatives returns each text that the choices (a|b) in a line allow.
+func alternatives(line string) (all []string) {
+	before, rest, found := strings.Cut(line, "(")
+	if !found {
+		return []string{line}
 	}
-	return all[draw(drawStep, int64(len(all)))]()
+	choices, after, _ := strings.Cut(rest, ")")
+	for choice := range strings.SplitSeq(choices, "|") {
+		all = append(all, alternatives(before+choice+after)...)
+	}
+	return all
 }
 
-// pick chooses one of several values at random.
-func pick[T any](draw func(uint64, int64) int64, purpose uint64, from ...T) T {
-	return from[draw(purpose, int64(len(from)))]
+// The positions of fields in a batch.
+const (
+	atMagic      = 16
+	atChecksum   = 17
+	atAttributes = 21
+	atLastDelta  = 23
+	atProducer   = 43
+	atCount      = 57
+	atRecords    = 61
+)
+
+// badProduces returns produces whose batch is invalid, by our rules and by Kafka's.
+func badProduces(random *prng.Stream, t plan.Target) (all []badRequest) {
+	add := func(what string, data []byte, from *api.Transactor) {
+		all = append(all, badRequest{what: what, Request: api.NewRequest(&api.ProduceRequest{
+			Topic: &api.TopicRef{Name: t.Topic}, Partition: t.Partition, Batch: data, Transactor: from, KafkaRules: random.Chance(1, 2),
+		})})
+	}
+	good, flipped := smallBatch(batch.NoProducer), smallBatch(batch.NoProducer)
+	// The broker overwrites some of the fields before the checksum, so any value is valid there.
+	flipped[random.Between(atChecksum, int64(len(good)-1))] ^= 1 << random.Below(8)
+	add("a batch with a flipped bit", flipped, nil)
+	add("no batch", nil, nil)
+	add("a part of a batch", good[:random.Below(int64(len(good)))], nil)
+	add("two batches", slices.Concat(good, good), nil)
+	add("a batch over the limit", make([]byte, 1<<20+1), nil)
+	add("a batch of an old format", patch(good, atMagic, 1), nil)
+	add("a batch with an unknown attribute", patch(good, atAttributes, 0x80), nil)
+	add("a control batch outside a transaction", patch(good, atAttributes, 0, 0x20), nil)
+	add("a batch with a producer id but no epoch", patch(good, atProducer, 0), nil)
+	add("a batch with more offsets than records", patch(good, atLastDelta, 0, 0, 0, 2), nil)
+	add("a record of a negative length", patch(good, atRecords, 1), nil)
+	for codec := range byte(5) {
+		add(fmt.Sprint("a plain batch that claims compression ", codec+1), patch(good, atAttributes, 0, codec+1), nil)
+	}
+	for _, count := range []uint32{0, 1, 3, math.MaxInt32} {
+		data := patch(good, atCount, binary.BigEndian.AppendUint32(nil, count)...)
+		add(fmt.Sprint("a batch of 2 records that claims ", count), patch(data, atLastDelta, binary.BigEndian.AppendUint32(nil, count-1)...), nil)
+	}
+
+	// Producer ids are low numbers, so the victim is often a real producer.
+	victim := batch.Producer{ID: api.ProducerID(random.Between(1, 20)), Epoch: math.MaxInt16 - 1, Transactional: true}
+	owner := &api.Transactor{TransactionalId: plan.TransactionalID(0, 0), ProducerId: int64(victim.ID), Epoch: int32(victim.Epoch)}
+	forged, marker := smallBatch(victim), batch.EncodeMarker(batch.Marker{Producer: victim.ID, Epoch: victim.Epoch, Commit: true}, 0)
+	add("a marker", marker, nil)
+	add("a marker with a transactional id", marker, owner)
+	add("a plain batch with a transactional id", good, owner)
+	add("a transactional batch without an id", forged, nil)
+	add("a transactional batch of a future epoch", forged, owner)
+	add("a transactional batch with an unknown id", forged, &api.Transactor{TransactionalId: "nobody", ProducerId: owner.ProducerId, Epoch: owner.Epoch})
+	add("a transactional batch of another epoch than its sender's", forged, &api.Transactor{TransactionalId: owner.TransactionalId, ProducerId: owner.ProducerId})
+	return all
 }
 
-func badProduce(draw func(uint64, int64) int64, topic *api.TopicRef, partition int32) (*api.Request, string) {
-	value := histories.Payload(histories.Value(draw(drawValue, math.MaxInt32)), histories.MinPayload)
-	good := smallBatch(value, batch.NoProducer)
-	q := &api.ProduceRequest{Topic: topic, Partition: partition, Batch: good}
-	if draw(drawDetail, 3) == 0 {
-		return api.NewRequest(q), forgeTransaction(draw, q, value)
-	}
-	what := pick(draw, drawVariant, "half a batch", "two batches", "no batch", "a changed batch", "a batch with a wrong count",
-		"a batch over the limit", "a batch with unknown acks", "a batch for an absurd partition", "a batch for an unknown topic")
-	switch what {
-	case "half a batch":
-		q.Batch = good[:draw(drawValue, int64(len(good)))]
-	case "two batches":
-		q.Batch = append(bytes.Clone(good), good...)
-	case "no batch":
-		q.Batch = nil
-	case "a changed batch":
-		// Leave the fields before the checksum alone. The broker overwrites some of them, so it
-		// would accept a batch in which they are changed.
-		const checked = 17
-		q.Batch[checked+draw(drawValue, int64(len(good)-checked))] ^= 1 << draw(drawVariant, 8)
-	case "a batch with a wrong count":
-		q.Batch = setRecordCount(good, uint32(pick(draw, drawValue, 0, 1, 3, math.MaxInt32)))
-	case "a batch over the limit":
-		q.Batch = make([]byte, 1<<20+1)
-	case "a batch with unknown acks":
-		q.Acks = pick[api.Acks](draw, drawValue, -1, 2, math.MaxInt32)
-	case "a batch for an absurd partition":
-		q.Partition = pick[int32](draw, drawValue, -1, math.MinInt32, math.MaxInt32)
-	default:
-		q.Topic = &api.TopicRef{Name: pick(draw, drawValue, "", "nowhere", "../../x", topic.GetName()+"/")}
-	}
-	return api.NewRequest(q), what
-}
-
-// forgeTransaction makes q a write into a transaction that is not the sender's, and describes it.
-// Producer ids are low numbers, so it often names a real producer.
-func forgeTransaction(draw func(uint64, int64) int64, q *api.ProduceRequest, value []byte) string {
-	victim := batch.Producer{ID: api.ProducerID(1 + draw(drawValue, 20)), Epoch: math.MaxInt16 - 1, Transactional: true}
-	q.Batch = smallBatch(value, victim)
-	q.Transactor = &api.Transactor{TransactionalId: plan.TransactionalID(0, 0), ProducerId: int64(victim.ID), Epoch: int32(victim.Epoch)}
-	marker := batch.EncodeMarker(batch.Marker{Producer: victim.ID, Epoch: victim.Epoch, Commit: true}, 0)
-	what := pick(draw, drawVariant, "a marker", "a marker with a transactional id", "a transactional batch without an id",
-		"a transactional batch with an unknown id", "a transactional batch of another epoch than its sender's", "a transactional batch of a future epoch")
-	switch what {
-	case "a marker":
-		q.Batch, q.Transactor = marker, nil
-	case "a marker with a transactional id":
-		q.Batch = marker
-	case "a transactional batch without an id":
-		q.Transactor = nil
-	case "a transactional batch with an unknown id":
-		q.Transactor.TransactionalId = "nobody"
-	case "a transactional batch of another epoch than its sender's":
-		q.Transactor.Epoch = 0
-	}
-	return what
-}
-
-// smallBatch returns a batch that has a value twice.
-func smallBatch(value []byte, p batch.Producer) []byte {
-	data, err := batch.Encode([]batch.Record{{Value: value}, {Value: value}}, p, batch.Plain{})
+// smallBatch returns a valid batch of two records, with a value that no client produces.
+func smallBatch(p batch.Producer) []byte {
+	record := batch.Record{Key: []byte("malformed"), Value: histories.Payload(math.MaxInt32, histories.MinPayload)}
+	data, err := batch.Encode([]batch.Record{record, record}, p, batch.Plain{})
 	if err != nil {
 		panic("adversary: a small batch cannot be encoded: " + err.Error())
 	}
 	return data
 }
 
-// setRecordCount changes the number of records in a batch's header, and corrects the checksum.
-func setRecordCount(data []byte, count uint32) []byte {
-	const crcAt, deltaAt, countAt = 17, 23, 57
-	data = bytes.Clone(data)
-	binary.BigEndian.PutUint32(data[deltaAt:], count-1)
-	binary.BigEndian.PutUint32(data[countAt:], count)
-	binary.BigEndian.PutUint32(data[crcAt:], crc32.Checksum(data[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+// patch returns a copy of a batch with other bytes at a position, and with the right checksum.
+func patch(data []byte, at int, with ...byte) []byte {
+	data = slices.Clone(data)
+	copy(data[at:], with)
+	binary.BigEndian.PutUint32(data[atChecksum:], crc32.Checksum(data[atAttributes:], crc32.MakeTable(crc32.Castagnoli)))
 	return data
-}
-
-func badFetch(draw func(uint64, int64) int64, topic *api.TopicRef, partition int32) (*api.Request, string) {
-	q := &api.FetchRequest{Topic: topic, Partition: partition}
-	what := pick(draw, drawVariant, "a negative offset", "an absurd offset", "a negative size", "a negative wait", "an absurd partition", "nothing")
-	switch what {
-	case "a negative offset":
-		q.Offset = pick[int64](draw, drawValue, -1, -2, math.MinInt64)
-	case "an absurd offset":
-		q.Offset = pick[int64](draw, drawValue, 1<<40, math.MaxInt64)
-	case "a negative size":
-		q.MaxBytes, q.MinBytes = pick[int32](draw, drawValue, -1, math.MinInt32), -1
-	case "a negative wait":
-		q.MaxWaitMs = pick[int32](draw, drawValue, -1, math.MinInt32)
-	case "an absurd partition":
-		q.Partition = pick[int32](draw, drawValue, -1, math.MinInt32, math.MaxInt32)
-	default:
-		return &api.Request{}, "a request without a body"
-	}
-	return api.NewRequest(q), "a fetch with " + what
-}
-
-func badCreate(draw func(uint64, int64) int64) (*api.Request, string) {
-	q := &api.CreateTopicRequest{Name: "bad", Partitions: 1}
-	what := pick(draw, drawVariant, "a bad name", "an absurd number of partitions", "an absurd number of replicas")
-	switch what {
-	case "a bad name":
-		q.Name = pick(draw, drawValue, "", ".", "..", "../../x", "a/b", "a b", "ä", strings.Repeat("x", 250))
-	case "an absurd number of partitions":
-		q.Partitions = pick[int32](draw, drawValue, 0, -1, math.MinInt32, math.MaxInt32)
-	default:
-		q.ReplicationFactor = pick[int32](draw, drawValue, -1, 100, math.MaxInt32)
-	}
-	return api.NewRequest(q), "create topic with " + what
-}
-
-func badChange(draw func(uint64, int64) int64, topic *api.TopicRef, partition int32) (*api.Request, string) {
-	absurd := uint64(pick[int64](draw, drawValue, 99, math.MaxInt64))
-	what := pick(draw, drawVariant, "delete records below -1", "delete records above the end", "move to an unknown node",
-		"remove an unknown node", "elect an unknown node", "the next epoch of an unknown producer", "list an unknown end")
-	q := &api.Request{}
-	switch what {
-	case "delete records below -1", "delete records above the end":
-		before := pick[int64](draw, drawValue, -2, math.MinInt64)
-		if what != "delete records below -1" {
-			before = pick[int64](draw, drawValue, 1<<40, math.MaxInt64)
-		}
-		q.Body = &api.Request_DeleteRecords{DeleteRecords: &api.DeleteRecordsRequest{Topic: topic, Partition: partition, Before: before}}
-	case "move to an unknown node":
-		q.Body = &api.Request_MoveReplica{MoveReplica: &api.MoveReplicaRequest{Topic: topic, Partition: partition, From: 1, To: absurd}}
-	case "remove an unknown node":
-		q.Body = &api.Request_RemoveNode{RemoveNode: &api.RemoveNodeRequest{Node: absurd}}
-	case "elect an unknown node":
-		q.Body = &api.Request_ElectLeader{ElectLeader: &api.ElectLeaderRequest{Topic: topic, Partition: partition, Node: absurd}}
-	case "the next epoch of an unknown producer":
-		q.Body = &api.Request_InitProducer{InitProducer: &api.InitProducerRequest{
-			ProducerId: pick[int64](draw, drawValue, int64(unassignedID), -5, math.MaxInt64), Epoch: int32(draw(drawVariant, 3)) - 1,
-		}}
-	default:
-		q.Body = &api.Request_ListOffsets{ListOffsets: &api.ListOffsetsRequest{Topic: topic, Partition: partition, Spec: api.OffsetSpec(7)}}
-	}
-	return q, what
 }

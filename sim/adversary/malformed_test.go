@@ -1,28 +1,29 @@
 package adversary
 
 import (
-	"math"
+	"bytes"
+	"slices"
 	"testing"
 
-	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// makeBad draws all 55 kinds of malformed requests, and describes what is wrong with each.
-func TestMalformedRequests(t *testing.T) {
-	seen := make(map[string]bool)
-	for i := range uint64(2000) {
-		draw := func(purpose uint64, below int64) int64 { return prng.Scale(prng.Hash(i, purpose), below) }
-		q, what := makeBad(draw, &api.TopicRef{Name: "t"}, 0)
-		if q == nil || what == "" {
-			t.Fatalf("request %d: %v %q", i, q, what)
+func TestAlternatives(t *testing.T) {
+	if got, want := alternatives("(a|b) {(|c)}"), []string{"a {}", "a {c}", "b {}", "b {c}"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A second defect would hide that a node misses the first.
+func TestBatchesAreOtherwiseValid(t *testing.T) {
+	good := smallBatch(batch.NoProducer)
+	if _, err := batch.Parse(patch(good, len(good)-2, 'x')); err != nil {
+		t.Errorf("a batch with a patched value: %v", err)
+	}
+	for _, q := range malformed(plan.Target{Topic: "t"}) {
+		if p := q.GetProduce(); p != nil && !bytes.Equal(p.Batch, good) {
+			t.Errorf("%s has the batch %x, want %x", q.what, p.Batch, good)
 		}
-		seen[what] = true
-	}
-	if len(seen) != 55 {
-		t.Errorf("%d kinds of requests: %v", len(seen), seen)
-	}
-	if n := setRecordCount([]byte{60: 1, 61: 1}, math.MaxInt32); len(n) != 62 {
-		t.Errorf("%d bytes", len(n))
 	}
 }
