@@ -228,6 +228,7 @@ func (c *Cluster) Heal() {
 }
 
 func (n *Node) endFaults() {
+	n.FailCalls(0)
 	n.Host.Slow(0)
 	n.Host.SetClockRight()
 	n.Host.Disk.Slow(1)

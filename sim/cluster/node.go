@@ -65,7 +65,9 @@ type Node struct {
 	// survived: the node has outlived a majority. closed: it must not start, because it is being recovered.
 	survived, closed bool
 	// served: the running process has begun to serve.
-	served  bool
+	served bool
+	// failing is the percentage of inner calls that fail.
+	failing int64
 	reports *reports
 }
 
@@ -89,11 +91,10 @@ func (n *Node) Boot() {
 func (n *Node) startBroker(p world.Place) env.Process {
 	config := n.Config()
 	n.joinAt = config.Join
-	n.broker = broker.New(config, broker.World{
-		Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: n.traced,
-		Limits: n.run.NodeLimits(),
-	})
-	return n.broker
+	f := newFlaky(n, p)
+	n.broker = broker.New(config, broker.World{Clock: p.Clock, Disk: p.Disk, Network: f, Random: p.Random, Trace: n.traced, Limits: &f.limits})
+	f.Process = n.broker
+	return f
 }
 
 // version is the release name of simulated nodes.

@@ -41,6 +41,7 @@ const (
 	drawElsewhere
 	drawMissed
 	drawKill
+	drawFailure
 )
 
 func (d *Disk) syncDelay(f *file) env.Time {

@@ -18,13 +18,15 @@ type faults struct {
 	//   - misdirected: writes to segments that will go to a wrong place;
 	//   - stale: reads of segments that will miss an earlier write.
 	failWrite, failSync, misdirected, stale int
-	// failed: a write or sync has failed since the process started.
+	// failReads is the percentage of loads and listings that fail.
+	failReads int64
+	// failed: a call has failed since the process started, other than the load of a segment.
 	failed bool
 	// These fields record what has ever happened to the disk:
 	//   - hadFault: data was damaged, or a fault made a write or sync fail;
 	//   - hadDamage: data on stable storage was damaged;
-	//   - hadStale: ReadStale was called. A stale read changes no file.
-	hadFault, hadDamage, hadStale bool
+	//   - hadBadRead: a read was made stale, or has failed. That changes no file.
+	hadFault, hadDamage, hadBadRead bool
 	// damages counts how often the disk was damaged.
 	damages int
 	// lengths has the old length of each file that a fault has deleted or truncated.
@@ -120,7 +122,20 @@ func (x *faults) Misdirect() {
 
 // ReadStale makes the next read of a segment miss an earlier write: a part of one sector is zero.
 // Later reads are right again.
-func (x *faults) ReadStale() { x.stale, x.hadStale = x.stale+1, true }
+func (x *faults) ReadStale() { x.stale, x.hadBadRead = x.stale+1, true }
+
+// FailReads makes a percentage of the loads and listings fail from now on, as a bad cable or a network
+// volume does. The files stay intact.
+func (x *faults) FailReads(percent int64) { x.failReads = percent }
+
+// failsRead reports whether the current load or listing must fail.
+func (d *Disk) failsRead(name string) bool {
+	if d.failReads == 0 || prng.Scale(prng.Hash(d.seed, d.operations, drawFailure), 100) >= d.failReads {
+		return false
+	}
+	d.hadBadRead, d.failed = true, d.failed || !strings.HasSuffix(name, segments)
+	return true
+}
 
 // Unlink deletes a file, immediately and durably.
 func (t *tree) Unlink(name string) {
@@ -224,10 +239,12 @@ func (d *Disk) Incomplete() []string {
 }
 
 // CancelFaults cancels the faults that have not happened yet. Existing damage stays.
-func (x *faults) CancelFaults() { x.failWrite, x.failSync, x.misdirected, x.stale = 0, 0, 0, 0 }
+func (x *faults) CancelFaults() {
+	x.failWrite, x.failSync, x.misdirected, x.stale, x.failReads = 0, 0, 0, 0, 0
+}
 
-// Failed reports whether a write or sync has failed because of an injected fault since the process
-// started.
+// Failed reports whether an injected fault has failed a call since the process started. Loads of
+// segments do not count, because a node has to outlive their failure.
 func (x *faults) Failed() bool { return x.failed }
 
 // HadFault reports whether the disk ever had a fault or refused a write because it was full.
@@ -235,7 +252,7 @@ func (d *Disk) HadFault() bool { return d.hadFault || d.refused }
 
 // Untouched reports whether the disk has always done what it was asked to, apart from power
 // failures.
-func (d *Disk) Untouched() bool { return !d.HadFault() && !d.hadStale }
+func (d *Disk) Untouched() bool { return !d.HadFault() && !d.hadBadRead }
 
 // HadDamage reports whether data on stable storage was ever damaged.
 func (x *faults) HadDamage() bool { return x.hadDamage }

@@ -174,7 +174,7 @@ func (h *Handle) Load(ticket env.Ticket, name string, position int64, length int
 	data := h.copyOf(f.seen[from:min(from+int64(length), size)])
 	h.disk.readStale(f, data)
 	var err error
-	if h.disk.unreadable(f, from, len(data)) {
+	if h.disk.unreadable(f, from, len(data)) || h.disk.failsRead(name) {
 		data, err = nil, env.ErrIO
 	}
 	h.scheduleEnd(&f.queue, h.disk.loadDelay(len(data)), func() {
@@ -213,6 +213,9 @@ func (h *Handle) List(ticket env.Ticket, name string) {
 		err = env.ErrIO
 	}
 	entries, answer := h.disk.list(name), h.answerAfter(h.disk.latestBelow(name)...)
+	if h.disk.failsRead(name) {
+		entries, err = nil, env.ErrIO
+	}
 	h.scheduleEnd(&queue{}, h.disk.loadDelay(0), func() {
 		answer(func(p env.Process) { p.Listed(ticket, entries, err) })
 	})

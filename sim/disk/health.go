@@ -15,5 +15,5 @@ func (d *Disk) Loading() bool { return d.agenda.Now() < d.loadedAt+2*briskDelay 
 // return other data than was written.
 func (d *Disk) Impaired() bool {
 	slow := max(d.speed.SyncMax, d.speed.LoadMax)*env.Time(d.slow) > briskDelay
-	return slow || d.failed || d.stale > 0 || len(d.damaged) > 0 && d.DamagedFile() != "" || len(d.lengths) > 0 && len(d.Incomplete()) > 0
+	return slow || d.failed || d.stale > 0 || d.failReads > 0 || len(d.damaged) > 0 && d.DamagedFile() != "" || len(d.lengths) > 0 && len(d.Incomplete()) > 0
 }

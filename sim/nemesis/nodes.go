@@ -37,6 +37,9 @@ func (n *Nemesis) injectIntoNode(i *injection) bool {
 	case plan.SlowNode:
 		node.Host.Slow(f.Strength)
 		i.endLater(func() { node.Host.Slow(0) })
+	case plan.FailCalls:
+		node.FailCalls(f.Strength)
+		i.endLater(func() { node.FailCalls(0) })
 	case plan.Shutdown:
 		node.Shutdown()
 		i.endLater(node.Boot)
@@ -93,6 +96,9 @@ func (n *Nemesis) injectIntoDisk(i *injection) bool {
 		for range f.Strength {
 			d.ReadStale()
 		}
+	case plan.FailReads:
+		d.FailReads(f.Strength)
+		i.endLater(func() { d.FailReads(0) })
 	case plan.FailWrite:
 		d.FailWrite()
 	case plan.FailSync:

@@ -90,6 +90,7 @@ func (g *generator) drawFaults() {
 	g.addTurnover()
 	g.addClockFaults()
 	g.addLoadFaults()
+	g.addInnerFaults()
 	g.addAddressFaults()
 	g.addScenarios()
 	g.addCoordinatorFaults()
@@ -447,7 +448,7 @@ func (g *generator) addLoadFaults() {
 		return
 	}
 	g.maybeAddFaults(Malformed, 1, 4, func(s *prng.Stream, f *Fault) {
-		f.Target, f.Strength = g.target(s), s.Between(10, 80)
+		f.Target, f.Strength = g.target(s), s.Between(100, 250)
 	})
 	g.maybeAddFaults(RogueProducer, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length, f.Strength = g.sharedPartition(s), between(s, 5_000, 40_000), s.Between(20, 80)

@@ -101,7 +101,7 @@ func (h *health) update(w *world.World, nodes []*cluster.Node) {
 		m := inspect(w, n.Host, nodes)
 		if n.Recovering() {
 			m.condition = down
-		} else if m.runs() && n.Unannounced() {
+		} else if m.runs() && (n.Unannounced() || n.FailsCalls()) {
 			m.condition = impaired
 		}
 		same, h.nodes[i] = same && m == h.nodes[i], m

@@ -158,4 +158,8 @@ var table = []Row{
 	{Name: "set-rack", Family: process, Hits: Node, Fields: "for rack", Effect: "killed, and restarted in another rack"},
 	{Name: "rebalance", Family: membership, Strength: number(2, 1, 100), Traits: Moves,
 		Effect: "an operator rebalances the replicas"},
+	{Name: "fail-reads", Family: disk, Hits: Node, Fields: "for", Strength: number(20, 1, 100), Limits: Range{0, 100}, Traits: Slows,
+		Effect: "# percent of its disk's reads fail"},
+	{Name: "fail-calls", Family: load, Hits: Node, Fields: "for", Strength: number(20, 1, 100), Limits: Range{0, 100}, Traits: Slows,
+		Effect: "# percent of its barriers, proposals, lookups and requests to other nodes fail"},
 }

@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// FailCalls makes a percentage of the node's inner calls fail from now on, also after a restart.
+func (n *Node) FailCalls(percent int64) { n.failing = percent }
+
+// FailsCalls reports whether some of the node's inner calls fail.
+func (n *Node) FailsCalls() bool { return n.failing > 0 }
+
+// flaky carries out Node.FailCalls. It stands between a broker and everything else, its Kafka gateway
+// included. Each error has a real cause, but that cause would fail all calls for a while, and so hide
+// what the caller does next.
+//
+//   - A barrier, a proposal or a fetch finds its queue full, as if other clients had filled it.
+//   - A lookup of topics fails, as on a node that has not heard of them and cannot ask.
+//   - A change is committed, but answered as by a leader that was deposed just before.
+//   - A request to another node ends with a broken link: before it is sent, or at any time after.
+type flaky struct {
+	// Process is the broker.
+	env.Process
+	node    *Node
+	network env.Network
+	random  *prng.Stream
+	// limits are those that the broker reads, and usual those of the plan.
+	limits, usual limits.Node
+}
+
+func newFlaky(n *Node, p world.Place) *flaky {
+	usual := *n.run.NodeLimits()
+	return &flaky{node: n, network: p.Network, random: p.Random.Split("flaky"), limits: usual, usual: usual}
+}
+
+func (f *flaky) fails() bool { return f.node.FailsCalls() && f.random.Chance(f.node.failing, 100) }
+
+// Receive implements env.Process.
+func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
+	f.fillQueues()
+	if q := m.GetRequest(); len(q.GetMetadata().GetTopics()) > 0 && f.fails() {
+		f.network.Send(from, failure(q.GetId(), api.Code_META_UNAVAILABLE))
+		return
+	}
+	f.Process.Receive(from, m)
+}
+
+// Flush implements env.Process.
+func (f *flaky) Flush() {
+	f.fillQueues()
+	f.Process.Flush()
+}
+
+// fillQueues draws which queues are full until its next call.
+func (f *flaky) fillQueues() {
+	room := func(usual int) int {
+		if f.fails() {
+			return 0
+		}
+		return usual
+	}
+	f.limits.Reads, f.limits.Proposals = room(f.usual.Reads), room(f.usual.Proposals)
+	f.limits.QueuedFetches, f.limits.WaitingFetches = room(f.usual.QueuedFetches), room(f.usual.WaitingFetches)
+}
+
+// Send implements env.Network.
+func (f *flaky) Send(to env.Endpoint, m *api.Message) {
+	switch {
+	case m.GetPeer() != nil || !f.fails():
+	case m.GetRequest() != nil:
+		if f.breakCall(to, m.GetRequest().GetId()); f.random.Chance(1, 3) {
+			return
+		}
+	case isChange(m.GetResponse()):
+		m = failure(m.GetResponse().GetId(), api.Code_LEADERSHIP_LOST)
+	}
+	f.network.Send(to, m)
+}
+
+// breakCall ends a request to another node within 4 ms, unless its answer comes first.
+func (f *flaky) breakCall(to env.Endpoint, id uint64) {
+	host, life := f.node.Host, f.node.Host.Life()
+	f.node.run.World.Agenda.After(env.Microsecond<<f.random.Between(0, 12), func() {
+		if host.Life() == life {
+			host.Do(func(p env.Process) { p.Receive(to, failure(id, api.Code_DISCONNECTED)) })
+		}
+	})
+}
+
+// changes names the answers that a leader gives when it has applied a proposal. Those to joins and
+// heartbeats are left out, because a new coordinator would also begin the members' sessions anew.
+var changes = []string{
+	"produce", "delete_records", "restore_records", "write_marker",
+	"create_topic", "delete_topic", "alter_topic", "add_partitions", "init_producer",
+	"join", "move_replica", "reassign", "elect_leader", "remove_node", "drain_node",
+	"put_user", "delete_user", "alter_credential", "create_acls", "delete_acls",
+	"commit_offsets", "reset_offsets", "delete_offsets", "delete_group", "leave_group",
+	"init_transactor", "add_to_transaction", "enlist", "end_transaction", "abort_transaction",
+}
+
+func isChange(r *api.Response) bool {
+	m := r.ProtoReflect()
+	body := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
+	return body != nil && slices.Contains(changes, string(body.Name()))
+}
+
+func failure(id uint64, code api.Code) *api.Message {
+	return &api.Message{Body: &api.Message_Response{Response: &api.Response{Id: id, Error: api.Errorf(code, "the fault fail-calls has hit the request")}}}
+}
