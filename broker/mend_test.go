@@ -2,7 +2,9 @@ package broker_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -143,6 +145,26 @@ func TestLogThatIsGoneEverywhere(t *testing.T) {
 	c.elect(c.nodeAt("n2:1", three...), three...)
 	c.fill(1, "n2:1")
 	c.expectFine()
+}
+
+// A node cannot get a new replica of the meta group. So if no node can repair that log, it stops.
+func TestMetaLogThatIsGoneEverywhere(t *testing.T) {
+	c := newCluster(t, 34, three...)
+	c.prepareTopic(three...)
+	c.Hosts["n2:1"].Kill()
+	lost := path.Base(newest(c.syncedSegments("n2:1", "0")))
+	c.loseLogOf("n2:1", api.MetaGroup)
+	c.waitFor("deletion of "+lost, func() bool {
+		for range 50 {
+			c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, "n1:1", "n3:1")
+		}
+		return c.segments("n1:1", 0)[lost] == nil && c.segments("n3:1", 0)[lost] == nil
+	})
+	c.startAgain("n2:1")
+	c.waitFor("end of the node", func() bool { return c.Failed["n2:1"] != nil })
+	if err := c.Failed["n2:1"]; !errors.Is(err, broker.ErrMetaLost) {
+		t.Errorf("the node ends with %v", err)
+	}
 }
 
 // A topic is deleted while a replica's damaged log is being repaired. The replica is removed. The

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
 )
 
@@ -117,4 +118,28 @@ func TestJoinNamesAnotherCluster(t *testing.T) {
 	if err := c.Failed["n3:1"]; !errors.Is(err, broker.ErrWrongCluster) {
 		t.Errorf("alone it ends with %v", err)
 	}
+}
+
+// Node 2 sends a joining node to the leader of meta. While that answer is on its way, the leader loses
+// its disk and founds a second cluster. The joining node must wait for the cluster of node 2.
+func TestJoinerIsSentToAnotherCluster(t *testing.T) {
+	c := newCluster(t, 1, three...)
+	c.prepareTopic(three...)
+	c.electInMeta("n1:1")
+	slow := netsim.Profile{Latency: netsim.Time(1800 * env.Millisecond)}
+	c.World.StartFault(2, netsim.Fault{Sides: [][]string{{"n2:1"}, {"n4:1"}}, OneWay: true, Worse: slow})
+	redirected := false
+	c.sent = func(_, to env.Endpoint, m *api.Message) {
+		redirected = redirected || to == "n4:1" && m.GetResponse().GetError().GetLeaderAddress() == "n1:1"
+	}
+	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
+	c.waitFor("redirect", func() bool { return redirected })
+	c.cut("n1:1", "n2:1", "n3:1") // or the second cluster hears of the first, and stands aside
+	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
+	c.waitFor("fourth node", c.Nodes["n4:1"].Serves)
+	want, _ := c.Nodes["n2:1"].Identity()
+	if got, _ := c.Nodes["n4:1"].Identity(); got != want {
+		t.Errorf("the node has joined cluster %s, want %s", got, want)
+	}
+	c.expectFine()
 }

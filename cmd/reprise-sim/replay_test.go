@@ -12,7 +12,11 @@ import (
 // 'replay --until' stops the run at the given time, and prints the state of each node and the
 // clients that wait for an answer.
 func TestReplayUntil(t *testing.T) {
-	lost := filepath.Join(filepath.Dir(kept), "log-gone-everywhere.plan.json")
+	lost := filepath.Join(t.TempDir(), "no-majority.yaml")
+	const faults = "faults: [{kind: crash, at: 1s, for: 9s, target: n2}, {kind: crash, at: 1s, for: 9s, target: n3}]"
+	if err := os.WriteFile(lost, []byte(faults), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	code, stdout, stderr := call("replay", lost, "--until", "6000.5")
 	for _, want := range []string{"The nodes at 6000.500 ms:", "\nn1 is ", "  meta is pre-candidate in term ", "segments: 1, with ", "Clients that wait:\n  since "} {
 		if code != 0 || !strings.Contains(stdout, want) {

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/page"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/planfile"
 	"github.com/reprise-mq/reprise/sim/saved"
 	"github.com/reprise-mq/reprise/sim/story"
 )
@@ -25,14 +24,11 @@ import (
 // produces for them.
 func playSmallPlan(t testing.TB) (*plan.Plan, *sim.Result, []byte) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "histories", "kept", "torn-roll.plan.json"))
+	written, err := planfile.Read(strings.NewReader("length: 2s\nfaults: [{kind: crash, at: 1s, for: 500ms}]"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := plan.Decode(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := written.Plan(1)
 	r := sim.Run(p, sim.Options{Record: true})
 	var file bytes.Buffer
 	if err := saved.Write(&file, p, r); err != nil {
