@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 var tag = command.Tag{Origin: 1, Number: 300}
@@ -189,7 +190,7 @@ func TestLogStartOfLargeCommands(t *testing.T) {
 		}
 		if n%7 == 0 {
 			again := New(0, 0)
-			if err := again.Restore(s.Save()); err != nil {
+			if err := statediff.Restore(s, again); err != nil {
 				t.Fatal(err)
 			}
 			s = again
@@ -205,7 +206,7 @@ func FuzzApply(f *testing.F) {
 		for _, s := range []*State{apply(example()...), apply(kafkaExample()...)} {
 			s.Describe(s.Apply(data).Group) // reads a classic member's metadata and assignment
 			again := New(0, 0)
-			if err := again.Restore(s.Save()); err != nil || !bytes.Equal(again.Save(), s.Save()) {
+			if err := statediff.Restore(s, again); err != nil || !bytes.Equal(again.Save(), s.Save()) {
 				t.Fatalf("what %x makes does not come back: %v", data, err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // A consumer's subscription to topic t, and an assignment of its partition 1.
@@ -173,7 +174,7 @@ func TestClassicGroupIsBounded(t *testing.T) {
 // restarted returns a state as another node restores it.
 func restarted(t *rapid.T, s *State) *State {
 	again, saved := New(0, 0), s.Save()
-	if err := again.Restore(saved); err != nil || again.Bytes() != s.Bytes() || len(saved) > s.Bytes()+100 {
+	if err := statediff.Restore(s, again); err != nil || len(saved) > s.Bytes()+100 {
 		t.Fatalf("%d bytes are saved of %d, and %d restored: %v", len(saved), s.Bytes(), again.Bytes(), err)
 	}
 	return again

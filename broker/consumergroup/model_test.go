@@ -8,10 +8,12 @@ import (
 	"slices"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/logclock"
-	"pgregory.net/rapid"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // machine is the model for a property test of one consumer group. It applies each command to two
@@ -361,7 +363,7 @@ func (m *machine) Week(t *rapid.T) {
 
 func (m *machine) Restart(t *rapid.T) {
 	restarted := New(0, 0)
-	if err := restarted.Restore(m.saved.Save()); err != nil {
+	if err := statediff.Restore(m.live, restarted); err != nil {
 		t.Fatal(err)
 	}
 	m.saved = restarted

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/transaction"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // A recovered shard drops its members once, and keeps staged offsets, which a truncation lowers.
@@ -24,8 +25,8 @@ func TestReopenAndTruncation(t *testing.T) {
 		t.Errorf("members %+v and %+v leave the groups %+v", old, next, s.Groups())
 	}
 	s.Apply(EncodeTruncation(tag, 0, Truncation{Group: 1, Partition: p, End: 4}))
-	if size := s.bytes; s.Restore(s.Save()) != nil || s.bytes != size {
-		t.Fatalf("the state of %d bytes is not restored as it was saved", size)
+	if err := statediff.Restore(s, New(0, 0)); err != nil {
+		t.Fatal(err)
 	}
 	s.Apply(EncodeMarker(tag, 0, &api.WriteMarkerRequest{ProducerId: 7, Number: 1, Commit: true}))
 	if o, _ := s.Committed("g", p); o.Offset != 4 {

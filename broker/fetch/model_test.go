@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/internal/statediff"
 	"github.com/reprise-mq/reprise/sim/disk/disktest"
 )
 
@@ -79,7 +81,7 @@ func (m *modelLog) apply(data []byte) partition.Outcome {
 	fr := segment.Frame{Kind: segment.KindEntry, Index: m.store.Last() + 1, Term: m.term, Base: m.store.Next(), Data: data}
 	out := m.state.ApplyAt(fr.Index, data)
 	m.twin.ApplyAt(fr.Index, data)
-	err, saved := m.twin.Restore(m.twin.Save()), m.state.Save()
+	err, saved := cmp.Or(m.twin.Restore(m.twin.Save()), statediff.Restore(m.state, partition.New(0, 0))), m.state.Save()
 	if err != nil || out.Code != api.Code_OK || !bytes.Equal(saved, m.twin.Save()) || m.twin.OldestPiece() != m.state.OldestPiece() {
 		m.t.Fatalf("%+v; %x is restored as %x: %v", out, saved, m.twin.Save(), err)
 	}

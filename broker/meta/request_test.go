@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // tester has the methods that both a *testing.T and a *rapid.T have.
@@ -52,7 +53,7 @@ func do(t tester, s *State, request *api.Request) *api.Response {
 func restarted(t tester, s *State) *State {
 	t.Helper()
 	other, saved := New(), s.Save()
-	if err := other.Restore(saved); err != nil {
+	if err := statediff.Restore(s, other); err != nil {
 		t.Fatalf("%x cannot be restored: %v", saved, err)
 	}
 	if again := other.Save(); !bytes.Equal(again, saved) {

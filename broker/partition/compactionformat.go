@@ -146,5 +146,8 @@ func (r *rangeReader) pieces(point, cursor api.Offset) pieces {
 	p.rewind()
 	n := p.search(cursor)
 	p.behind, p.ahead = slices.Clip(p.ahead[:n]), p.ahead[n:]
+	for i := range p.behind {
+		p.behind[i].oldest = 0 // as in the state that was saved
+	}
 	return p
 }

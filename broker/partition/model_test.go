@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/logclock"
-	"pgregory.net/rapid"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // model is a simple model of a partition. It remembers every batch of every producer. Its sequence
@@ -203,7 +205,7 @@ func (m *machine) Garbage(t *rapid.T) {
 
 func (m *machine) Restart(t *rapid.T) {
 	restarted := New(0, 9)
-	if err := restarted.Restore(m.saved.Save()); err != nil {
+	if err := statediff.Restore(m.live, restarted); err != nil {
 		t.Fatal(err)
 	}
 	m.saved = restarted

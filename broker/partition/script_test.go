@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/logclock"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")
@@ -116,7 +117,7 @@ func (s *story) run(line string) string {
 		s.now += api.Milliseconds(minutes) * logclock.MaxStep
 	case "restart":
 		restarted := New(0, 0)
-		if err := restarted.Restore(s.state.Save()); err != nil {
+		if err := statediff.Restore(s.state, restarted); err != nil {
 			s.t.Fatal(err)
 		}
 		s.state = restarted

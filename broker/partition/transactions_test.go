@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/command"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // write returns the command for a batch of n records. number is 0 for a plain one.
@@ -35,7 +36,7 @@ func transactionExample() [][]byte {
 
 func restored(t rapid.TB, s *State) *State {
 	back := New(0, 0)
-	if err := back.Restore(s.Save()); err != nil || !bytes.Equal(back.Save(), s.Save()) {
+	if err := statediff.Restore(s, back); err != nil || !bytes.Equal(back.Save(), s.Save()) {
 		t.Fatalf("%x is restored as %x: %v", s.Save(), back.Save(), err)
 	}
 	return back

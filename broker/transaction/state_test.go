@@ -1,7 +1,6 @@
 package transaction
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/codec"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // leader plays the coordinator: it supplies producer ids, and delivers all markers at once.
@@ -44,8 +44,8 @@ func restored(t *testing.T, s *State) *State {
 	t.Helper()
 	saved := s.Append(nil)
 	again, ok := Read(codec.NewReader(saved))
-	if !ok || !bytes.Equal(again.Append(nil), saved) || again.enlisted != s.enlisted || len(again.active) != len(s.active) {
-		t.Fatalf("the state %x is not restored", saved)
+	if !ok || statediff.Compare(s, again) != nil {
+		t.Fatalf("the state %x is not restored: %v", saved, statediff.Compare(s, again))
 	}
 	return again
 }

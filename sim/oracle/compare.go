@@ -54,7 +54,7 @@ func (o *Oracle) compareState(h *host, v *broker.GroupView) {
 			"%s: the state of replica %d of group %d after entry %d does not follow from the log: %s. %s",
 			h.name, v.Replica, v.Group, v.Applied,
 			stateDifference(g.id, labelled{"in memory", v.State}, labelled{"by the log", g.stateAfter(v.Applied)}),
-			o.origin(h, g.id)+g.lostBySaving())
+			o.origin(h, g.id))
 	case !sameConf(v.Conf, g.conf(v.Applied)):
 		o.fail(ConfMismatch, h.about(g.id, Replicas).At(v.Applied),
 			"%s: replica %d of group %d after entry %d has %s, but by the log it has %s. %s",

@@ -1,8 +1,7 @@
 package oracle
 
 import (
-	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 )
@@ -38,19 +37,16 @@ func (l *logs) CommittedOffsets(name string) []consumergroup.Offset {
 }
 
 // Assignee returns the member that the coordinator has chosen for a partition, or 0. The member
-// need not own the partition yet. Assignee is slow, because it encodes the shard's whole state.
+// need not own the partition yet.
 func (l *logs) Assignee(name string, p consumergroup.Partition) consumergroup.MemberID {
 	g := l.shardOf(name)
 	if g == nil {
 		return 0
 	}
-	list, _ := fields(g.id, g.machine.Save()) // the fields before an error are still valid
-	want := fmt.Sprintf("partition %d of topic %d", p.Number, p.Topic)
+	targets := g.machine.groups().Targets(name)
 	for _, m := range l.Members(name) {
-		for _, f := range list {
-			if f.value == want && strings.HasSuffix(f.name, fmt.Sprintf(" of member %d", m.ID)) {
-				return m.ID
-			}
+		if slices.Contains(targets[m.ID], p) {
+			return m.ID
 		}
 	}
 	return 0

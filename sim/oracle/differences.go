@@ -2,16 +2,12 @@ package oracle
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/segment"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
-
-// mostDifferences is the maximum number of differing state fields listed in a failure message.
-const mostDifferences = 8
 
 // labelled is a saved state of a state machine. The label names the source, such as "in memory".
 type labelled struct {
@@ -21,71 +17,13 @@ type labelled struct {
 
 // stateDifference names the fields in which two saved states of a group differ, with both values.
 func stateDifference(id api.GroupID, a, b labelled) string {
-	x, errX := fields(id, a.data)
-	y, errY := fields(id, b.data)
-	var all []string
-	for _, f := range x {
-		switch other, ok := valueOf(y, f.name); {
-		case !ok:
-			all = append(all, fmt.Sprintf("%s is %s %s, and missing %s", f.name, f.value, a.label, b.label))
-		case other != f.value:
-			all = append(all, fmt.Sprintf("%s is %s %s, and %s %s", f.name, f.value, a.label, other, b.label))
-		}
+	x, errX := restore(id, a.data)
+	y, errY := restore(id, b.data)
+	if all := statediff.Compare(x.state(), y.state()); all != nil && errX == nil && errY == nil {
+		return all.Describe(a.label, b.label)
 	}
-	for _, f := range y {
-		if _, ok := valueOf(x, f.name); !ok {
-			all = append(all, fmt.Sprintf("%s is missing %s, and %s %s", f.name, a.label, f.value, b.label))
-		}
-	}
-	switch {
-	case errX != nil || errY != nil:
-		return fmt.Sprintf("a state does not decode: it has %d bytes %s and %d %s, which first differ at byte %d",
-			len(a.data), a.label, len(b.data), b.label, firstDifference(a.data, b.data))
-	case len(all) == 0:
-		return orderDifference(a.label, x, b.label, y)
-	}
-	shown := oneOfEachKind(all)
-	if len(shown) < len(all) {
-		shown = append(shown, fmt.Sprintf("%d fields differ in all", len(all)))
-	}
-	return strings.Join(shown, "; ")
-}
-
-// incidental matches the parts of a difference's text that do not tell its kind: numbers and
-// values. It also matches the field names within the log's clock, a retention span or a remembered
-// batch, because the fields of each change together. Without these parts, two differences of one
-// kind have the same text.
-var incidental = regexp.MustCompile(`^.*? of (the log's clock|retention span|remembered batch).*|\d+| is .*`)
-
-// oneOfEachKind returns the first difference of each kind, and at most mostDifferences.
-func oneOfEachKind(all []string) (shown []string) {
-	seen := make(map[string]bool)
-	for _, text := range all {
-		if kind := incidental.ReplaceAllString(text, "$1"); !seen[kind] && len(shown) < mostDifferences {
-			seen[kind] = true
-			shown = append(shown, text)
-		}
-	}
-	return shown
-}
-
-func valueOf(list []field, name string) (string, bool) {
-	if i := slices.IndexFunc(list, func(f field) bool { return f.name == name }); i >= 0 {
-		return list[i].value, true
-	}
-	return "", false
-}
-
-// orderDifference explains how two saved states differ although all their fields are equal: in the
-// order of the fields, or only in the encoding. In the message, the argument here is the label of
-// x, and the argument there is the label of y.
-func orderDifference(here string, x []field, there string, y []field) string {
-	for i := range min(len(x), len(y)) {
-		if x[i] != y[i] {
-			return fmt.Sprintf("only the order differs: %s comes first %s, and %s %s", x[i].name, here, y[i].name, there)
-		}
-	}
-	return "the bytes differ, but no field does"
+	return fmt.Sprintf("it has %d bytes %s and %d %s, which first differ at byte %d",
+		len(a.data), a.label, len(b.data), b.label, firstDifference(a.data, b.data))
 }
 
 // frameDifference describes how two state frames (the snapshots that begin segment files) differ.

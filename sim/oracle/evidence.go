@@ -56,35 +56,3 @@ func (g *group) clockReadings() string {
 	}
 	return text + ", and the log had no clock reading"
 }
-
-// lostBySaving saves and restores the reference state of a partition, and describes the first
-// change that this makes. A comparison of saved states cannot show a field that Save leaves out,
-// because both states lack it. The text is "" or begins with ". ".
-func (g *group) lostBySaving() string {
-	p, restored := g.machine.partition(), partition.New(0, 0)
-	if p == nil || restored.Restore(p.Save()) != nil {
-		return ""
-	}
-	before, after := visibleFields(p), visibleFields(restored)
-	for i := range min(len(before), len(after)) {
-		if before[i] != after[i] {
-			return fmt.Sprintf(". Saving and restoring the state changes %s from %s to %s", before[i].name, before[i].value, after[i].value)
-		}
-	}
-	return ""
-}
-
-// visibleFields lists the state of a partition without the help of Save.
-func visibleFields(p *partition.State) []field {
-	list := []field{
-		{"the log start", fmt.Sprint(p.LogStart())},
-		{"the next offset", fmt.Sprint(p.End())},
-		{"the log's age", fmt.Sprint(p.Age())},
-		{"the settings", fmt.Sprintf("%+v", p.Settings())},
-		{"the number of producers", fmt.Sprint(p.KnownProducers())},
-	}
-	for _, one := range p.Producers(p.KnownProducers(), 0) {
-		list = append(list, field{fmt.Sprintf("the epoch of producer %d", one.ID), fmt.Sprint(one.Epoch)})
-	}
-	return list
-}

@@ -323,13 +323,15 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	_, next := g.machine.bounds(l.ShardCommands)
 	if f.Base != base || f.Count != count || nextOffset(f) != next {
 		l.fail(OffsetMismatch, h.about(g.id).At(f.Index),
-			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d%s",
-			h.name, f.Index, g.id, f.Count, f.Base, count, base, g.lostBySaving())
+			"%s: entry %d of group %d holds %d records from offset %d, but by the log before it, it must hold %d from offset %d",
+			h.name, f.Index, g.id, f.Count, f.Base, count, base)
 	}
 	if count > 0 {
 		g.locate(kept.Data, located{base: base, count: count, index: f.Index, age: did.age, transaction: did.transaction})
 	}
-	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(g.machine.Save()), conf: conf})
+	saved := g.machine.Save()
+	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(saved), conf: conf})
+	l.checkRestored(g, did, len(saved))
 	l.checkCompaction(g, &kept, did, start)
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
@@ -401,7 +403,7 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		l.fail(LiveReplay, h.about(g.id, SavedState).At(f.Index),
 			"%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
 			stateDifference(g.id, labelled{"in the frame", st.machine}, labelled{"by the log", g.stateAfter(f.Index)}),
-			l.origin(h, g.id)+g.lostBySaving())
+			l.origin(h, g.id))
 	case !sameConf(st.conf, g.conf(f.Index)):
 		l.fail(ConfMismatch, h.about(g.id, SavedState, Replicas).At(f.Index),
 			"%s: the state frame of group %d at index %d has %s, but by the log it has %s",

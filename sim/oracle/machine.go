@@ -17,12 +17,16 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/transaction"
+	"github.com/reprise-mq/reprise/internal/statediff"
 )
 
 // machine is the oracle's own copy of a group's state machine. The replicas are compared with it.
 type machine struct {
 	// reference is set once m.begin has succeeded.
 	reference
+	// restored is the copy that checkRestored has last made. appends counts the batches since then.
+	restored reference
+	appends  int
 
 	firstState string
 	firstConf  *raftpb.ConfState
@@ -30,8 +34,8 @@ type machine struct {
 
 // reference is what the oracle needs of every kind of state machine.
 type reference interface {
-	Save() []byte
-	Restore([]byte) error
+	statediff.Machine
+	state() statediff.Machine
 	Level() api.Level
 	apply(index api.Index, data []byte) effect
 	offsets(shardCommands int) (start, next api.Offset)
@@ -63,17 +67,37 @@ func (m *machine) begin(id api.GroupID, f *segment.Frame) error {
 		return err
 	}
 	m.firstConf, m.firstState = st.conf, fingerprint(st.machine)
+	if m.restored, err = restore(id, st.machine); err == nil {
+		m.reference, err = restore(id, st.machine)
+	}
+	return err
+}
+
+// restore returns the state machine for a group's saved state. After an error it is empty.
+func restore(id api.GroupID, saved []byte) (reference, error) {
 	var s reference = partitionReference{partition.New(0, 0)}
 	if id == api.MetaGroup {
 		s = metaReference{meta.New()}
-	} else if consumergroup.IsState(st.machine) {
+	} else if consumergroup.IsState(saved) {
 		s = shardReference{consumergroup.New(0, 0)}
 	}
-	if err := s.Restore(st.machine); err != nil {
-		return err
+	return s, s.Restore(saved)
+}
+
+// bytesPerAppend is how much saved state checkRestored compares for each batch, on average.
+const bytesPerAppend = 64
+
+// checkRestored compares a group's state with its saved and restored copy. It does so after every entry,
+// before the next one can hide a difference. Only batches are too many for that.
+func (l *logs) checkRestored(g *group, e effect, savedBytes int) {
+	m := &g.machine
+	if m.appends++; m.partition() != nil && e.count > 0 && !e.marker && m.appends*bytesPerAppend < savedBytes {
+		return
 	}
-	m.reference = s
-	return nil
+	m.appends = 0
+	if err := statediff.Restore(m.state(), m.restored.state()); err != nil {
+		l.fail(LiveReplay, About(Restarts).In(g.id).At(g.last()), "after entry %d of group %d, %v", g.last(), g.id, err)
+	}
 }
 
 // bounds gives the lowest offset that must be kept, and the offset of the next record. A shard keeps
@@ -105,12 +129,16 @@ func (m *machine) groups() *consumergroup.State {
 
 type metaReference struct{ *meta.State }
 
+func (r metaReference) state() statediff.Machine { return r.State }
+
 func (r metaReference) apply(_ api.Index, data []byte) effect {
 	return effect{above: r.Apply(data).Above}
 }
 func (r metaReference) offsets(int) (start, next api.Offset) { return 0, 0 }
 
 type partitionReference struct{ *partition.State }
+
+func (r partitionReference) state() statediff.Machine { return r.State }
 
 func (r partitionReference) apply(index api.Index, data []byte) effect {
 	out := r.ApplyAt(index, data)
@@ -129,6 +157,8 @@ func (r partitionReference) apply(index api.Index, data []byte) effect {
 func (r partitionReference) offsets(int) (start, next api.Offset) { return r.LogStart(), r.End() }
 
 type shardReference struct{ *consumergroup.State }
+
+func (r shardReference) state() statediff.Machine { return r.State }
 
 func (r shardReference) apply(_ api.Index, data []byte) effect {
 	out := r.Apply(data)
@@ -217,7 +247,8 @@ func applyConfChange(before *raftpb.ConfState, f *segment.Frame) (*raftpb.ConfSt
 // sameConf compares two configurations.
 func sameConf(a, b *raftpb.ConfState) bool {
 	return sameIDs(a.GetVoters(), b.GetVoters()) && sameIDs(a.GetVotersOutgoing(), b.GetVotersOutgoing()) &&
-		sameIDs(a.GetLearners(), b.GetLearners()) && sameIDs(a.GetLearnersNext(), b.GetLearnersNext())
+		sameIDs(a.GetLearners(), b.GetLearners()) && sameIDs(a.GetLearnersNext(), b.GetLearnersNext()) &&
+		a.GetAutoLeave() == b.GetAutoLeave()
 }
 
 // sameIDs compares two lists, whatever their order.

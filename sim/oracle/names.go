@@ -45,6 +45,9 @@ func (g *group) confNames(c *raftpb.ConfState) string {
 	if ids := c.GetVotersOutgoing(); len(ids) > 0 {
 		text += ", outgoing voters " + g.replicaNames(ids)
 	}
+	if c.GetAutoLeave() {
+		text += " (which leave automatically)"
+	}
 	if ids := c.GetLearnersNext(); len(ids) > 0 {
 		text += ", future learners " + g.replicaNames(ids)
 	}

@@ -189,7 +189,7 @@ func TestDifferenceInWords(t *testing.T) {
 	v.State = before
 	l.oracle.CompareState(names[2], []broker.GroupView{v})
 	l.want(oracle.LiveReplay)
-	if found := l.oracle.Violation(); found == nil || !regexp.MustCompile(`: the next offset is \d+ in memory, and \d+ by the log; .*restarted`).MatchString(found.Message) {
+	if found := l.oracle.Violation(); found == nil || !regexp.MustCompile(`: end is \d+ in memory, and \d+ by the log; .*restarted`).MatchString(found.Message) {
 		t.Errorf("%+v", found)
 	}
 }

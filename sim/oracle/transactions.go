@@ -70,7 +70,7 @@ func (l *logs) checkTransactions(g *group, f *segment.Frame, e effect) {
 		l.due = append(l.due, func() *Violation { return l.checkMarker(p, f.Index, e.commit) })
 		if !ended {
 			l.markers[p] = f.Index
-			l.checkFenceIsSaved(g, f, e.transaction)
+			l.checkFence(g, f, e.transaction)
 		}
 	case ended && e.count > 0:
 		l.fail(WriteAfterMarker, About().In(g.id).At(f.Index),
@@ -97,12 +97,9 @@ func (l *logs) checkMarker(p participation, index api.Index, commit bool) *Viola
 	return nil
 }
 
-// checkFenceIsSaved checks that a marker's fence survives a restart if its transaction wrote nothing
-// to the partition. It saves and restores the state, and expects the copy to refuse a late batch.
-//
-// The oracle makes up that batch, because a real one seldom arrives just after a restart. Comparing
-// replicas would not help either, because all of them would omit the fence.
-func (l *logs) checkFenceIsSaved(g *group, f *segment.Frame, t transactionID) {
+// checkFence offers a late batch to a copy of a partition in which a marker has found nothing to end. The
+// oracle makes up that batch, because a real one is rare.
+func (l *logs) checkFence(g *group, f *segment.Frame, t transactionID) {
 	p, restored := g.machine.partition(), partition.New(0, 0)
 	if p == nil || f.Count > 0 || restored.Restore(p.Save()) != nil {
 		return

@@ -17,7 +17,7 @@ func StateDifference(id api.GroupID, a, b []byte) string {
 func TestOnlyTheDifferingFieldIsNamed(t *testing.T) {
 	for level := range api.HighestLevel + 1 {
 		got := StateDifference(1, partition.New(level, 4096).Save(), partition.New(level, 8192).Save())
-		if got != "the segment size is 4096 here, and 8192 there" {
+		if got != "settings.SegmentBytes is 4096 here, and 8192 there" {
 			t.Errorf("level %d: %s", level, got)
 		}
 	}
@@ -32,15 +32,5 @@ func TestBrokenRetentionRuleComesFirst(t *testing.T) {
 		if got := k.tooEarly(retainedBatch{}, settings, env.Second); !strings.HasPrefix(got, want) || strings.Contains(got, "-1") {
 			t.Errorf("%q, want %q", got, want)
 		}
-	}
-}
-
-func TestOneDifferenceOfEachKind(t *testing.T) {
-	all := []string{
-		"the size of retention span 1 is 3", "the last age of retention span 2 is 4ms",
-		"the epoch of producer 1 is 0", "the epoch of producer 2 is missing",
-	}
-	if got := oneOfEachKind(all); len(got) != 2 || got[1] != all[2] {
-		t.Errorf("%q", got)
 	}
 }
