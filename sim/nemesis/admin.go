@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -63,15 +62,6 @@ func (a administration) changeTopic(f *plan.Fault) bool {
 		a.admin.Do(func(c *core.Client) { c.AddPartitions(f.Target.Topic, partitions, testbed.AdminTimeout, ignore) })
 		return true
 	}
-	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, alterationOf(f), testbed.AdminTimeout, ignore) })
+	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, f.Alteration(), testbed.AdminTimeout, ignore) })
 	return true
-}
-
-// alterationOf returns the change of configs that a fault stands for.
-func alterationOf(f *plan.Fault) *api.AlterTopicRequest {
-	config := testbed.TopicConfig(f.Kind, f.Strength)
-	if f.Strength == 0 {
-		return &api.AlterTopicRequest{Unset: []string{config.Name}}
-	}
-	return &api.AlterTopicRequest{Set: []*api.TopicConfig{config}}
 }

@@ -130,6 +130,6 @@ func (a *aims) requested(from, to env.Endpoint, q *api.Request) {
 		if sender >= 0 {
 			i.client = a.clients.All[sender]
 		}
-		return sender >= 0 || !i.fault.Kind.HitsClient()
+		return i.fault.MayHit(sender) || !i.fault.Kind.HitsClient()
 	})
 }

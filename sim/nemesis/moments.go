@@ -76,8 +76,11 @@ func (m *moments) damageFound() {
 }
 
 // assigned is called when a member of the consumer group begins to read a partition.
-func (m *moments) assigned(c *clients.Client) {
+func (m *moments) assigned(c *clients.Client, number int) {
 	m.reached(plan.Beginning, func(i *injection) bool {
+		if i.fault.Kind.HitsClient() && !i.fault.MayHit(number) {
+			return false
+		}
 		i.client = c
 		return true
 	})

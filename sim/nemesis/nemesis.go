@@ -8,6 +8,8 @@
 package nemesis
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/trace"
@@ -17,6 +19,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/internal/operator"
 	"github.com/reprise-mq/reprise/sim/internal/racks"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -120,6 +123,12 @@ func (n *Nemesis) inject(i *injection) {
 
 // injectKind carries a fault out, and reports whether that was possible.
 func (n *Nemesis) injectKind(i *injection) bool {
+	if n.run.Plan.Strict && i.fault.Client > 0 && i.fault.Client >= len(n.clients.All) {
+		return false // the clients of a pipeline are gone after a lost majority
+	}
+	if faultkind.Of(i.fault.Kind).Hits == faultkind.Topic {
+		return n.admin.changeTopic(i.fault)
+	}
 	switch f := i.fault; f.Kind {
 	case plan.Join:
 		return n.admin.join(i)
@@ -129,9 +138,6 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.changeReplicas(f)
 	case plan.Reassign:
 		return n.admin.reassign(f)
-	case plan.RetainTime, plan.RetainBytes, plan.CleanupPolicy, plan.SegmentBytes, plan.MessageBytes, plan.AddPartitions, plan.SetReplicas,
-		plan.DeleteRetention, plan.MinLag, plan.MaxLag, plan.DirtyRatio:
-		return n.admin.changeTopic(f)
 	case plan.Permit:
 		return n.operator.Permit(f)
 	case plan.SetOffsets:
@@ -205,7 +211,7 @@ func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {
 }
 
 // Assigned is called when a member of the consumer group begins to read a partition.
-func (n *Nemesis) Assigned(c *clients.Client) { n.moments.assigned(c) }
+func (n *Nemesis) Assigned(c *clients.Client) { n.moments.assigned(c, slices.Index(n.clients.All, c)) }
 
 // Started is called when a host starts a process.
 func (n *Nemesis) Started(host env.Endpoint) { n.aims.started(host) }

@@ -59,7 +59,7 @@ func (p *Plan) RetainingTopics() (names []string) {
 }
 
 func (p *Plan) hits(topic string, kinds ...Kind) bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Target.Topic == topic && slices.Contains(kinds, f.Kind) })
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Target.Topic == topic && slices.Contains(kinds, f.Alias()) })
 }
 
 func (p *Plan) checkCompaction() error {

@@ -100,6 +100,8 @@ var roles = []Role{Leader, Follower, MetaLeader}
 // Check returns an error if the fault has an unknown name, or a number that is out of range.
 func (f *Fault) Check() error {
 	switch limits := faultkind.Of(f.Kind).Limits; {
+	case f.Kind == "":
+		return errors.New("a fault needs a kind, such as crash")
 	case !slices.Contains(Kinds, f.Kind):
 		return fmt.Errorf("there is no kind %q; the kinds are %v", f.Kind, Kinds)
 	case f.Target.Role != "" && !slices.Contains(roles, f.Target.Role):
@@ -113,7 +115,7 @@ func (f *Fault) Check() error {
 	case limits != faultkind.Range{} && !limits.Has(f.Strength):
 		return fmt.Errorf("strength %d; from %d to %d is possible", f.Strength, limits.Low, limits.High)
 	}
-	return errors.Join(f.Worse.Check(), f.checkMoment(), CheckRacks(f.Rack))
+	return errors.Join(f.Worse.Check(), f.checkMoment(), f.checkSetting(), CheckRacks(f.Rack))
 }
 
 // actions are all actions of clients.

@@ -130,3 +130,8 @@ func (f *Fault) Trigger() string {
 
 // HitsClient reports whether a fault of the kind hits the process of a client.
 func (k Kind) HitsClient() bool { return k == CrashClient || k == PauseClient || k == ClientClock }
+
+// MayHit reports whether a moment may pick the client with a number for the fault.
+func (f *Fault) MayHit(client int) bool {
+	return client == f.Client || client >= 0 && f.Client == 0 && !f.OnlyClient
+}

@@ -72,6 +72,7 @@ func (g *generator) addCompactionFaults() {
 	change(MinLag, orNone(minLag))
 	change(MaxLag, orNone(func(s *prng.Stream) int64 { return max(maxLag(s), int64(l.Compaction.MinLag)) }))
 	change(DirtyRatio, orNone(dirtyRatio))
+	g.setOtherConfigs(topic)
 	if s.Chance(1, 3) {
 		change(RetainTime, retentionTime)
 		change(RetainBytes, func(s *prng.Stream) int64 { return s.Between(4, 16) * kibi })

@@ -326,8 +326,10 @@ type Fault struct {
 	Length Milliseconds `json:"length_ms,omitempty"`
 	Target Target       `json:"target,omitzero"`
 	// Client is the number of the client that the fault hits, from 0. Most kinds hit no client.
-	Client int    `json:"client,omitempty"`
-	Moment Moment `json:"moment,omitempty"`
+	Client int `json:"client,omitempty"`
+	// OnlyClient: a moment that would pick the client waits for Client instead. A Client above 0 implies it.
+	OnlyClient bool   `json:"only_client,omitempty"`
+	Moment     Moment `json:"moment,omitempty"`
 	// Event is what a fault with an aimed Moment waits for; see Moment.Events. Nth says for which of
 	// its occurrences, from 1.
 	Event string `json:"event,omitempty"`
@@ -348,6 +350,9 @@ type Fault struct {
 	Tear int64 `json:"tear,omitempty"`
 	// Rack is the node's new rack in a fault of kind SetRack, "" for none.
 	Rack string `json:"rack,omitempty"`
+	// Name and Value are the topic config that a SetConfig sets. An empty Value restores the default.
+	Name  string `json:"name,omitempty"`
+	Value string `json:"value,omitempty"`
 	// Worse is the loss, delay and so on that a Weather fault adds to all network links.
 	Worse netsim.Profile `json:"worse,omitzero"`
 }

@@ -33,6 +33,7 @@ func (g *generator) setRetention() {
 	act(RetainBytes, orNone(retentionBytes))
 	act(SegmentBytes, orNone(segmentBytes))
 	act(MessageBytes, orNone(messageBytes))
+	g.setOtherConfigs(target)
 	act(AddPartitions, func(s *prng.Stream) int64 { return s.Between(1, 2) })
 	g.maybeAddFaults(CleanupPolicy, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = target, s.Below(3) })
 	for i := range g.plan.Faults {

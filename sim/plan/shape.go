@@ -18,8 +18,8 @@ func (p *Plan) ReplicationFactor() int { return min(cmp.Or(p.Replicas, SturdyVot
 // than three voters, or an operator may take one of its replicas away. Such a group may crash and
 // lose power, but its disks must stay whole, and its nodes must come back.
 func (p *Plan) Fragile() bool {
-	return p.ReplicationFactor() < SturdyVoters || slices.ContainsFunc(p.Faults, func(f Fault) bool {
-		return f.Kind == DropReplica || f.Kind == RenewReplica || f.Kind == SetReplicas && f.Strength < SturdyVoters
+	return p.Least(SetReplicas, int64(p.ReplicationFactor())) < SturdyVoters || slices.ContainsFunc(p.Faults, func(f Fault) bool {
+		return f.Kind == DropReplica || f.Kind == RenewReplica
 	})
 }
 

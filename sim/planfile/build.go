@@ -36,7 +36,7 @@ func build(root *yaml.Node, seed uint64) (*plan.Plan, error) {
 	if err := d.value(root, reflect.ValueOf(p).Elem(), "", field{}); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{d.checkCluster, d.completeWorkload, d.completePipeline, d.completeFaults, d.completeLength, d.completeOperations, d.checkFaults, p.Check} {
+	for _, step := range []func() error{d.checkCluster, d.completeWorkload, d.completePipeline, d.completeClients, d.completeFaults, d.completeLength, d.completeOperations, d.checkFaults, p.Check} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -67,7 +67,7 @@ func (d *decoder) checkCluster() error {
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]*$`)
 
 func (d *decoder) completeWorkload() error {
-	p, w := d.plan, &d.plan.Workload
+	w := &d.plan.Workload
 	if w.Grouped() {
 		fill(d, "workload.members", &w.Members, 3)
 	}
@@ -85,8 +85,6 @@ func (d *decoder) completeWorkload() error {
 		return d.errorf("workload.kind", "the settings of a consumer group need the kind group or mixed")
 	case !w.Retains() && (w.RetentionTime > 0 || w.RetentionBytes > 0):
 		return d.errorf("workload.kind", "retention needs the kind retention or mixed")
-	case !d.given("operations") && w.Clients > 2 && slices.Contains(p.Kafka.Clients, w.Clients-1):
-		return d.errorf("kafka.clients", "the last client, %d, creates topics, so it cannot speak Kafka's protocol", w.Clients-1)
 	}
 	return nil
 }

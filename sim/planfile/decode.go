@@ -30,7 +30,8 @@ func (p path) item(i int) path        { return path(fmt.Sprintf("%s[%d]", p, i))
 type decoder struct {
 	plan *plan.Plan
 	// lines has the line of each value that the document gives.
-	lines map[path]int
+	lines    map[path]int
+	mentions []mention
 }
 
 func (d *decoder) given(at path) bool { return d.lines[at] > 0 }
@@ -80,6 +81,10 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, at path, f field) error {
 	}
 	if n.Kind != yaml.ScalarNode {
 		return d.errorf(at, "a single value is needed")
+	}
+	if isMention(at, n.Value) {
+		d.mentions = append(d.mentions, mention{at, n.Value, v})
+		return nil
 	}
 	return d.blame(at, f.set(v, n.Value))
 }

@@ -1,11 +1,14 @@
 package planfile
 
 import (
+	"cmp"
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -42,6 +45,13 @@ func (d *decoder) completeFaults() error {
 func (d *decoder) fillFault(f *plan.Fault, at path) {
 	row := faultkind.Of(f.Kind)
 	fill(d, at.field("strength"), &f.Strength, row.Strength.Usual)
+	if f.Kind == plan.Readdress && f.Inward { // a swap takes two
+		fill(d, at.field("strength"), &f.Strength, 2)
+	}
+	if f.Tear > 0 { // only a file that keeps some of its writes can have a torn one
+		fill(d, at.field("mix"), &f.Mix, max(0, 100-f.Lose))
+	}
+	f.OnlyClient = f.Kind.HitsClient() && f.Moment != plan.AtOnce && d.given(at.field("client"))
 	if f.Moment == plan.AtOnce {
 		fill(d, at.field("at"), &f.At, 5_000)
 	}
@@ -72,7 +82,7 @@ func (d *decoder) fillTarget(f *plan.Fault, at path) {
 	inPartition := t.Role == plan.Leader || t.Role == plan.Follower || t.Role == "" && slices.Contains(raftMoments, f.Moment)
 	if t.Topic == "" && (partition || inPartition || hits == faultkind.Partition || hits == faultkind.Topic) {
 		t.Topic = d.plan.Workload.Topic
-		if l := &d.plan.Pipeline; l.Compacts() && stepAdmits(l, f.Kind, l.LastTopic()) {
+		if l := &d.plan.Pipeline; l.Compacts() && stepAdmits(l, f.Alias(), l.LastTopic()) {
 			t.Topic = l.LastTopic()
 		}
 	}
@@ -117,7 +127,17 @@ func (d *decoder) checkFields(f *plan.Fault, at path) error {
 	case f.Lose > 100-f.Mix || f.Tear > 100:
 		return d.errorf(at, "lose and mix are at most 100 together, and so is tear")
 	}
-	return d.blame(at, f.Check())
+	return cmp.Or(d.blame(at, f.Check()), d.blame(at, checkConfig(f)), d.checkDependents(f, at))
+}
+
+// checkConfig refuses a config that every cluster would refuse.
+func checkConfig(f *plan.Fault) error {
+	if f.Kind == plan.SetConfig {
+		if _, err := meta.Encode(api.HighestLevel, meta.Tag{}, 0, api.NewRequest(f.Alteration())); err != nil {
+			return errors.New(err.GetMessage())
+		}
+	}
+	return nil
 }
 
 // fieldsTaken lists the fields that a fault takes. A moment gives any fault a target, whose events count.

@@ -43,7 +43,7 @@ var formatField = regexp.MustCompile(`"[fF]ormat"\s*:`)
 
 // isSaved reports whether a text is a JSON object with the field "format", even a broken one.
 func isSaved(text []byte) bool {
-	return bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) && formatField.Match(text)
+	return isObject(text) && formatField.Match(text)
 }
 
 // Read reads a hand-written plan of up to 1 MiB, or one that plan.Encode has saved. The text is UTF-8
@@ -55,20 +55,27 @@ func Read(from io.Reader) (*File, error) {
 		return nil, notPlan(err)
 	case len(text) > maxSaved:
 		return nil, notPlan(fmt.Errorf("it has more than %d MiB", maxSaved>>20))
-	case isSaved(text):
+	}
+	if text = tidy(text); isSaved(text) {
 		p, ignored, err := plan.Read(bytes.NewReader(text))
 		if err != nil {
 			return nil, fmt.Errorf(`%w (read as a saved plan, because it has the field "format")`, err)
 		}
 		return &File{Seed: p.Seed, Ignored: ignored, saved: text}, nil
 	}
+	if err := textfile.Check(text); err != nil {
+		return nil, notPlan(err)
+	}
+	if len(text) > maxWritten {
+		return nil, notPlan(fmt.Errorf("a hand-written plan has at most %d MiB", maxWritten>>20))
+	}
 	root, err := parse(text)
 	if err != nil {
-		return nil, notPlan(err)
+		return nil, notPlan(withTypo(err, text))
 	}
 	p, err := build(root, 1)
 	if err != nil {
-		return nil, notPlan(err)
+		return nil, notPlan(withTypo(err, text))
 	}
 	return &File{Seed: p.Seed, written: root}, nil
 }
@@ -93,12 +100,6 @@ func (f *File) Plan(seed uint64) (p *plan.Plan) {
 
 // parse returns the only document of a text. It does not expand aliases.
 func parse(text []byte) (*yaml.Node, error) {
-	if err := textfile.Check(text); err != nil {
-		return nil, err
-	}
-	if len(text) > maxWritten {
-		return nil, fmt.Errorf("a hand-written plan has at most %d MiB", maxWritten>>20)
-	}
 	var first, second yaml.Node
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	if err := documents.Decode(&first); errors.Is(err, io.EOF) {

@@ -33,7 +33,8 @@ func TestSpellingsOfOnePlan(t *testing.T) {
 		"\ufeff" + text, string(wide), strings.ReplaceAll(text, "\n", "\r\n"), "---\nseed: 9 # replaced\n" + text,
 		"{\n\t\"nodes\":3.0,\n\t\"faults\":[{\"for\":\"10s\",\"kind\":\"isolate\"}]\n}",
 		"nodes: &n 3\nworkload: log\nfaults: [{kind: isolate, for: 10000ms, target: {partition: &z 0, nth: *z}}]",
-		string(plan.Encode(want)),
+		strings.ReplaceAll(text, " ", "\u00a0"), "\u200b" + text, "```yaml\n" + text + "```", strings.ReplaceAll("// a cut\n"+text, "\n", "\r"),
+		string(plan.Encode(want)), "// saved\n" + strings.ReplaceAll(string(plan.Encode(want)), " ", "\u00a0"),
 	} {
 		if !reflect.DeepEqual(mustRead(t, other).Plan(2), want) {
 			t.Errorf("another plan: %.200q", other)
@@ -49,6 +50,19 @@ faults: [{strength: 2s, kind: wall-jump}]`).Plan(1)
 	got := fmt.Sprint(p.Config.LateMicros, p.Config.Network.Loss, int64(p.Config.Network.Latency), p.Thresholds, p.Faults[0].Strength)
 	if want := "1000 25000 3000 map[client.Linger:5000000 node.Reads:4] 2000"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestShorthands(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"kafka: {clients: [c2]}\noperations: [{do: poll, client: c3}]", "kafka: {clients: [1]}\noperations: [{do: poll, client: 2}]"},
+		{"faults: [{kind: cut-client, client: r1}]\nworkload: transactions", "faults: [{kind: cut-client, client: 9}]\nworkload: transactions"},
+		{"faults: [{kind: crash, tear: 80}]", "faults: [{kind: crash, lose: 0, mix: 100, tear: 80}]"},
+		{"faults: [{kind: new-address, inward: true}]", "faults: [{kind: new-address, inward: true, strength: 2}]"},
+	} {
+		if !reflect.DeepEqual(mustRead(t, pair[0]).Plan(1), mustRead(t, pair[1]).Plan(1)) {
+			t.Errorf("%q differs from %q", pair[0], pair[1])
+		}
 	}
 }
 
@@ -97,6 +111,34 @@ var refusals = [][2]string{
 	{"faults: [{kind: flap, strength: 1e12}]", "from 2 to 1000"},
 	{"faults: [{kind: crash-client, client: 5}]", "no client 5"},
 	{"length: 5s\nfaults: [kill]", "line 2: faults[0].at: kill can never fire"},
+	{"faults: [{kind: crash-client, client: k1}]", `no client "k1" here; there are c1 to c5`},
+	{"workload: group\noperations: [{do: poll, client: m1}]", `no client "m1" here`},
+	{"kafka: {clients: [c5]}", "the last client"},
+	{"workload: group\nfaults: [{kind: crash-client, client: c1, moment: beginning}]", "not for c1"},
+	{"faults: [{at: 1s}]", "needs a kind"},
+	{"faults: [set-config]", "give the name"},
+	{"faults: [{kind: set-config, name: colour}]", `no config "colour"`},
+	{"faults: [{kind: set-config, name: segment.ms, value: 5s}]", "milliseconds"},
+	{"faults: [{kind: set-config, name: retention.ms, value: 5}]", "workload: retention"},
+	{"faults: [{kind: set-config, name: replication.factor, value: 1}, lost-disk]", "3 replicas"},
+	{"faults: [{kind: crash-client, moment: sending, event: fetch, target: leader}]", "role leader has no effect"},
+	{"faults: [{kind: kill, moment: sending, event: fetch, target: {partition: 1}}]", "partition alone has no effect"},
+	{"faults: [{kind: crash-all, moment: mending, target: n2}]", "node has no effect"},
+	{"faults: [{kind: elect, target: any}]", "whole partition"},
+	{"faults: [{kind: crash, lose: 100, tear: 9}]", "tear: it has no effect without mix"},
+	{"faults: [{kind: new-address, inward: true, strength: 1}]", "inward: it has no effect"},
+	{"faults: [{kind: weather, worse: {reorder: 5%}}]", "without reorder_limit"},
+	{"faults:\n\t- crash", "line 2 is indented with a tab"},
+	{"faults: [“crash”]", "curly quote"},
+	{"faults:\n  – crash", "typographic dash"},
+	{"nodes：3", "not ASCII"},
+	{"# it’s a:b\nfaults: [{kind:crash}]", "line 2 needs a space after each colon"},
+	{"faults:\n  -crash", "space after its dash"},
+	{"nodes = 3", `write "name: value"`},
+	{"nodes: 3 // few", "does not begin with #"},
+	{"faults: [{kind: crash at: 1s}]", "needs a comma"},
+	{"faults:\n- kind: crash, at: 1s", "need braces"},
+	{"nodes: 3\n faults: [crash]", "check the indentation"},
 	{"faults: [ring]", "at least 4 nodes"},
 	{"faults: [move]", "more nodes than replicas"},
 	{"replicas: 2\nfaults: [lost-disk]", "3 replicas"},

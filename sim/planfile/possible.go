@@ -21,14 +21,17 @@ var (
 // checkFaults refuses the faults that cannot fire under any seed.
 func (d *decoder) checkFaults() error {
 	p := d.plan
-	clients := len(p.Clients())
+	clients := p.Clients()
 	for i := range p.Faults {
 		f, at := planned{&p.Faults[i], p}, path("faults").item(i)
 		if f.At+plan.Milliseconds(f.Delay/1000) >= p.Safety {
 			return d.errorf(at.field("at"), "%s can never fire, because the plan's length is only %s", f.Kind, duration(p.Safety))
 		}
-		if f.Client >= clients {
-			return d.errorf(at.field("client"), "there is no client %d; there are 0 to %d", f.Client, clients-1)
+		if f.Client >= len(clients) {
+			return d.errorf(at.field("client"), "there is no client %d; there are 0 to %d, or %s", f.Client, len(clients)-1, clientNames(clients))
+		}
+		if c := clients[f.Client]; f.OnlyClient && f.Moment == plan.Beginning && c.Kind != plan.GroupMember {
+			return d.errorf(at.field("client"), "the moment %s is for the members of the workload's group, such as m1, and not for %s", f.Moment, c.Name())
 		}
 		if need := f.lacks(); need != "" {
 			return d.errorf(at, "%s can never fire: it needs %s", f.Kind, need)
@@ -51,7 +54,7 @@ type planned struct {
 // after counts the other faults of some kinds that may fire before this one.
 func (f planned) after(kinds ...plan.Kind) (n int) {
 	for i := range f.in.Faults {
-		if other := &f.in.Faults[i]; other != f.Fault && slices.Contains(kinds, other.Kind) && (other.At <= f.At || f.Moment != plan.AtOnce) {
+		if other := &f.in.Faults[i]; other != f.Fault && slices.Contains(kinds, other.Alias()) && (other.At <= f.At || f.Moment != plan.AtOnce) {
 			n++
 		}
 	}
@@ -75,7 +78,7 @@ func (f planned) lacks() string {
 		return `"workload: group" or mixed`
 	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup || f.Kind == plan.LateRequests) && !p.Pipeline.Used():
 		return `"workload: transactions"`
-	case (f.Kind == plan.RetainTime || f.Kind == plan.RetainBytes) && !p.Workload.Retains() && !p.Pipeline.IsCompacted(f.Target.Topic):
+	case (f.Alias() == plan.RetainTime || f.Alias() == plan.RetainBytes) && !p.Workload.Retains() && !p.Pipeline.IsCompacted(f.Target.Topic):
 		return `"workload: retention" or mixed`
 	case f.Kind == plan.Move && p.Nodes == p.ReplicationFactor() && f.after(plan.Join, plan.DropReplica, plan.SetReplicas)+f.after(losses...) == 0:
 		return "more nodes than replicas, or an earlier join"
@@ -119,7 +122,7 @@ func (f planned) checkTargetExists() error {
 		return errors.New(`there is no coordinator without a consumer group; try "workload: group"`)
 	case t.Topic != "" && t.Topic != w.Topic && t.Topic != api.GroupsTopic && !ofStep:
 		return fmt.Errorf("there is no topic %q; the topics are %s and %s", t.Topic, strings.Join(append(steps, w.Topic), ", "), api.GroupsTopic)
-	case ofStep && !stepAdmits(&f.in.Pipeline, f.Kind, t.Topic):
+	case ofStep && !stepAdmits(&f.in.Pipeline, f.Alias(), t.Topic):
 		return fmt.Errorf("%s cannot hit the topic of a step", f.Kind)
 	case int(t.Partition) >= partitions:
 		return fmt.Errorf("there is no partition %d; there are 0 to %d", t.Partition, partitions-1)
@@ -135,23 +138,4 @@ func stepAdmits(l *plan.Pipeline, kind plan.Kind, topic string) bool {
 		return false
 	}
 	return kind.Family() != "topics" || l.IsCompacted(topic)
-}
-
-// checkTargetFits refuses a target of which the fault would ignore a part.
-func (f planned) checkTargetFits() error {
-	t, hits := f.Target, faultkind.Of(f.Kind).Hits
-	raft := slices.Contains(raftMoments, f.Moment)
-	switch {
-	case t.Nth > 0 && t.Role != plan.Follower:
-		return errors.New("nth is for the role follower")
-	case t.Role == plan.MetaLeader && t.Topic != "":
-		return errors.New("meta-leader has no topic or partition")
-	case hits != faultkind.Node && f.Moment == plan.AtOnce && (t.Node != 0 || t.Role != "") || hits == faultkind.Topic && t.Partition != 0:
-		return fmt.Errorf("%s acts on a whole %s; leave the target out, or give only its field %s", f.Kind, hits, hits)
-	case (raft || f.Moment == plan.Copying) && t.Node != 0, raft && t.Role == plan.Follower, f.Moment == plan.Voting && t.Role == plan.Leader:
-		return fmt.Errorf("the moment %s picks the node; leave the target out, or give only a partition", f.Moment)
-	case hits == faultkind.Node && t.Node != 0 && (t.Role != "" || t.Topic != "") && !f.Moment.Aimed():
-		return errors.New("give either a node, or a role and its partition")
-	}
-	return nil
 }

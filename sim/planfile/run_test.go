@@ -2,6 +2,7 @@ package planfile
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -38,8 +39,48 @@ func TestEveryKindFiresWithItsDefaults(t *testing.T) {
 	for _, kind := range plan.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			mustPass(t, "length: 6s\n"+early+cmp.Or(needs[kind], "faults:")+"\n- "+string(kind))
+			fault := string(kind)
+			if kind == plan.SetConfig {
+				fault = "{kind: set-config, name: segment.ms}"
+			}
+			mustPass(t, "length: 6s\n"+early+cmp.Or(needs[kind], "faults:")+"\n- "+fault)
 		})
+	}
+}
+
+// A moment waits for the client that the plan names, also after the plan was saved.
+func TestNamedClientIsHit(t *testing.T) {
+	const beginning, commit, fetch = "beginning", "sending, event: commit_offsets", "sending, event: fetch"
+	text, want := "length: 8s\nworkload: {kind: group, members: 2}\nkafka: {members: 2}\nfaults:\n", []string{}
+	for i, c := range [][2]string{{"c1", "sending, event: produce"}, {"c2", fetch}, {"k1", commit}, {"k2", commit}, {"m1", beginning}, {"m2", beginning}} {
+		text += fmt.Sprintf("- {kind: pause-client, for: %dms, client: %s, moment: %s}\n", i+1, c[0], c[1])
+		want = append(want, fmt.Sprintf("%s fault: pause-client for %d ms", c[0], i+1))
+	}
+	log := fmt.Sprint(sim.Run(mustRead(t, string(plan.Encode(mustRead(t, text).Plan(1)))).Plan(1), sim.Options{}).Events)
+	for _, line := range want {
+		if !strings.Contains(log, line) {
+			t.Errorf("the log lacks %q", line)
+		}
+	}
+}
+
+// Nodes and clients receive the same messages, whether a plan has set-config or its aliases.
+func TestAliasesOfSetConfig(t *testing.T) {
+	aliases := "length: 3s\nworkload: compaction\nfaults:\n"
+	named := aliases
+	for _, c := range [][3]string{
+		{"retain-time, strength: 2s", "retention.ms", "2000"}, {"retain-bytes", "retention.bytes", "32768"},
+		{"segment-bytes", "segment.bytes", "8192"}, {"message-bytes, strength: 1024", "max.message.bytes", "1024"},
+		{"set-replicas", "replication.factor", "2"}, {"cleanup-policy, strength: 2", "cleanup.policy", "compact,delete"},
+		{"delete-retention", "delete.retention.ms", "1000"}, {"min-lag, strength: 0s", "min.compaction.lag.ms", ""},
+		{"max-lag", "max.compaction.lag.ms", "1000"}, {"dirty-ratio", "min.cleanable.dirty.ratio", "0.10"},
+	} {
+		aliases += fmt.Sprintf("- {at: 1s, kind: %s}\n", c[0])
+		named += fmt.Sprintf("- {at: 1s, kind: set-config, name: %s, value: %q}\n", c[1], c[2])
+	}
+	one, two := sim.Run(mustRead(t, aliases).Plan(1), sim.Options{Received: true}), sim.Run(mustRead(t, named).Plan(1), sim.Options{Received: true})
+	if two.Verdict != checker.Pass || one.Received != two.Received {
+		t.Errorf("%s: %v %v; received %v and %v", two.Verdict, two.Findings(), two.Reasons, one.Received, two.Received)
 	}
 }
 

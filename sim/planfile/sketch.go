@@ -55,11 +55,15 @@ func sketchFault(p *plan.Plan, f *plan.Fault) string {
 	case faultkind.Partition:
 		text += fmt.Sprintf(", target: {partition: %d}", f.Target.Partition)
 	}
+	if f.Kind == plan.SetConfig {
+		text += fmt.Sprintf(", name: %s, value: %q", f.Name, f.Value)
+	}
 	if f.Rack != "" {
 		text += fmt.Sprintf(", rack: %q", f.Rack)
 	}
 	if row.Takes("client") {
-		text += fmt.Sprintf(", client: %d", f.Client)
+		all := p.Clients()
+		text += ", client: " + all[f.Client%len(all)].Name()
 	}
 	if row.HasStrength() {
 		text += ", strength: " + row.Strength.Text(f.Strength)

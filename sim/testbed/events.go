@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/reprise-mq/reprise/broker/env"
@@ -117,14 +118,21 @@ func (r *Run) Events() []Event {
 func (r *Run) LogFault(f *plan.Fault, target string, phase histories.Phase) {
 	r.Recorder.Note(r.Now(), histories.Note{Op: histories.Fault, Name: string(f.Kind), Target: target, Phase: phase})
 	if phase != histories.End {
-		r.Recording.Struck(target, f, describe(f))
-		r.log(target, "fault: "+describe(f))
+		r.Recording.Struck(target, f, r.describe(f))
+		r.log(target, "fault: "+r.describe(f))
 	}
 }
 
 // describe formats a fault for people.
-func describe(f *plan.Fault) string {
+func (r *Run) describe(f *plan.Fault) string {
 	text := string(f.Kind)
+	switch f.Kind {
+	case plan.SetConfig:
+		text += fmt.Sprintf(" %s to %s", f.Name, cmp.Or(f.Value, "its default"))
+	case plan.CutClient:
+		all := r.Plan.Clients()
+		text += " " + all[f.Client%len(all)].Name()
+	}
 	if f.Length > 0 {
 		text += fmt.Sprintf(" for %d ms", f.Length)
 	}

@@ -21,14 +21,7 @@ const (
 
 // TopicConfig returns the config that a kind of fault changes, with the value that a strength stands for.
 func TopicConfig(kind plan.Kind, strength int64) *api.TopicConfig {
-	value := fmt.Sprint(strength)
-	switch kind {
-	case plan.CleanupPolicy:
-		value = plan.Policies[min(int(strength), len(plan.Policies)-1)]
-	case plan.DirtyRatio:
-		value = fmt.Sprintf("%d.%02d", strength/100, strength%100)
-	}
-	return &api.TopicConfig{Name: faultkind.Of(kind).Config, Value: value}
+	return &api.TopicConfig{Name: faultkind.Of(kind).Config, Value: kind.ConfigValue(strength)}
 }
 
 // Partition returns the metadata of a fault's target partition, or nil for an unknown partition.

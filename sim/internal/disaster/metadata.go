@@ -49,7 +49,7 @@ func describeTopic(m *meta.State, id api.TopicID) string {
 // may have asked for fewer.
 func (d *Disaster) checkReplicas() {
 	lowers := []plan.Kind{plan.DropReplica, plan.SetReplicas, plan.Reassign, plan.CancelMove}
-	if slices.ContainsFunc(d.run.Plan.Faults, func(f plan.Fault) bool { return slices.Contains(lowers, f.Kind) }) {
+	if slices.ContainsFunc(d.run.Plan.Faults, func(f plan.Fault) bool { return slices.Contains(lowers, f.Alias()) }) {
 		return
 	}
 	for _, p := range d.partitions() {

@@ -25,7 +25,7 @@ type Row struct {
 	Traits Trait
 	// FewestNodes is the size of the smallest cluster on which the fault has an effect.
 	FewestNodes int
-	// Config is the topic config that the fault sets.
+	// Config is the topic config that the fault sets, if the kind is an alias of set-config.
 	Config string
 	// Effect explains the fault in a story, unless its name does. A # stands for the strength.
 	Effect string

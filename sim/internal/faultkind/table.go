@@ -162,4 +162,5 @@ var table = []Row{
 		Effect: "# percent of its disk's reads fail"},
 	{Name: "fail-calls", Family: load, Hits: Node, Fields: "for", Strength: number(20, 1, 100), Limits: Range{0, 100}, Traits: Slows,
 		Effect: "# percent of its barriers, proposals, lookups and requests to other nodes fail"},
+	{Name: "set-config", Family: topics, Hits: Topic, Fields: "name value"},
 }

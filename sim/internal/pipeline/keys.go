@@ -35,14 +35,11 @@ func (p *Pipeline) addKeys(s *prng.Stream, call *histories.Call, records []batch
 
 // tombstoneTime returns the true time for which the plan's tombstones are sure to stay.
 func tombstoneTime(p *plan.Plan) histories.Time {
-	least := int64(p.Pipeline.Compaction.DeleteRetention)
 	for _, f := range p.Faults {
-		switch {
-		case f.Kind == plan.Drift, f.Kind == plan.Freeze: // a log may age faster than the true time
+		if f.Kind == plan.Drift || f.Kind == plan.Freeze { // a log may age faster than the true time
 			return 0
-		case f.Kind == plan.DeleteRetention && f.Strength > 0:
-			least = min(least, f.Strength)
 		}
 	}
+	least := p.Least(plan.DeleteRetention, int64(p.Pipeline.Compaction.DeleteRetention))
 	return histories.Time(env.Time(least) * env.Millisecond)
 }

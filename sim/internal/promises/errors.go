@@ -52,12 +52,7 @@ func (j *Judge) mayRenewTwice(c *call) bool {
 // cannot be split once an attempt is in doubt, so such a call may fail for the records of others.
 func (j *Judge) mayBeTooLarge(c *call) bool {
 	const defaultLimit, perRecord = 1 << 20, 40
-	limit := cmp.Or(j.run.Plan.Thresholds[plan.MaxBatchBytes], defaultLimit)
-	for i := range j.run.Plan.Faults {
-		if f := &j.run.Plan.Faults[i]; f.Kind == plan.MessageBytes && f.Strength > 0 {
-			limit = min(limit, f.Strength)
-		}
-	}
+	limit := j.run.Plan.Least(plan.MessageBytes, cmp.Or(j.run.Plan.Thresholds[plan.MaxBatchBytes], defaultLimit))
 	if !c.result.Definite {
 		return limit < defaultLimit
 	}

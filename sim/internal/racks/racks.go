@@ -70,8 +70,8 @@ func New(run *testbed.Run, c *cluster.Cluster, admin cluster.Admin) *Judge {
 // Fired is called after each fault that was carried out.
 func (j *Judge) Fired(f *plan.Fault) {
 	j.faults++
-	j.steered = j.steered || f.Kind == plan.Rebalance || f.Kind == plan.Leave || f.Kind == plan.SetReplicas
-	switch f.Kind {
+	j.steered = j.steered || f.Kind == plan.Rebalance || f.Kind == plan.Leave || f.Alias() == plan.SetReplicas
+	switch f.Alias() {
 	case plan.Rebalance:
 		return
 	case plan.Join, plan.SetRack:
