@@ -13,7 +13,10 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	p.Clock, p.Network = port, port
 	port.Process = n.startBroker(p)
 	port.Level = n.broker.Level
-	n.Host.Listen(func(s *world.Stream) world.Receiver { return port.Accept(s.Name, socket{s, n}) })
+	n.Host.Listen(func(s *world.Stream) world.Receiver {
+		n.run.Recording.SpeaksKafka(s.Name)
+		return port.Accept(s.Name, socket{s, n})
+	})
 	return port
 }
 

@@ -39,7 +39,7 @@ func (l *logs) checkCompaction(g *group, f *segment.Frame, e effect, start api.O
 	about := About(Compaction).In(g.id).At(f.Index)
 	if piece := e.piece; piece != nil {
 		l.checkGrowth(g, piece, about)
-		if what := l.applyPiece(g, piece, start); what != "" {
+		if what := l.applyPiece(g, piece, start, &about); what != "" {
 			l.fail(WrongPiece, about, "entry %d of group %d is the piece of pass %d for offsets %d to %d. It %s", f.Index, g.id, piece.Pass, piece.From, piece.To-1, what)
 		}
 		g.noteCopy(piece)
@@ -127,8 +127,9 @@ func (l *logs) beginPass(g *group) (wrong string) {
 	return wrong
 }
 
-// applyPiece holds a piece against the uncleaned log. It returns what the piece does wrong, or "".
-func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (wrong string) {
+// applyPiece holds a piece against the uncleaned log. It returns what the piece does wrong, or "",
+// and adds the record to about.
+func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset, about *Subject) (wrong string) {
 	c := &g.clean
 	kept, err := decodeBatches(piece.Batches, l.Codecs)
 	switch {
@@ -153,6 +154,7 @@ func (l *logs) applyPiece(g *group, piece *partition.Piece, start api.Offset) (w
 		}
 		if why != "" && wrong == "" {
 			wrong = fmt.Sprintf("%s the record at offset %d, although %s", verb, offset, why)
+			about.Offset = new(offset)
 		}
 		g.kept.resize(offset, now.bytes-r.bytes)
 		r.bytes, r.home = now.bytes, now.home

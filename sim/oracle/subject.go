@@ -22,6 +22,8 @@ type Subject struct {
 	Groups []api.GroupID `json:"groups,omitempty"`
 	// Index is an entry in the log of the first group, 0 if there is none.
 	Index api.Index `json:"index,omitempty"`
+	// Offset is that of a record in the first group, nil if there is none.
+	Offset *api.Offset `json:"offset,omitempty"`
 	// Members are the ids of members of the consumer group.
 	Members []uint64 `json:"members,omitempty"`
 	// Path is a file on the disk of the first host, or a folder if it ends in a slash.

@@ -33,6 +33,8 @@ type data struct {
 	Omitted int      `json:"omitted"`
 
 	Transactions []transaction `json:"transactions,omitempty"`
+	// Kafka has the protocol of each client that speaks Kafka's, in words.
+	Kafka map[string]string `json:"kafka,omitempty"`
 }
 
 // transaction has the records that a transaction wrote, and the events of its steps.
@@ -168,6 +170,9 @@ func newData(p Page) *data {
 	d.Findings = newFindings(p.Report, name, rename)
 	d.Plan, d.Picture = encodePlan(p.Plan), picture(p)
 	d.Omitted = r.Omitted
+	if p.Plan != nil {
+		d.Kafka = story.KafkaClients(p.Plan, r)
+	}
 	return d
 }
 

@@ -110,9 +110,10 @@ class Drawing {
     const { run, view } = this;
     const y = this.y.get(host.number);
     const off = view.lanes.size && !view.lanes.has(host.number);
-    const name = rowName(host.name, y + 4, off ? "off" : this.blamed(host) ? "blamed" : "");
+    const kafka = run.kafka.get(host.name);
+    const name = rowName(host.name + (kafka ? " (Kafka)" : ""), y + 4, off ? "off" : this.blamed(host) ? "blamed" : "");
     name.dataset.lane = host.number;
-    name.append(svg("title", {}, "show only what touches this lane"));
+    name.append(svg("title", {}, (kafka ? `speaks ${kafka}; ` : "") + "show only what touches this lane"));
     this.bands.append(name, svg("line", { class: "lane", x1: left, x2: this.width - right + 8, y1: y, y2: y }));
     for (const { from, to, state } of this.roles(host)) {
       const at = this.span(from, to);

@@ -36,6 +36,7 @@ class Run {
     });
     Object.assign(this, { texts: data.texts, records: data.records, faults: data.faults ?? [] });
     this.transactions = data.transactions ?? [];
+    this.kafka = new Map(Object.entries(data.kafka ?? {}));
     const e = data.events;
     this.size = e.kind?.length ?? 0;
     for (const column of ["kind", "host", "peer", "text", "brief", "flags"])

@@ -30,6 +30,8 @@ func summary(r *checker.Report, events *recording.Recording, history *told) *sto
 		s.Headline, s.LookAt = meaning.What, meaning.LookAt
 	}
 	s.Partition, s.Offset, s.Record = story.Place(a.Topic, a.Partition), a.Offset, a.Value
+	blame := story.Blame{Value: a.Value, Partition: s.Partition, Offset: a.Offset, Txn: a.Txn}
+	s.Legend, _ = blame.Transactions(events, &histories.History{Events: history.events}, history.name)
 	s.Lines = history.witness(events, a)
 	return s
 }

@@ -3,6 +3,7 @@ package recording
 import (
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -199,6 +200,13 @@ func (r *Recorder) NoteAs(name string, host env.Endpoint, text string) {
 func (r *Recorder) Struck(target string, f *plan.Fault, detail string) {
 	if r != nil {
 		r.add(Event{Kind: Noted, Host: Name(env.Endpoint(target)), Text: "fault: " + detail, Detail: detail, Fault: &Fault{f.Kind, f.Strength}})
+	}
+}
+
+// SpeaksKafka notes that a client has opened a connection for Kafka's protocol.
+func (r *Recorder) SpeaksKafka(client env.Endpoint) {
+	if r != nil && !slices.Contains(r.recording.KafkaClients, Name(client)) {
+		r.recording.KafkaClients = append(r.recording.KafkaClients, Name(client))
 	}
 }
 

@@ -169,6 +169,8 @@ type Recording struct {
 	// Nodes has the host of each node id. Nodes get their ids in the order in which they join, so
 	// node 3 need not be n3.
 	Nodes map[api.NodeID]string `json:"nodes,omitempty"`
+	// KafkaClients are the hosts that have connected by Kafka's protocol.
+	KafkaClients []string `json:"kafka_clients,omitempty"`
 }
 
 // Partition returns the name of the partition that a raft group replicates, such as orders/2, or

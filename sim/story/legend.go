@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
@@ -37,6 +38,24 @@ func legend(r *sim.Result, f sim.Finding, about subject) string {
 		return ""
 	}
 	return "Here " + strings.Join(all, ", ") + "."
+}
+
+// clientLegend names the transactions of a failure, and the protocols of the clients in its story.
+func clientLegend(p *plan.Plan, f *facts, lines []Line) string {
+	if f.history == nil {
+		return ""
+	}
+	blame := Blame{Value: f.about.record, Partition: f.about.partition, Offset: f.about.offset}
+	if a := f.about.anomaly; a != nil {
+		blame.Txn = a.Txn
+	} else if f.about.Offset != nil {
+		blame.Offset = *f.about.Offset
+	}
+	text, hosts := blame.Transactions(f.recording, f.history, recording.RecordName)
+	for _, line := range lines {
+		hosts = append(hosts, f.recording.Events[line.Event].Host, f.recording.Events[line.Event].Peer)
+	}
+	return strings.TrimSpace(text + " " + protocols(p, f.recording, append(hosts, f.about.hosts...)))
 }
 
 // anomalyLegend gives the times of the notes in the proof of an anomaly.

@@ -38,7 +38,7 @@
 //   - A line that needs a search of the run: add a function to evidence.go, and call it in
 //     dispatcher.hindsight.
 //   - A line for certain failures only: test an oracle.Aspect of the subject in the narrator.
-//   - Other words: effects.go has those for faults, meanings.go and cases.go those for failures.
+//   - Other words: package faultkind has those for faults, meanings.go and cases.go those for failures.
 package story
 
 import (
@@ -55,7 +55,8 @@ type Story struct {
 	// Headline says in one sentence what went wrong, or that nothing did. Detail names the record,
 	// the nodes and the operations that show it. LookAt says where the cause often is.
 	Headline, Detail, LookAt string
-	// Legend translates the numbers in Detail into the names that the lines use. It may be "".
+	// Legend translates the numbers in Detail into the names that the lines use. It also names the
+	// transaction of the failure's record, and the protocol of each client. It may be "".
 	Legend string
 	// Facts are the seed, the workload and the like.
 	Facts []string

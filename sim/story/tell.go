@@ -49,6 +49,7 @@ func Tell(p *plan.Plan, r *sim.Result) *Story {
 	d := newDispatcher(f)
 	s.Lines = choose(f, d)
 	s.FaultsTitle, s.Faults = d.faults.lines(p)
+	s.Legend = strings.TrimSpace(s.Legend + " " + clientLegend(p, f, slices.Concat(s.Faults, s.Lines)))
 	if f.doubtful >= 0 {
 		s.Code = r.Recording.CodeOf(&r.Recording.Events[f.doubtful])
 	}
