@@ -144,6 +144,9 @@ func readPlan(name string, notes io.Writer) (*plan.Plan, error) {
 		return nil, err
 	}
 	tellUnknown(notes, name, file.Ignored)
+	for _, warning := range file.Warnings {
+		fmt.Fprintf(notes, "%s: warning: %s\n", name, warning)
+	}
 	return file.Plan(file.Seed), nil
 }
 

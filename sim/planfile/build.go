@@ -29,22 +29,22 @@ const (
 )
 
 // build makes the plan of a document. The seed draws what the document leaves out.
-func build(root *yaml.Node, seed uint64) (*plan.Plan, error) {
-	p := plan.New(seed)
+func build(root *yaml.Node, seed uint64) (p *plan.Plan, warnings []string, err error) {
+	p = plan.New(seed)
 	p.Strict, p.Operations = true, nil
 	d := &decoder{plan: p, lines: make(map[path]int)}
 	if err := d.value(root, reflect.ValueOf(p).Elem(), "", field{}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, step := range []func() error{d.checkCluster, d.completeWorkload, d.completePipeline, d.completeClients, d.completeFaults, d.completeLength, d.completeOperations, d.checkFaults, p.Check} {
 		if err := step(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if !d.given("operations") {
 		p.Operations = workloads.Generate(seed, p.Workload)
 	}
-	return p, nil
+	return p, d.warnings, nil
 }
 
 // fill sets a value unless the document gives it.

@@ -32,6 +32,7 @@ type decoder struct {
 	// lines has the line of each value that the document gives.
 	lines    map[path]int
 	mentions []mention
+	warnings []string
 }
 
 func (d *decoder) given(at path) bool { return d.lines[at] > 0 }

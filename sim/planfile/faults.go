@@ -127,7 +127,8 @@ func (d *decoder) checkFields(f *plan.Fault, at path) error {
 	case f.Lose > 100-f.Mix || f.Tear > 100:
 		return d.errorf(at, "lose and mix are at most 100 together, and so is tear")
 	}
-	return cmp.Or(d.blame(at, f.Check()), d.blame(at, checkConfig(f)), d.checkDependents(f, at))
+	d.warn(d.idleField(f, at))
+	return cmp.Or(d.blame(at, f.Check()), d.blame(at, checkConfig(f)))
 }
 
 // checkConfig refuses a config that every cluster would refuse.

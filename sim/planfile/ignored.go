@@ -9,17 +9,11 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// checkTargetFits refuses a target of which the fault would ignore a part.
+// checkTargetFits refuses a target that contradicts itself, the kind or the moment.
 func (f planned) checkTargetFits() error {
 	t, m, hits := f.Target, f.Moment, faultkind.Of(f.Kind).Hits
 	raft, onNode := slices.Contains(raftMoments, m), hits == faultkind.Node
 	rots := f.Kind == plan.BitFlip || f.Kind == plan.BadSector
-	// Each part of a target selects what the fault hits, or whose events its moment counts.
-	ofGroup := raft || m == plan.Tracing
-	usesNode := onNode || m.Aimed() || m == plan.Syncing
-	byNumber := rots || f.Kind == plan.LostMajority && t.Node != 0 || m == plan.Recovering
-	usesRole := onNode && !byNumber || m == plan.Syncing || !onNode && ofGroup && t.Role != plan.Follower
-	usesPartition := t.Role != "" || ofGroup || hits == faultkind.Partition || hits == faultkind.Topic || rots || f.Kind == plan.Malformed
 	switch {
 	case t.Nth > 0 && t.Role != plan.Follower:
 		return errors.New("nth is for the role follower")
@@ -31,8 +25,24 @@ func (f planned) checkTargetFits() error {
 		return fmt.Errorf("the moment %s picks the node; leave the target out, or give only a partition", m)
 	case m == plan.Copying && t.Node != 0:
 		return fmt.Errorf("the moment %s picks the node; leave the target out", m)
-	case t.Node != 0 && (t.Role != "" || t.Topic != "" && !usesPartition) && !m.Aimed():
+	case onNode && t.Node != 0 && (t.Role != "" || t.Topic != "" && !rots && f.Kind != plan.Malformed) && !m.Aimed():
 		return errors.New("give either a node, or a role and its partition")
+	}
+	return nil
+}
+
+// idleTarget names a part of the target that the fault ignores.
+func (f planned) idleTarget() error {
+	t, m, hits := f.Target, f.Moment, faultkind.Of(f.Kind).Hits
+	raft, onNode := slices.Contains(raftMoments, m), hits == faultkind.Node
+	rots := f.Kind == plan.BitFlip || f.Kind == plan.BadSector
+	// Each part of a target selects what the fault hits, or whose events its moment counts.
+	ofGroup := raft || m == plan.Tracing
+	usesNode := onNode || m.Aimed() || m == plan.Syncing
+	byNumber := rots || f.Kind == plan.LostMajority && t.Node != 0 || m == plan.Recovering
+	usesRole := onNode && !byNumber || m == plan.Syncing || !onNode && ofGroup && t.Role != plan.Follower
+	usesPartition := t.Role != "" || ofGroup || hits == faultkind.Partition || hits == faultkind.Topic || rots || f.Kind == plan.Malformed
+	switch {
 	case t.Node != 0 && !usesNode:
 		return fmt.Errorf("a node has no effect on %s at the moment %s", f.Kind, m)
 	case t.Role != "" && !usesRole:
@@ -43,8 +53,8 @@ func (f planned) checkTargetFits() error {
 	return nil
 }
 
-// checkDependents refuses a field that has no effect because of another one.
-func (d *decoder) checkDependents(f *plan.Fault, at path) error {
+// idleField names a field that has no effect because of another one.
+func (d *decoder) idleField(f *plan.Fault, at path) error {
 	worse, usual, hits := f.Worse, d.plan.Config.Network, faultkind.Of(f.Kind).Hits
 	onlyNode := f.Moment == plan.AtOnce && !d.given(at.field("target.topic")) && !d.given(at.field("target.partition"))
 	for _, c := range []struct {
@@ -68,4 +78,11 @@ func (d *decoder) checkDependents(f *plan.Fault, at path) error {
 		}
 	}
 	return nil
+}
+
+// warn notes a field without effect, unless err is nil. Released plans have such fields, and must still run.
+func (d *decoder) warn(err error) {
+	if err != nil {
+		d.warnings = append(d.warnings, err.Error())
+	}
 }

@@ -5,7 +5,7 @@
 //	  - {kind: isolate, at: 5s, for: 10s, target: leader}
 //
 // The fields are those of plan.Plan, and docs/plans.md lists them. Each has a default, and times are
-// durations. A field, name or fault that could have no effect is refused. The package runs nothing.
+// durations. An unknown name, or a fault that can never fire, is refused. The package runs nothing.
 package planfile
 
 import (
@@ -33,6 +33,8 @@ type File struct {
 	Seed uint64
 	// Ignored has the unknown fields of a saved plan. In a hand-written plan they are errors.
 	Ignored []string
+	// Warnings names the fields of a hand-written plan that other fields leave without effect.
+	Warnings []string
 
 	// One of these is set.
 	saved   []byte
@@ -73,11 +75,11 @@ func Read(from io.Reader) (*File, error) {
 	if err != nil {
 		return nil, notPlan(withTypo(err, text))
 	}
-	p, err := build(root, 1)
+	p, warnings, err := build(root, 1)
 	if err != nil {
 		return nil, notPlan(withTypo(err, text))
 	}
-	return &File{Seed: p.Seed, written: root}, nil
+	return &File{Seed: p.Seed, Warnings: warnings, written: root}, nil
 }
 
 func notPlan(why error) error { return fmt.Errorf("%w: %w", plan.ErrPlan, why) }
@@ -87,7 +89,7 @@ func notPlan(why error) error { return fmt.Errorf("%w: %w", plan.ErrPlan, why) }
 func (f *File) Plan(seed uint64) (p *plan.Plan) {
 	var err error
 	if f.written != nil {
-		p, err = build(f.written, seed)
+		p, _, err = build(f.written, seed)
 	} else {
 		p, err = plan.Decode(f.saved)
 	}

@@ -121,13 +121,6 @@ var refusals = [][2]string{
 	{"faults: [{kind: set-config, name: segment.ms, value: 5s}]", "milliseconds"},
 	{"faults: [{kind: set-config, name: retention.ms, value: 5}]", "workload: retention"},
 	{"faults: [{kind: set-config, name: replication.factor, value: 1}, lost-disk]", "3 replicas"},
-	{"faults: [{kind: crash-client, moment: sending, event: fetch, target: leader}]", "role leader has no effect"},
-	{"faults: [{kind: kill, moment: sending, event: fetch, target: {partition: 1}}]", "partition alone has no effect"},
-	{"faults: [{kind: crash-all, moment: mending, target: n2}]", "node has no effect"},
-	{"faults: [{kind: elect, target: any}]", "whole partition"},
-	{"faults: [{kind: crash, lose: 100, tear: 9}]", "tear: it has no effect without mix"},
-	{"faults: [{kind: new-address, inward: true, strength: 1}]", "inward: it has no effect"},
-	{"faults: [{kind: weather, worse: {reorder: 5%}}]", "without reorder_limit"},
 	{"faults:\n\t- crash", "line 2 is indented with a tab"},
 	{"faults: [“crash”]", "curly quote"},
 	{"faults:\n  – crash", "typographic dash"},
@@ -185,4 +178,21 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// Earlier releases accept these plans.
+func TestFieldsWithoutEffectGetWarnings(t *testing.T) {
+	for _, c := range [][2]string{
+		{"faults: [{kind: crash-client, moment: sending, event: fetch, target: leader}]", "role leader has no effect"},
+		{"faults: [{kind: kill, moment: sending, event: fetch, target: {partition: 1}}]", "partition alone has no effect"},
+		{"faults: [{kind: crash-all, moment: mending, target: n2}]", "node has no effect"},
+		{"faults: [{kind: elect, target: any}]", "whole partition"},
+		{"faults: [{kind: crash, lose: 100, tear: 9}]", "tear: it has no effect without mix"},
+		{"faults: [{kind: new-address, inward: true, strength: 1}]", "inward: it has no effect"},
+		{"faults: [{kind: weather, worse: {reorder: 5%}}]", "without reorder_limit"},
+	} {
+		if got := strings.Join(mustRead(t, c[0]).Warnings, "\n"); !strings.Contains(got, c[1]) {
+			t.Errorf("%s: warnings %q, want %q", c[0], got, c[1])
+		}
+	}
 }

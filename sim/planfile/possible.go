@@ -36,6 +36,7 @@ func (d *decoder) checkFaults() error {
 		if need := f.lacks(); need != "" {
 			return d.errorf(at, "%s can never fire: it needs %s", f.Kind, need)
 		}
+		d.warn(d.blame(at.field("target"), f.idleTarget()))
 		for _, err := range []error{f.checkTargetExists(), f.checkTargetFits()} {
 			if err != nil {
 				return d.blame(at.field("target"), err)
