@@ -18,7 +18,8 @@ type target struct {
 	share int
 }
 
-// modelShare is the share of a test that takes a state machine through many steps. Other properties get 1.
+// modelShare is the share of a test that takes a state machine through many steps, or has a name such as
+// TestAgainstModel. Other properties get 1.
 const modelShare = 10
 
 // findTargets reads the tests of a module. Properties count only in the broker, where the search is for bugs
@@ -37,7 +38,7 @@ func findTargets(module fs.FS) (properties, fuzzers []target, err error) {
 			case strings.HasPrefix(name, "Fuzz"):
 				fuzzers = append(fuzzers, t)
 			case strings.HasPrefix(name, "Test") && strings.HasPrefix(dir, "broker") && calls.reaches(name, "rapid.Check", "rapid.MakeCheck"):
-				if calls.reaches(name, "t.Repeat", "rt.Repeat") {
+				if calls.reaches(name, "t.Repeat") || strings.Contains(name, "Against") {
 					t.share = modelShare
 				}
 				properties = append(properties, t)

@@ -1,0 +1,40 @@
+package planted
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Each bug of broker or client in the manual has an edit that undoes its fix, and each such edit has a row.
+func TestFoundBugsHaveReverseEdits(t *testing.T) {
+	fixed, err := Read(path.Join(root, Fixed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(path.Join(root, "docs/found-bugs.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for row := range strings.Lines(string(page)) {
+		if !strings.HasPrefix(row, "| broker |") && !strings.HasPrefix(row, "| client |") || strings.Contains(row, "the code is gone") {
+			continue
+		}
+		at := slices.IndexFunc(fixed, func(b Bug) bool {
+			return strings.Contains(row, "[`"+b.Test.Name+"`](."+b.Test.Package+"/") || strings.Contains(row, "/"+path.Base(b.Test.Name)+".plan.json)")
+		})
+		if at < 0 {
+			t.Errorf("%s has no edit with the test of the row %s", Fixed, row)
+			continue
+		}
+		if _, err := fixed[at].Apply(root); err != nil {
+			t.Error(err)
+		}
+		fixed = slices.Delete(fixed, at, at+1)
+	}
+	for _, b := range fixed {
+		t.Errorf("docs/found-bugs.md has no row for %s", b.Name)
+	}
+}
