@@ -14,7 +14,7 @@ import (
 
 // scripted returns a short plan of three nodes that has only the given faults.
 func scripted(faults ...plan.Fault) *plan.Plan {
-	p := plan.Generate(1)
+	p := plan.New(1)
 	p.Nodes, p.Replicas, p.Safety, p.Small, p.Blackout = 3, 3, 6_000, true, false
 	p.Config.Older, p.Faults, p.Operations = false, faults, nil
 	return p

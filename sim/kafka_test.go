@@ -16,11 +16,8 @@ import (
 // is isolated, and later all nodes lose power.
 func kafkaPlan(t *testing.T, protocol plan.Protocol) *plan.Plan {
 	t.Helper()
-	p, err := plan.GenerateScenario("isolated-leader", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.Scenario, p.Small, p.Safety = nil, true, 10_000
+	p := plan.New(1)
+	p.Safety = 10_000
 	p.Kafka = plan.Kafka{Clients: []int{0, 1, 2}, Members: 3, Protocol: protocol}
 	p.Operations = slices.DeleteFunc(p.Operations, func(o workloads.Op) bool { return o.Client > 2 || env.Time(o.At) > 10*env.Second })
 	p.Faults = []plan.Fault{

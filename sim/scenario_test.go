@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,10 +12,7 @@ import (
 // A scenario that isolates the leader passes. With its faults removed, the same plan gets the
 // verdict weak (inconclusive), and the reason names the fault that never fired.
 func TestScenarioThatNeverCame(t *testing.T) {
-	p, err := plan.GenerateScenario("isolated-leader", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := plainScenario(t, "isolated-leader", 1)
 	if result := Run(p, Options{}); result.Verdict != checker.Pass {
 		t.Fatalf("verdict %s: %v", result.Verdict, result.Reasons)
 	}
@@ -36,10 +34,7 @@ func TestScenariosOfRarePaths(t *testing.T) {
 		"cut-segment": "damaged segment restored", "lost-source": "snapshot copy goes on",
 		"lost-partitions": "replica took over without a majority",
 	} {
-		p, err := plan.GenerateScenario(name, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := plainScenario(t, name, 1)
 		if r := Run(p, Options{}); r.Verdict != checker.Pass || r.Counts.Marks[mark] == 0 {
 			t.Errorf("%s: %s, %+v, %d times %q", name, r.Verdict, r.Violation, r.Counts.Marks[mark], mark)
 		}
@@ -59,4 +54,16 @@ func TestIdleWorkload(t *testing.T) {
 	if r.Verdict != checker.Pass || r.Counts.Marks["group quiesced"] < p.Workload.Partitions {
 		t.Errorf("%s, %+v; faults %v, marks %v", r.Verdict, r.Violation, r.Counts.Faults, r.Counts.Marks)
 	}
+}
+
+// plainScenario returns the plan of a scenario with the standard workload, our own clients and the usual limits.
+func plainScenario(t *testing.T, name string, seed uint64) *plan.Plan {
+	t.Helper()
+	p, err := plan.Recipe{Workload: "log", Scenario: name}.Plan(seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Thresholds, p.Kafka = nil, plan.Kafka{}
+	p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return !slices.Contains(p.Scenario.Kinds, f.Kind) })
+	return p
 }

@@ -47,7 +47,10 @@ func TestDamageEverywhere(t *testing.T) {
 // A run that may damage all nodes is still judged. After the test changes one fetched record in the
 // run's history, the checker fails the history.
 func TestUnrestrictedIsJudged(t *testing.T) {
-	p := plan.GenerateUnrestricted(2)
+	p, err := plan.Recipe{Workload: "log", Unrestricted: true}.Plan(2)
+	if err != nil {
+		t.Fatal(err)
+	}
 	r := Run(p, Options{})
 	report(t, r)
 	if r.Report.Verdict == "" || r.Counts.Checked.Acks == 0 || len(r.History.Events) < 1000 {

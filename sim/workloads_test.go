@@ -83,10 +83,7 @@ func TestMixedSeeds(t *testing.T) {
 // themselves.
 func TestRollingRestartLosesNoRequest(t *testing.T) {
 	for seed := uint64(1); seed <= 3; seed++ {
-		p, err := plan.GenerateScenario("rolling-restart", seed)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := plainScenario(t, "rolling-restart", seed)
 		p.Operations = slices.DeleteFunc(p.Operations, runner.GivesUp)
 		r := Run(p, Options{})
 		report(t, r)

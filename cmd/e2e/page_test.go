@@ -155,7 +155,10 @@ func (b *browser) checkSilent() {
 // lost.
 func simulatePage(t *testing.T) (page.Page, string) {
 	t.Helper()
-	p := simplan.Generate(7)
+	p, err := simplan.GenerateWorkload("log", 7)
+	if err != nil {
+		t.Fatal(err)
+	}
 	r := sim.Run(p, sim.Options{Record: true})
 	for i := range r.Recording.Events {
 		e := &r.Recording.Events[i]

@@ -61,6 +61,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
   reprise-sim run --seeds 1..50 --twice
   reprise-sim run --scenario double-failover --seeds 1..20
   reprise-sim run --workload retention --seeds 1..20
+  reprise-sim run --workload transactions --scenario dense --seeds 1..100
   reprise-sim run --unrestricted --seeds 1..20
   reprise-sim run --plan plan.yaml --seeds 1..20
   reprise-sim run --plan failures/seed-7.plan.json`,
@@ -70,7 +71,7 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
 	flags.StringVar(&f.seeds, "seeds", "", "run the seeds `A..B`, both included")
-	flags.StringVar(&f.scenario, "scenario", "", "run plans that consist of the scenario of this `name`; 'scenarios' lists them")
+	flags.StringVar(&f.scenario, "scenario", "", "run plans with the faults of the scenario of this `name`; 'scenarios' lists them")
 	flags.StringVar(&f.workload, "workload", "", "run plans with the workload of this `name`: log, retention, group, membership, mixed, transactions, compaction, idle or direct; otherwise each seed draws one")
 	flags.BoolVar(&f.unrestricted, "unrestricted", false, "let damage hit any number of nodes: they may refuse to serve, but what they serve must be right")
 	flags.IntVar(&f.jobs, "jobs", runtime.NumCPU(), "how many to run at the same time")
@@ -83,7 +84,9 @@ The same seed gives the same run, bit for bit, and the same trace hash.`,
 	flags.BoolVar(&f.twice, "twice", false, "run each seed in two processes that are scheduled and collected otherwise, and compare the traces")
 	flags.StringVar(&f.shard, "shard", "", "run only part `I/N` of the seeds, from 0/N to N-1/N; 'merge' joins what --json prints")
 	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
-	cmd.MarkFlagsMutuallyExclusive("scenario", "plan", "unrestricted", "workload")
+	for _, name := range kindsOfPlans {
+		cmd.MarkFlagsMutuallyExclusive("plan", name)
+	}
 	return cmd
 }
 
@@ -102,15 +105,8 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if f.scenario != "" {
-		if _, err := plan.GenerateScenario(f.scenario, first); err != nil {
-			return cli.Usagef("--scenario: %v", err)
-		}
-	}
-	if f.workload != "" {
-		if _, err := plan.GenerateWorkload(f.workload, first); err != nil {
-			return cli.Usagef("--workload: %v", err)
-		}
+	if _, err := (plan.Recipe{Workload: f.workload, Scenario: f.scenario, Unrestricted: f.unrestricted}).Plan(first); err != nil {
+		return cli.Usagef("%v", err)
 	}
 	one := first == last
 	part, err := parseShard(f.shard)
@@ -274,7 +270,8 @@ func commandToRepeat(t task) string {
 		command += " --unrestricted"
 	case t.Scenario != "":
 		command += " --scenario " + t.Scenario
-	case t.Workload != "":
+	}
+	if t.Workload != "" {
 		command += " --workload " + t.Workload
 	}
 	return fmt.Sprintf("%s --seed %d", command, t.Seed)

@@ -127,14 +127,8 @@ func (t *task) plan() (*plan.Plan, error) {
 		return file.Plan(t.Seed), nil
 	case t.Plan != "":
 		return readPlan(t.Plan, io.Discard) // the parent process has reported unknown fields
-	case t.Unrestricted:
-		return plan.GenerateUnrestricted(t.Seed), nil
-	case t.Scenario != "":
-		return plan.GenerateScenario(t.Scenario, t.Seed)
-	case t.Workload != "":
-		return plan.GenerateWorkload(t.Workload, t.Seed)
 	}
-	return plan.Generate(t.Seed), nil
+	return plan.Recipe{Workload: t.Workload, Scenario: t.Scenario, Unrestricted: t.Unrestricted}.Plan(t.Seed)
 }
 
 // readPlan reads a plan from a file, and writes the names of ignored fields to notes.

@@ -87,6 +87,10 @@ func (m *rogueMember) step() {
 	if m.left--; m.left < 0 || m.run.Healed() || m.run.Over() {
 		return
 	}
+	if m.run.Partition(m.run.Plan.Coordinator()) == nil { // the first regular member creates the shards
+		m.stepLater()
+		return
+	}
 	if m.membership == nil {
 		m.join()
 		return

@@ -9,7 +9,7 @@ import (
 
 // Standard seeds aim at every event of every moment, so an event that is added later needs no new code.
 func TestEveryEventIsAimedAt(t *testing.T) {
-	const seeds = 300
+	const seeds = 1_000
 	aimed := make(map[string]int)
 	for seed := range uint64(seeds) {
 		for _, f := range Generate(seed).Faults {
@@ -18,12 +18,12 @@ func TestEveryEventIsAimedAt(t *testing.T) {
 	}
 	for _, m := range moments {
 		for _, event := range m.Events() {
-			if n := aimed[string(m)+event]; n < seeds/40 {
+			if n := aimed[string(m)+event]; n < 7 {
 				t.Errorf("%d faults of %d seeds wait for %s %q", n, seeds, m, event)
 			}
 		}
 	}
-	if aimed[string(Starting)] < seeds {
+	if aimed[string(Starting)] < 300 {
 		t.Errorf("%d faults of %d seeds hit a recovery", aimed[string(Starting)], seeds)
 	}
 }

@@ -2,10 +2,12 @@ package plan
 
 import "github.com/reprise-mq/reprise/broker/prng"
 
-// drawDirectBytes draws Config.DirectBytes. Depending on the value, all, many or few record batches
-// are large enough for a direct write.
-func drawDirectBytes(seed *prng.Stream) int {
-	return []int{1, 1, 300, 1000}[seed.Split("direct bytes").Below(4)]
+// writeDirectly draws Config.DirectBytes, unless a scenario has set it. Depending on the value, all, many
+// or few record batches are large enough for a direct write.
+func (g *generator) writeDirectly() {
+	if c := &g.plan.Config; c.DirectBytes == 0 {
+		c.DirectBytes = oneOf(g.seed.Split("direct bytes"), 1, 1, 300, 1000)
+	}
 }
 
 // directWrites isolates a node. Where the node leads, the entries that it writes directly meanwhile

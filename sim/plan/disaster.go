@@ -57,18 +57,13 @@ func (p *Plan) checkDisaster() error {
 	return nil
 }
 
-// lostMajority makes a short standard plan, and puts a LostMajority into its middle.
-func (g *generator) lostMajority() {
+// lostMajority is a short swarm with a LostMajority in its middle.
+var lostMajority = schedule{name: string(LostMajority), length: shortLength, draw: (*generator).swarm, edit: (*generator).loseMajority}
+
+func (g *generator) loseMajority() {
 	p, s := g.plan, g.seed.Split(string(LostMajority))
-	switch s.Below(5) {
-	case 0, 1:
-		g.standard(transactions)
-	case 2:
-		g.standard(compaction)
-	default:
-		g.setLength(15_000)
-		g.standard(ordinary([]string{"", workloads.Group, workloads.Group, workloads.Membership, workloads.Mixed}[s.Below(5)]))
-		g.thinFaults(s)
+	if !p.Pipeline.Used() {
+		g.thinFaults()
 	}
 	// A survivor's replica may be the last, so its disk must be whole.
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return slices.Contains(damaging, f.Kind) || f.Kind == FullDisk })
@@ -78,7 +73,6 @@ func (g *generator) lostMajority() {
 	p.Small, p.Families.Process, p.Families.Network, p.Families.Disk = true, true, true, true
 	script{g}.disaster(s, between(s, 5_000, 10_000))
 	p.Scenario = &Staged{Name: string(LostMajority), Kinds: []Kind{LostMajority}}
-	g.finish(p.Operations)
 }
 
 // disaster destroys a majority. Before that, survivors are cut off or lose power. They fall behind as
@@ -120,14 +114,13 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 // LostPartitionsNodes is the size of a cluster with Plan.LostPartitions. Its meta group outlives two nodes.
 const LostPartitionsNodes = 5
 
-// lostPartitions makes a short plan that ends with Plan.LostPartitions.
-func (g *generator) lostPartitions() {
+// lostPartitions is a short plan that ends with Plan.LostPartitions.
+var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func(g *generator) {
 	p, s := g.plan, g.seed.Split("lost partitions")
-	g.setLength(5_000)
 	p.Families = process
 	g.drawConfig()
 	p.Nodes, p.Small, p.LostPartitions = LostPartitionsNodes, true, true
 	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
-	p.Scenario = &Staged{Name: "lost-partitions", Kinds: g.kinds()}
-	g.finish(workloads.Generate(p.Seed, p.Workload))
-}
+	p.Scenario = &Staged{Name: "lost-partitions", Kinds: []Kind{Kill}}
+	g.addWorkloadActs()
+}}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -46,10 +47,8 @@ type generator struct {
 	needsProcessFaults bool
 	// shards is the number of shards in a plan with a pipeline.
 	shards int64
-	// own has the random numbers of the pipeline.
-	own *prng.Stream
-	// largeRecords: some records may be enlarged.
-	largeRecords bool
+	// span is the length to which times are scaled. It is Plan.Safety, once that is known.
+	span Milliseconds
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.
@@ -62,19 +61,6 @@ func newGenerator(seed uint64) *generator {
 		Faults:   []Fault{},
 	}
 	return g
-}
-
-// Generate makes the standard plan of a seed.
-func Generate(seed uint64) *Plan {
-	g := newGenerator(seed)
-	if g.seed.Split(workloads.Transactions).Chance(1, 5) {
-		return g.standard(transactions)
-	}
-	if g.seed.Split(workloads.Compaction).Chance(1, 5) {
-		return g.standard(compaction)
-	}
-	g.drawLength()
-	return g.standard(ordinary(g.drawKind()))
 }
 
 // drawFaults draws the settings of the cluster, and then the faults of all families that are on.
@@ -98,19 +84,29 @@ func (g *generator) drawFaults() {
 	g.addPairs()
 	g.addAimedFaults()
 	script{g}.addOutage()
+	if g.plan.Pipeline.Used() {
+		g.thinFaults()
+	}
 	g.addPipelineFaults()
+	g.addTopicChanges()
 	g.addRacks()
 	g.fitFaultsToShape()
 }
 
-// finish drops the faults that come too late, sorts and numbers the others, and adds the operations.
-func (g *generator) finish(operations []workloads.Op) {
-	g.plan.Faults = slices.DeleteFunc(g.plan.Faults, func(f Fault) bool { return f.At >= g.plan.Safety })
-	slices.SortStableFunc(g.plan.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
-	for i := range g.plan.Faults {
-		g.plan.Faults[i].Number = i
+// finish fits the faults into the plan's length, sorts and numbers them, and adds the operations.
+func (g *generator) finish() {
+	p, w := g.plan, &g.plan.Workload
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.At >= p.Safety })
+	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	for i := range p.Faults {
+		f := &p.Faults[i]
+		f.Number, f.Length = i, min(f.Length, p.Safety-f.At)
+		if f.Kind == AddPartitions {
+			w.Added += int(f.Strength)
+		}
 	}
-	g.plan.Operations = operations
+	w.Ops, w.Length = p.Scale(w.Ops), histories.Time(p.Safety)*histories.Time(millisecond)
+	p.Operations = workloads.Generate(p.Seed, *w)
 }
 
 // drawFamilies turns each family of faults on or off. In one seed of eight all are off, except a
@@ -127,7 +123,7 @@ func (g *generator) drawFamilies() {
 	f.Clock = g.seed.Split("clock family").Chance(1, 2)
 	f.Load = g.seed.Split("load family").Chance(1, 2)
 	g.plan.Blackout = f.Process && s.Chance(1, 2)
-	f.Disk = f.Disk || g.plan.Pipeline.Compacts() && f.Process && g.own.Chance(1, 2)
+	f.Disk = f.Disk || g.plan.Pipeline.Compacts() && f.Process && s.Chance(1, 2)
 }
 
 // drawConfig draws the settings of the cluster and its machines. Files are small, so that a run

@@ -19,6 +19,8 @@ func (g *generator) addColdPartitions() {
 // Each partition then has pauses in which its raft group quiesces.
 const idlePartitions = 40
 
+func (g *generator) idle() { g.plan.Workload.Partitions = idlePartitions }
+
 // troubleWhileIdle twice kills, pauses or isolates a leader's node while many of its groups are
 // quiescent. A short absence makes only one of two nodes give up the session between them (see
 // package liveness).

@@ -7,7 +7,7 @@ import (
 )
 
 func TestBadKafkaSettings(t *testing.T) {
-	p := Generate(1)
+	p := New(1)
 	for _, c := range []struct {
 		kafka Kafka
 		want  string

@@ -2,28 +2,27 @@ package plan
 
 import (
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // FullLength is the length of the fault phase (Plan.Safety) of a generated plan that is not Short.
 const FullLength Milliseconds = 60_000
 
-// lengths is the list from which Generate picks the length of the fault phase. Most bugs show within
-// seconds, and short plans try more shapes and settings in the same time. Plans of full length still
-// get half of all virtual time, because some bugs need a long log or a long absence.
-var lengths = []Milliseconds{15_000, 15_000, 15_000, 20_000, 20_000, 30_000, FullLength, FullLength}
+// shortLength is the length of most swarms. Most bugs show within seconds, but some need a long log or
+// a long absence.
+const shortLength Milliseconds = 15_000
 
-// drawLength draws the length of the fault phase. Clients work at the same rate in every plan.
-func (g *generator) drawLength() {
-	g.setLength(lengths[g.seed.Split("length").Below(int64(len(lengths)))])
+// usualLength is the length of a plan whose schedule names none. A transaction costs as much as ten
+// produces, so most plans with a pipeline are short.
+func (g *generator) usualLength() Milliseconds {
+	if kind := g.plan.Workload.Kind; (kind == workloads.Transactions || kind == workloads.Compaction) && g.seed.Split("length").Chance(9, 10) {
+		return shortLength
+	}
+	return FullLength
 }
 
 func (g *generator) setLength(length Milliseconds) {
-	p := g.plan
-	p.Safety = length
-	p.Short = p.Safety < FullLength
-	p.Workload.Ops = p.Scale(p.Workload.Ops)
-	p.Workload.Length = histories.Time(p.Safety) * histories.Time(millisecond)
+	g.plan.Safety, g.plan.Short, g.span = length, length < FullLength, length
 }
 
 // Scale converts a number that is meant for a plan of FullLength, such as a minimum of operations, to
@@ -37,7 +36,7 @@ func (p *Plan) Scale(n int) int {
 
 // scaled converts a time in a plan of FullLength to this plan.
 func (g *generator) scaled(t Milliseconds) Milliseconds {
-	return max(t*g.plan.Safety/FullLength, quiet)
+	return max(t*g.span/FullLength, quiet)
 }
 
 // betweenScaled draws a time between two bounds that are meant for a plan of FullLength.

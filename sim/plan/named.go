@@ -2,9 +2,7 @@ package plan
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
 )
@@ -18,9 +16,8 @@ type Scenario struct {
 	Name, Says string
 
 	families Families
-	play     func(script, *prng.Stream, Milliseconds)
-	// draw, if set, makes the whole plan, which has random faults besides those of the scenario.
-	draw func(*generator)
+	// play is nil for the scenarios that have a schedule of their own; see inFull.
+	play func(script, *prng.Stream, Milliseconds)
 }
 
 // Staged names the scenario of a plan, and lists the kinds of faults in it. A run tests the
@@ -29,12 +26,6 @@ type Staged struct {
 	Name  string `json:"name"`
 	Kinds []Kind `json:"kinds"`
 }
-
-// A plan repeats its scenario: first at about firstStage, and then at intervals of about nextStage.
-const (
-	firstStage Milliseconds = 8_000
-	nextStage  Milliseconds = 16_000
-)
 
 // Scenarios returns all scenarios, sorted by name.
 func Scenarios() []Scenario { return slices.Clone(scenarios) }
@@ -57,6 +48,8 @@ var scenarios = []Scenario{
 		Says: "A segment of a node is cut short exactly between two entries, as the repair of a file system may leave it."},
 	{Name: "deaf-sleeper", families: both, play: script.deafSleeper,
 		Says: "A leader sleeps in the middle of a read and wakes up cut off from the leader that there is by then."},
+	{Name: denseName,
+		Says: "For a few seconds, busy clients meet one or two kinds of faults all the time. Each seed takes other kinds."},
 	{Name: "direct-writes", families: both, play: script.directWrites,
 		Says: "Nodes write entries directly to their segments. A leader is cut off, and loses power when its entries are replaced."},
 	{Name: "dirty-pages", families: process, play: script.dirtyPages,
@@ -87,9 +80,9 @@ var scenarios = []Scenario{
 		Says: "A node is lost with all that it has, and a new one takes its place."},
 	{Name: "lost-journal-file", families: Families{Process: true, Disk: true, Membership: true}, play: script.losesJournalFile,
 		Says: "A node starts again and begins a new file of its journal. Soon after that, only this file is lost."},
-	{Name: "lost-majority", draw: (*generator).lostMajority,
+	{Name: "lost-majority",
 		Says: "Most nodes are destroyed, amid other faults. The survivors are recovered, new nodes join, and old ones return."},
-	{Name: "lost-partitions", draw: (*generator).lostPartitions,
+	{Name: "lost-partitions",
 		Says: "Two of five nodes are lost. Their partitions are recovered in the running cluster, amid power failures, and the nodes return."},
 	{Name: "lost-source", families: Families{Process: true, Network: true, Membership: true}, play: script.lostSource,
 		Says: "A new replica is cut off in the middle of its copy until it gives the source up, and has to go on from the next leader."},
@@ -127,43 +120,6 @@ var scenarios = []Scenario{
 		Says: "A voter loses power so often that its journal reuses the file with its vote. Then a second candidate asks it."},
 	{Name: "voter-in-the-dark", families: both, play: script.voterInTheDark,
 		Says: "A voter dies with its vote given, the winner falls asleep, and the leader before, cut off so far, asks the voter too."},
-}
-
-// GenerateScenario makes a plan that consists of one scenario.
-func GenerateScenario(name string, seed uint64) (*Plan, error) {
-	all := Scenarios()
-	at := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
-	if at < 0 {
-		var names []string
-		for _, s := range all {
-			names = append(names, s.Name)
-		}
-		return nil, fmt.Errorf("%w: %q; there are %s", ErrScenario, name, strings.Join(names, ", "))
-	}
-	g := newGenerator(seed)
-	if all[at].draw != nil {
-		all[at].draw(g)
-		return g.plan, nil
-	}
-	return g.generate(ordinary(""), all[at].stage, usualSettings), nil
-}
-
-// stage plays the scenario several times.
-func (c Scenario) stage(g *generator) {
-	g.plan.Families = c.families
-	g.drawConfig()
-	s := g.seed.Split("scenario " + c.Name)
-	for when := firstStage; when+nextStage <= g.plan.Safety; when += nextStage {
-		c.play(script{g}, s, when+between(s, 0, 2_000))
-	}
-	g.plan.Scenario = &Staged{Name: c.Name, Kinds: g.kinds()}
-}
-
-// kinds returns the kinds of faults that the plan has so far, in the order of Kinds.
-func (g *generator) kinds() []Kind {
-	return slices.DeleteFunc(slices.Clone(Kinds), func(k Kind) bool {
-		return !slices.ContainsFunc(g.plan.Faults, func(f Fault) bool { return f.Kind == k })
-	})
 }
 
 // anyLeader chooses the leader of a partition.
@@ -218,7 +174,7 @@ func (g script) cutSegment(s *prng.Stream, at Milliseconds) {
 	c := &g.plan.Config
 	c.SegmentBytes, c.CheckpointBytes = min(c.SegmentBytes, 16*kibi), min(c.CheckpointBytes, 24*kibi)
 	node := Target{Node: int(g.damagedNode()) + 1}
-	g.schedule(Fault{Kind: LostSegment, At: at + 12_000, Length: between(s, 10, 2_000), Target: node, Strength: 1, BetweenEntries: true})
+	g.schedule(Fault{Kind: LostSegment, At: at + g.scaled(12_000), Length: between(s, 10, 2_000), Target: node, Strength: 1, BetweenEntries: true})
 }
 
 // lostSource isolates a new replica while it copies a snapshot, and kills the leader meanwhile. The
@@ -230,7 +186,7 @@ func (g script) lostSource(s *prng.Stream, at Milliseconds) {
 		return
 	}
 	g.joinNode()
-	at = max(at, 12_000)
+	at = max(at, g.scaled(12_000))
 	target := g.partition(s)
 	g.schedule(Fault{Kind: Move, At: at + 50, Target: target})
 	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 17_000, 19_000), Target: target, Moment: Copying, Delay: s.Below(1_500)})
@@ -273,12 +229,13 @@ func (g script) losesJournalFile(s *prng.Stream, at Milliseconds) {
 func (g script) removedReturns(s *prng.Stream, at Milliseconds) {
 	if !g.hasFault(OldImage) {
 		g.losesDisk(s, at)
-		g.schedule(Fault{Kind: OldImage, At: 50_000})
+		drained := at + 18_000 + 700*Milliseconds(g.plan.Workload.Partitions) // replicas move one by one
+		g.schedule(Fault{Kind: OldImage, At: max(drained, g.scaled(50_000))})
 	}
 }
 
 func (g script) rogueProducer(s *prng.Stream, at Milliseconds) {
-	target := g.partition(s)
+	target := g.sharedPartition(s)
 	g.schedule(Fault{Kind: RogueProducer, At: at, Length: 12_000, Target: target, Strength: s.Between(40, 80)})
 	for range s.Between(1, 3) {
 		f := Fault{Kind: Crash, At: at + between(s, 1_000, 10_000), Target: target}
@@ -288,6 +245,6 @@ func (g script) rogueProducer(s *prng.Stream, at Milliseconds) {
 	}
 }
 
-func (g script) hasFault(kind Kind) bool {
+func (g *generator) hasFault(kind Kind) bool {
 	return slices.ContainsFunc(g.plan.Faults, func(f Fault) bool { return f.Kind == kind })
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Every scenario makes valid plans that survive encoding and decoding. Each fault ends within the
-// fault phase, and its kind is listed in Scenario.Kinds, unless the scenario comes amid random faults.
+// fault phase, and each kind of Scenario.Kinds is planned.
 func TestScenarios(t *testing.T) {
 	names := make([]string, 0, len(Scenarios()))
 	for _, s := range Scenarios() {
@@ -25,8 +25,11 @@ func TestScenarios(t *testing.T) {
 			if len(p.Faults) == 0 || len(p.Scenario.Kinds) == 0 || len(p.Operations) == 0 {
 				t.Errorf("%s, seed %d: %d faults of kinds %v, %d operations", s.Name, seed, len(p.Faults), p.Scenario.Kinds, len(p.Operations))
 			}
+			if slices.ContainsFunc(p.Scenario.Kinds, func(k Kind) bool { return !slices.Contains(kindsOf(p.Faults), k) }) {
+				t.Errorf("%s, seed %d: not all of %v are planned", s.Name, seed, p.Scenario.Kinds)
+			}
 			for i, f := range p.Faults {
-				if f.Number != i || f.At+f.Length > p.Safety || s.draw == nil && !slices.Contains(p.Scenario.Kinds, f.Kind) {
+				if f.Number != i || f.At+f.Length > p.Safety || f.Length < 0 {
 					t.Errorf("%s, seed %d: fault %d is %+v", s.Name, seed, i, f)
 				}
 			}

@@ -4,14 +4,13 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // compaction adds a pipeline of one step, whose topic is compacted.
 // Segments are small and lags are short, so that one pass follows another.
 func (g *generator) compaction() {
 	p, s := g.plan, g.seed.Split("compacted topic")
-	g.beginPipeline(workloads.Compaction)
+	g.beginPipeline()
 	g.shards = 1
 	step, readers := drawStep(s), int(s.Below(2))
 	step.Aborts, step.Stalls = s.Between(1, 4)*10, s.Below(3)*5
@@ -24,11 +23,10 @@ func (g *generator) compaction() {
 		c, lag := &p.Pipeline.Compaction, between(s, longLag, 2*longLag)
 		c.Keys, c.MinLag, c.MaxLag, p.Pipeline.Bystander = s.Between(100, 400), lag, lag, true
 	}
-	g.own = s
 }
 
 func (g *generator) tuneCompaction() {
-	p, s := g.plan, g.own
+	p, s := g.plan, g.seed.Split("pipeline settings")
 	g.tunePipeline(s)
 	for _, t := range thresholds {
 		if s := s.Split(t.name); (t.limitsPasses() || t.name == WithGzip) && s.Chance(1, 2) {

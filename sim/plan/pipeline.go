@@ -19,6 +19,8 @@ type Pipeline struct {
 	KafkaReaders int `json:"kafka_readers,omitempty"`
 	// Bystander: one more client writes to these topics without transactions, and deletes records of the last.
 	Bystander bool `json:"bystander,omitempty"`
+	// Pace divides the pauses of all these clients; 0 is 1.
+	Pace int `json:"pace,omitempty"`
 	// Compaction, if set, makes the last topic a compacted one.
 	Compaction Compaction `json:"compaction,omitzero"`
 }
@@ -98,6 +100,8 @@ func (p *Plan) CheckPipeline() error {
 	switch most := max(l.Partitions, l.Readers, l.KafkaReaders); {
 	case min(l.Partitions, l.Readers, l.KafkaReaders) < 0 || max(most, len(l.Steps)) > maxPipeline:
 		return fmt.Errorf("a pipeline's numbers of steps, partitions and readers are from 0 to %d", maxPipeline)
+	case l.Pace < 0 || l.Pace > maxPipeline:
+		return fmt.Errorf("a pipeline's pace is from 0 to %d", maxPipeline)
 	case (most > 0 || l.Bystander || l.Compacts()) && !l.Used():
 		return fmt.Errorf("a pipeline needs from 1 to %d steps", maxPipeline)
 	case slices.Contains(l.Topics(), p.Workload.Topic):

@@ -9,78 +9,6 @@ import (
 	"testing"
 )
 
-// Each kind of fault occurs in many seeds. No plan has a fault from a family (disk, network and so
-// on) that it has disabled. At least one seed in ten has no faults but administrative operations.
-func TestSwarm(t *testing.T) {
-	const seeds = 400
-	planned := make(map[Kind]int)
-	quietSeeds, direct, quiescing := 0, 0, 0
-	for seed := range uint64(seeds) {
-		p := Generate(seed)
-		if err := p.check(); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
-		on := map[string]bool{
-			"process": p.Families.Process, "disk": p.Families.Disk,
-			"network": p.Families.Network, "membership": p.Families.Membership,
-			"clock": p.Families.Clock, "load": p.Families.Load,
-			"groups": p.Workload.Grouped() || p.Pipeline.Used(),
-			"topics": p.Workload.Retains() || p.Pipeline.Compacts(),
-		}
-		if p.Config.DirectBytes > 0 {
-			direct++
-		}
-		if p.Config.Quiesce {
-			quiescing++
-		}
-		here := make(map[Kind]bool)
-		for i, f := range p.Faults {
-			if !on[f.Kind.Family()] {
-				t.Errorf("seed %d: a %s, and family %s is off", seed, f.Kind, f.Kind.Family())
-			}
-			if f.At+f.Length > p.Safety || i > 0 && f.At < p.Faults[i-1].At {
-				t.Errorf("seed %d: fault %d at %d for %d", seed, i, f.At, f.Length)
-			}
-			here[f.Kind] = true
-		}
-		for kind := range here {
-			planned[kind]++
-		}
-		acts := func(f Fault) bool { return f.Kind.Family() == "topics" || f.Kind.Family() == "membership" }
-		if f := p.Families; f == (Families{Membership: f.Membership}) && !slices.ContainsFunc(p.Faults, func(f Fault) bool { return !acts(f) }) {
-			quietSeeds++
-		}
-	}
-	for _, kind := range Kinds {
-		least := seeds * 12 / 100
-		switch kind {
-		case Ring:
-			least /= 4 // a ring needs five nodes
-		case JournalRot, LostJournal:
-			// A plan loses a node in one of three ways: by one of these two faults, or by losing
-			// the disk.
-			least = least * 2 / 3
-		case LostDisk, SecondCluster:
-			least /= 3 // half as frequent as the two above: a disk loss is either of these kinds
-		case DropReplica, RenewReplica:
-			least /= 3 // only by scenarios, and only in plans that damage no disk
-		case RogueMember, SetOffsets, AbortTransactions, DeleteGroup, LateRequests, DeleteRetention, MinLag, MaxLag, DirtyRatio, RackLoss, SetRack, Rebalance:
-			least /= 2 // these need a consumer group, a pipeline or racks
-		case CutClient:
-			least /= 3 // needs both a consumer group and network faults
-		}
-		if planned[kind] < least && kind != LostMajority { // only its scenario draws that
-			t.Errorf("%s is planned in %d of %d seeds", kind, planned[kind], seeds)
-		}
-	}
-	if quietSeeds < seeds/12 {
-		t.Errorf("%d of %d seeds have no fault", quietSeeds, seeds)
-	}
-	if min(direct, quiescing) < seeds/6 || max(direct, quiescing) > seeds/2 {
-		t.Errorf("of %d seeds, %d write directly and %d quiesce, want a sixth to a half each", seeds, direct, quiescing)
-	}
-}
-
 func TestWrittenAndRead(t *testing.T) {
 	for seed := range uint64(20) {
 		p := Generate(seed)
@@ -153,35 +81,17 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Most standard plans are short, and a short one has at least as many faults a second as a long one.
-func TestLengths(t *testing.T) {
-	plans, faults := make(map[Milliseconds]int), make(map[Milliseconds]int)
-	for seed := range uint64(400) {
-		p := Generate(seed)
-		if p.Pipeline.Used() {
-			continue // it has few faults and listed operations on purpose
-		}
-		plans[p.Safety]++
-		faults[p.Safety] += len(p.Faults)
-		if last := Milliseconds(p.Operations[len(p.Operations)-1].At / 1_000_000); last > p.Safety || last < p.Safety-quiet {
-			t.Errorf("seed %d: the last operation is at %d ms of %d", seed, last, p.Safety)
-		}
-	}
-	if full := plans[FullLength]; full < 45 || full > 100 {
-		t.Errorf("%d of 400 plans have the full length, want a quarter of those without a pipeline", full)
-	}
-	perMinute := func(l Milliseconds) int { return faults[l] * 60_000 / int(l) / plans[l] }
-	for _, length := range lengths {
-		if perMinute(length) < perMinute(FullLength) {
-			t.Errorf("plans of %d ms have %d faults a minute, long ones %d", length, perMinute(length), perMinute(FullLength))
-		}
-	}
-}
-
-// This seed leaves its only node on the older release, so there is no upgrade to take back.
+// The only node may stay on the older release. Then there is no upgrade to take back.
 func TestOnlyNodeIsNotUpgraded(t *testing.T) {
-	p := Generate(3975)
-	if upgraded := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Upgrade }); p.Nodes != 1 || !p.Config.Older || upgraded {
-		t.Errorf("%d nodes, older %t, upgraded %t", p.Nodes, p.Config.Older, upgraded)
+	stays := 0
+	for seed := range uint64(100) {
+		g := newGenerator(seed)
+		g.plan.Nodes = 1
+		if (script{g}).rollingUpgrade(g.seed, quiet); !g.hasFault(Upgrade) {
+			stays++
+		}
+	}
+	if stays == 0 {
+		t.Error("the node is always upgraded")
 	}
 }

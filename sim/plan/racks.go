@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Faults and operator actions that concern placement.
@@ -88,7 +87,6 @@ func (g script) rackLoss(s *prng.Stream, _ Milliseconds) {
 	}
 	p, growth := g.plan, growths[s.Below(int64(len(growths)))]
 	p.Nodes, p.Racks, p.Replicas = len(growth.first), racksOf(growth.first+growth.joining), []int{3, 3, 4, 5}[s.Below(4)]
-	p.Workload.Kind, p.Workload.Members, p.Workload.Ops = workloads.Group, 2, p.Workload.Ops/3
 	for range growth.joining {
 		g.schedule(Fault{Kind: Join, At: between(s, 2_000, 4_000)})
 	}
@@ -100,7 +98,7 @@ func (g script) rackLoss(s *prng.Stream, _ Milliseconds) {
 	change := Fault{Kind: SetReplicas, At: 35_000, Target: Target{Topic: p.Workload.Topic}, Strength: s.Between(3, 5)}
 	switch draw := s.Below(3); {
 	case draw == 0:
-		change.Kind, p.Workload.Added = AddPartitions, int(change.Strength)
+		change.Kind = AddPartitions
 	case draw == 1 && growth.joining != "":
 		change = Fault{Kind: Leave, At: change.At, Target: Target{Node: int(s.Between(2, int64(p.Nodes)))}}
 	}

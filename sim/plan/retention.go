@@ -34,13 +34,23 @@ func (g *generator) setRetention() {
 	act(SegmentBytes, orNone(segmentBytes))
 	act(MessageBytes, orNone(messageBytes))
 	g.setOtherConfigs(target)
-	act(AddPartitions, func(s *prng.Stream) int64 { return s.Between(1, 2) })
+	act(AddPartitions, morePartitions)
 	g.maybeAddFaults(CleanupPolicy, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = target, s.Below(3) })
-	for i := range g.plan.Faults {
-		if f := &g.plan.Faults[i]; f.Kind == AddPartitions {
-			w.Added += int(f.Strength)
-		}
+}
+
+// addTopicChanges changes topics in ways that delete no record. A workload with retention has such
+// changes already, and a fifth of the others get them.
+func (g *generator) addTopicChanges() {
+	if g.plan.Workload.Retains() || !g.seed.Split("topic changes").Chance(1, 5) {
+		return
 	}
+	main := Target{Topic: g.plan.Workload.Topic}
+	g.setOtherConfigs(main)
+	g.maybeAddFaults(SegmentBytes, 1, 3, func(s *prng.Stream, f *Fault) {
+		f.Target.Topic, f.Strength = oneOf(s, append(g.plan.Pipeline.Topics(), main.Topic)...), orNone(segmentBytes)(s)
+	})
+	g.maybeAddFaults(MessageBytes, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = main, orNone(messageBytes)(s) })
+	g.maybeAddFaults(AddPartitions, 1, 2, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = main, morePartitions(s) })
 }
 
 // orNone wraps a function that draws a limit. One time in four the result is 0, for no limit.
@@ -57,3 +67,4 @@ func retentionTime(s *prng.Stream) int64  { return s.Between(shortestRetention, 
 func retentionBytes(s *prng.Stream) int64 { return s.Between(8, 96) * kibi }
 func segmentBytes(s *prng.Stream) int64   { return s.Between(4, 64) * kibi }
 func messageBytes(s *prng.Stream) int64   { return s.Between(1, 24) * kibi }
+func morePartitions(s *prng.Stream) int64 { return s.Between(1, 2) }

@@ -225,7 +225,7 @@ func (g script) heirBehind(s *prng.Stream, at Milliseconds) {
 	for range 2 {
 		g.schedule(Fault{Kind: CutPair, At: at, Length: length, Target: Target{Role: MetaLeader}})
 	}
-	for p := range g.plan.Workload.Partitions {
+	for p := range min(g.plan.Workload.Partitions, 8) {
 		target.Partition = int32(p)
 		target.Role = ""
 		g.schedule(Fault{Kind: Move, At: at + between(s, 0, 500), Target: target})

@@ -169,8 +169,8 @@ func (t Thresholds) with(name string, value int64) Thresholds {
 // It also lowers the thresholds for direct writes and for quiescence, each in a quarter of the seeds.
 func (g *generator) drawThresholds() {
 	p, c := g.plan, &g.plan.Config
-	if c.DirectBytes == 0 && g.seed.Split("direct").Chance(1, 4) {
-		c.DirectBytes = drawDirectBytes(g.seed)
+	if g.seed.Split("direct").Chance(1, 4) {
+		g.writeDirectly()
 	}
 	c.Quiesce = c.Quiesce || g.seed.Split("quiesce").Chance(1, 4)
 
@@ -185,6 +185,9 @@ func (g *generator) drawThresholds() {
 	}
 	if p.Workload.Scanners > 0 || p.Workload.Members > 0 || p.Pipeline.Used() {
 		delete(p.Thresholds, waiting) // a reader needs an operation for each of its partitions
+	}
+	if s := all.Split("few shards"); p.Workload.Grouped() && s.Chance(5, 6) {
+		p.Thresholds[groupShards] = s.Between(1, 2) // idle shards only cost time
 	}
 	if len(p.Thresholds) == 0 {
 		p.Thresholds = nil // as in a plan that was read from a file

@@ -32,7 +32,7 @@ func TestThresholdsAreDrawn(t *testing.T) {
 		g := newGenerator(seed)
 		g.drawThresholds()
 		if seed%2 == 0 {
-			g.plan = newGenerator(seed).standard(compaction) // only this workload limits passes
+			g.plan = generate(seed, "compaction", swarm(0)) // only this workload limits passes
 		}
 		if err := g.plan.Thresholds.check(); err != nil {
 			t.Errorf("seed %d: %v", seed, err)

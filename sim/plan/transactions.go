@@ -5,7 +5,6 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Kinds of faults that need a Pipeline.
@@ -26,7 +25,7 @@ var transactionThresholds = []string{"node.TransactionEpochs", "node.RecentAbort
 // transactions adds a pipeline of two or three steps.
 func (g *generator) transactions() {
 	p, s := g.plan, g.seed.Split("pipeline")
-	g.beginPipeline(workloads.Transactions)
+	g.beginPipeline()
 	g.shards = s.Between(1, 3)
 	p.Pipeline = Pipeline{Partitions: int(s.Between(1, 3)), Readers: 1, Bystander: s.Chance(1, 2)}
 	if s.Split("readers").Chance(1, 2) {
@@ -35,22 +34,19 @@ func (g *generator) transactions() {
 	for i := range 2 + s.Below(3)/2 {
 		p.Pipeline.Steps = append(p.Pipeline.Steps, drawStep(s.Split(StepName(int(i)))))
 	}
-	g.own = s
 }
 
 func (g *generator) tuneTransactions() {
-	p, s := g.plan, g.own
+	p, s := g.plan, g.seed.Split("pipeline settings")
 	g.tunePipeline(s)
 	p.Config.SegmentBytes = uint64(logBetween(s, 4*kibi, 16*kibi)) // so that transactions span segments
 	p.Liveness += p.Pipeline.ExtraLiveness()
 }
 
-// beginPipeline sets the workload. A transaction costs as much as ten produces, so the plan is short,
-// and the ordinary clients have little to do.
-func (g *generator) beginPipeline(kind string) {
+// beginPipeline leaves the ordinary clients little to do, because a transaction costs as much as ten produces.
+func (g *generator) beginPipeline() {
 	w := &g.plan.Workload
-	w.Kind, w.Clients, w.Partitions, w.Ops = kind, 1, 1, w.Ops/4
-	g.setLength(15_000)
+	w.Clients, w.Partitions, w.Ops = 1, 1, w.Ops/4
 }
 
 // tunePipeline lowers the thresholds of transactions.
@@ -97,7 +93,8 @@ var (
 
 // thinFaults drops most of the faults that stop or cut off a node, and shortens most others. Upgrades
 // come sooner. A transaction needs several raft groups at once, so hardly any would begin otherwise.
-func (g *generator) thinFaults(s *prng.Stream) {
+func (g *generator) thinFaults() {
+	s := g.seed.Split("thinning")
 	var kept []Fault
 	eighths := s.Between(1, 2)
 	for _, f := range g.plan.Faults {
@@ -126,10 +123,15 @@ func (g *generator) addPipelineFaults() {
 	if !p.Pipeline.Used() {
 		return
 	}
-	g.thinFaults(s)
+	g.addFaults(s, SetOffsets, s.Below(5)/4, func(s *prng.Stream, f *Fault) { f.Strength = s.Between(10, 30) })
 	g.maybeAddFaults(AbortTransactions, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 200, 3_000) })
 	g.maybeAddFaults(LateRequests, 2, 8, func(s *prng.Stream, f *Fault) { f.Length = between(s, 1_000, 6_000) })
 	g.maybeAddFaults(DeleteGroup, 2, 8, func(*prng.Stream, *Fault) {})
+	if p.Families.Network {
+		g.maybeAddFaults(CutClient, 2, 8, func(s *prng.Stream, f *Fault) {
+			f.Target, f.Client, f.Length = script{g}.anyLeader(s), g.worker(s), between(s, 500, 6_000)
+		})
+	}
 	if p.Pipeline.Compacts() {
 		g.addCompactionFaults()
 		return
@@ -149,10 +151,5 @@ func (g *generator) addPipelineFaults() {
 	}
 	if p.Families.Process {
 		aim([]Kind{CrashClient, PauseClient}, workerRequests)
-	}
-	if p.Families.Network {
-		g.maybeAddFaults(CutClient, 2, 8, func(s *prng.Stream, f *Fault) {
-			f.Target, f.Client, f.Length = script{g}.anyLeader(s), g.worker(s), between(s, 500, 6_000)
-		})
 	}
 }

@@ -1,11 +1,9 @@
 package plan
 
-// GenerateUnrestricted makes a plan that may damage the data of a majority of the nodes. No fault
+// unrestricted may damage the data of a majority of the nodes. No fault
 // rolls a node back to an older state, because no node can notice that by itself. If a majority
 // were rolled back, acknowledged records would be lost without a trace.
-func GenerateUnrestricted(seed uint64) *Plan {
-	return newGenerator(seed).generate(ordinary(""), (*generator).unrestricted, usualSettings)
-}
+var unrestricted = schedule{draw: (*generator).unrestricted}
 
 func (g *generator) unrestricted() {
 	g.plan.Unrestricted = true
@@ -20,7 +18,7 @@ func (g *generator) unrestricted() {
 func (g *generator) damageManyNodes() {
 	s := g.seed.Split("havoc")
 	for range s.Between(1, 4) {
-		at, kind := between(s, 5_000, 50_000), BitFlip
+		at, kind := g.betweenScaled(s, 5_000, 50_000), BitFlip
 		if s.Chance(1, 3) {
 			kind = BadSector
 		}
@@ -31,7 +29,7 @@ func (g *generator) damageManyNodes() {
 		}
 	}
 	for node := range int64(g.plan.Nodes) {
-		at := between(s, 5_000, 55_000)
+		at := g.betweenScaled(s, 5_000, 55_000)
 		switch s.Below(6) {
 		case 0:
 			g.schedule(Fault{Kind: []Kind{JournalRot, JournalRot, LostJournal}[s.Below(3)], At: at, Target: Target{Node: int(node) + 1}})

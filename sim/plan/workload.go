@@ -1,59 +1,55 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// shares is the list from which Generate picks a kind of workload at random. Repeating a kind makes
-// it more likely. "" is the standard workload.
-var shares = []string{
-	"", "", "", "", "", "", workloads.Retention, workloads.Retention, workloads.Group,
-	workloads.Membership, workloads.Membership, workloads.Mixed,
+// workload is what the clients of a plan do.
+type workload struct {
+	name string
+	budget
+	// begin adds the clients. tune, if set, overrides drawn settings.
+	begin, tune func(*generator)
 }
 
-// New makes a plan to which a program adds its own faults: three nodes, and 15 s of the standard
-// workload. The seed draws the operations and the settings of the machines.
-func New(seed uint64) *Plan {
-	g := newGenerator(seed)
-	g.setLength(15_000)
-	g.drawConfig()
-	g.plan.Nodes, g.plan.Small = 3, true
-	g.finish(workloads.Generate(seed, g.plan.Workload))
-	return g.plan
+var allWorkloads = []workload{
+	{"log", budget{8, 100}, (*generator).ordinary, nil},
+	{"idle", budget{4, 250}, (*generator).idle, func(g *generator) { g.plan.Config.Quiesce = true }},
+	{"direct", budget{4, 100}, func(g *generator) { g.needsProcessFaults = true }, (*generator).writeDirectly},
+	{workloads.Retention, budget{10, 130}, (*generator).ordinary, nil},
+	{workloads.Group, budget{17, 180}, (*generator).ordinary, nil},
+	{workloads.Membership, budget{9, 160}, (*generator).ordinary, nil},
+	{workloads.Mixed, budget{8, 300}, (*generator).ordinary, nil},
+	{workloads.Transactions, budget{24, 180}, (*generator).transactions, (*generator).tuneTransactions},
+	{workloads.Compaction, budget{16, 150}, (*generator).compaction, (*generator).tuneCompaction},
 }
 
-// Workloads returns the names that GenerateWorkload takes.
-func Workloads() []string { return append([]string{"log", "idle", "direct"}, workloads.Kinds...) }
-
-// GenerateWorkload makes a plan like Generate, but with the given kind of workload; see Workloads.
-// Except with transactions or compaction, it has FullLength.
-func GenerateWorkload(kind string, seed uint64) (*Plan, error) {
-	g := newGenerator(seed)
-	switch kind {
-	case "idle":
-		return g.standard(idle), nil
-	case "direct":
-		return g.standard(direct), nil
-	case workloads.Transactions:
-		return g.standard(transactions), nil
-	case workloads.Compaction:
-		return g.standard(compaction), nil
+// Workloads returns the names that a Recipe takes.
+func Workloads() (names []string) {
+	for _, w := range allWorkloads {
+		names = append(names, w.name)
 	}
-	if !slices.Contains(Workloads(), kind) {
-		return nil, fmt.Errorf("there is no workload %q; there are %s", kind, strings.Join(Workloads(), ", "))
-	}
-	return g.standard(ordinary(strings.TrimPrefix(kind, "log"))), nil
+	return names
 }
 
-// setWorkload sets the kind of the workload.
-func (g *generator) setWorkload(kind string) {
+// chooseWorkload returns the workload of a name. For "" it draws one that can meet the faults.
+func (g *generator) chooseWorkload(name string, faults schedule) workload {
+	if name != "" {
+		return allWorkloads[slices.Index(Workloads(), name)]
+	}
+	fitting := slices.DeleteFunc(slices.Clone(allWorkloads), func(w workload) bool {
+		return WhyApart(w.name, faults.name) != "" || WhyApart(w.name, string(faults.needs)) != ""
+	})
+	w, _ := divide(fitting, g.seed.Split("workload").Uint64())
+	return w
+}
+
+// ordinary adds the retention and the consumer group that the kind of the workload asks for.
+func (g *generator) ordinary() {
 	w := &g.plan.Workload
-	w.Kind = kind
-	if kind == workloads.Mixed {
+	if w.Kind == workloads.Mixed {
 		w.Ops = w.Ops * 2 / 3 // retention, consumers and replica moves add enough load
 	}
 	if w.Retains() {
@@ -64,29 +60,38 @@ func (g *generator) setWorkload(kind string) {
 	}
 }
 
-// workload is what the clients of a plan do.
-type workload struct {
-	// begin adds the clients. tune, if set, overrides drawn settings.
-	begin, tune func(*generator)
+// exclusions lists the scenarios and kinds of faults that only some workloads meet.
+var exclusions = []struct {
+	scenario string
+	kinds    []Kind
+	only     []string
+	why      string
+}{
+	{scenario: "lost-partitions",
+		only: []string{"log", "idle", "direct", workloads.Retention, workloads.Group, workloads.Transactions, workloads.Compaction},
+		why:  "it needs exactly five nodes, and the workload adds and removes nodes"},
+	{kinds: []Kind{RogueMember}, only: []string{workloads.Group, workloads.Mixed},
+		why: "the workload has no consumer group on its main topic"},
+	{kinds: []Kind{SetOffsets}, only: []string{workloads.Group, workloads.Mixed, workloads.Transactions, workloads.Compaction},
+		why: "the workload needs no coordinator"},
+	{kinds: []Kind{AbortTransactions, DeleteGroup, LateRequests}, only: []string{workloads.Transactions, workloads.Compaction},
+		why: "the workload has no transactions"},
+	{kinds: []Kind{RetainTime, RetainBytes, CleanupPolicy}, only: []string{workloads.Retention, workloads.Mixed, workloads.Compaction},
+		why: "the workload's judges expect every record that no client has deleted"},
+	{kinds: []Kind{DeleteRetention, MinLag, MaxLag, DirtyRatio}, only: []string{workloads.Compaction},
+		why: "the workload overwrites and deletes no key"},
 }
 
-var (
-	transactions = workload{(*generator).transactions, (*generator).tuneTransactions}
-	compaction   = workload{(*generator).compaction, (*generator).tuneCompaction}
-	idle         = workload{
-		func(g *generator) { g.plan.Workload.Partitions = idlePartitions },
-		func(g *generator) { g.plan.Config.Quiesce = true },
+// WhyApart says why one of Workloads never meets the scenario or the kind of fault of a name. It returns
+// "" if they can meet.
+func WhyApart(workload, name string) string {
+	if workload == "" || name == "" {
+		return ""
 	}
-	direct = workload{
-		func(g *generator) { g.setWorkload(g.drawKind()); g.needsProcessFaults = true },
-		func(g *generator) { g.plan.Config.DirectBytes = drawDirectBytes(g.seed) },
+	for _, e := range exclusions {
+		if (e.scenario == name || slices.Contains(e.kinds, Kind(name))) && !slices.Contains(e.only, workload) {
+			return e.why
+		}
 	}
-)
-
-func ordinary(kind string) workload {
-	return workload{begin: func(g *generator) { g.setWorkload(kind) }}
-}
-
-func (g *generator) drawKind() string {
-	return shares[g.seed.Split("workload").Below(int64(len(shares)))]
+	return ""
 }

@@ -39,12 +39,12 @@ func hasKind(p *plan.Plan, kind plan.Kind) bool {
 	return slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == kind })
 }
 
-// planWithFaults is the first standard plan of full length with faults of all given kinds.
+// planWithFaults is the first plan of the standard workload with faults of all given kinds.
 func planWithFaults(t *testing.T, kinds ...plan.Kind) *plan.Plan {
 	t.Helper()
 	for seed := uint64(1); seed < 200; seed++ {
-		p := plan.Generate(seed)
-		if !p.Short && !slices.ContainsFunc(kinds, func(k plan.Kind) bool { return !hasKind(p, k) }) {
+		p, err := plan.GenerateWorkload("log", seed)
+		if err == nil && !slices.ContainsFunc(kinds, func(k plan.Kind) bool { return !hasKind(p, k) }) {
 			return p
 		}
 	}

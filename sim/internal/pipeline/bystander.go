@@ -11,7 +11,7 @@ import (
 
 // standBy writes and deletes records without regard to transactions, until the heal.
 func (p *Pipeline) standBy(s *prng.Stream) {
-	p.later(millis(s, 1, 800), func(c *core.Client) {
+	p.later(p.hurried(millis(s, 1, 800)), func(c *core.Client) {
 		if s.Chance(1, 8) {
 			p.deleteRecords(c, s, 2)
 		} else {
@@ -24,7 +24,7 @@ func (p *Pipeline) standBy(s *prng.Stream) {
 
 // overwrite is standBy for a compacted topic. It writes much more, and tries some records without a key.
 func (p *Pipeline) overwrite(s *prng.Stream) {
-	p.later(millis(s, 1, 300), func(c *core.Client) {
+	p.later(p.hurried(millis(s, 1, 300)), func(c *core.Client) {
 		draw, count := p.newBatch, int(s.Between(1, 8))
 		if s.Chance(1, 16) {
 			draw, count = p.newKeylessBatch, 1

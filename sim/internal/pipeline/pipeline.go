@@ -133,7 +133,15 @@ func (p *process) pause(low, high int64, then func()) {
 	if p.run.Healed() {
 		high = low
 	}
-	p.library.After(millis(p.random, low, high), then)
+	p.library.After(p.hurried(millis(p.random, low, high)), then)
+}
+
+// hurried shortens a pause by the plan's pace, until the heal.
+func (p *Pipeline) hurried(pause env.Time) env.Time {
+	if p.run.Healed() {
+		return pause
+	}
+	return pause / env.Time(max(p.run.Plan.Pipeline.Pace, 1))
 }
 
 func millis(s *prng.Stream, low, high int64) env.Time {
