@@ -2,6 +2,7 @@ package convergence
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -41,6 +42,18 @@ func (c *Check) missingInGroups() testbed.Unmet {
 		for _, r := range all[id] {
 			if what := c.run.Oracle.PendingRemoval(id, oracle.Place{Host: r.node.Host.Name, Folder: r.Folder}); what != "" {
 				return testbed.Unmet{About: oracle.About(oracle.Retention).In(id).On(r.node.Host.Name).File(r.Folder), Text: what}
+			}
+		}
+	}
+	return c.strayReplica(all)
+}
+
+// strayReplica describes a replica that still runs, although it has moved or its topic is deleted.
+func (c *Check) strayReplica(all map[api.GroupID][]replica) testbed.Unmet {
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		for _, r := range all[id] {
+			if p := c.run.Oracle.Meta().PartitionOf(id); id != api.MetaGroup && (p == nil || p.NodeOf(r.Replica) != r.node.MemberID()) {
+				return testbed.NotYet(oracle.About(oracle.Replicas).In(id).On(r.node.Host.Name), "group %d: %s still runs replica %d, which meta does not list there", id, r.node.Host.Name, r.Replica)
 			}
 		}
 	}

@@ -157,18 +157,8 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
-	var tried *raftpb.ConfState
-	for i := g.last(); i >= g.first.Index; i-- {
-		c := g.conf(i)
-		if c == tried {
-			continue
-		}
-		if tried = c; t.durableUnder(g, index, c) {
-			return
-		}
-		if i < index {
-			break
-		}
+	if t.isDurable(g, index, 0) {
+		return
 	}
 	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
 		"%s acknowledges offset %d of group %d, entry %d of term %d, before a majority has synced it: it is synced on %v only, and there are %s",
@@ -181,13 +171,24 @@ func sameBatch(entry, sent []byte) bool {
 	return ok && bytes.Equal(batch, sent)
 }
 
+// isDurable reports whether an entry is durable under any configuration since it was proposed. One
+// replica does not count, unless it is 0.
+func (t *ackTracker) isDurable(g *group, index api.Index, except api.ReplicaID) bool {
+	for i := g.last(); i >= max(g.first.Index, index-1); i-- {
+		if (i == g.last() || g.conf(i) != g.conf(i+1)) && t.durableUnder(g, index, g.conf(i), except) {
+			return true
+		}
+	}
+	return false
+}
+
 // durableUnder reports whether an entry is durable on a majority of the voters in a configuration.
 // Then it survives a power failure of all nodes.
-func (t *ackTracker) durableUnder(g *group, index api.Index, c *raftpb.ConfState) bool {
+func (t *ackTracker) durableUnder(g *group, index api.Index, c *raftpb.ConfState, except api.ReplicaID) bool {
 	for _, half := range [][]uint64{c.GetVoters(), c.GetVotersOutgoing()} {
 		have := 0
 		for _, voter := range half {
-			if t.replicaHolds(g, api.ReplicaID(voter), index) {
+			if api.ReplicaID(voter) != except && t.replicaHolds(g, api.ReplicaID(voter), index) {
 				have++
 			}
 		}

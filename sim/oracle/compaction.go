@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strconv"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -63,6 +64,25 @@ func (l *logs) ordered(g *group, subject string) []int64 {
 		return []int64{0, unlimited} // a faulty disk has hidden the topic's creation
 	}
 	return l.possible(t, subject, knownTo(g.machine.partition()))
+}
+
+// compactionOf returns the settings that a topic's configs must give its partitions.
+func compactionOf(configs []*api.TopicConfig) partition.Compaction {
+	const maxLag, segmentTime = "max.compaction.lag.ms", "segment.ms"
+	values := withConfigs(map[string]int64{tombstoneTime: 86_400_000, maxLag: unlimited, segmentTime: 604_800_000}, configs)
+	if values[compacts] == 0 {
+		return partition.Compaction{}
+	}
+	time := func(name string) api.Milliseconds { return api.Milliseconds(values[name]) }
+	want := partition.Compaction{
+		On: true, DeleteRetention: time(tombstoneTime), MinLag: time(minLag), MaxLag: time(maxLag), SegmentTime: time(segmentTime), DirtyRatio: partition.RatioScale / 2,
+	}
+	for _, c := range configs {
+		if ratio, err := strconv.ParseFloat(c.Value, 64); err == nil && c.Name == "min.cleanable.dirty.ratio" {
+			want.DirtyRatio = int64(ratio * partition.RatioScale) //detvet:allow floats a single product rounds alike on every machine
+		}
+	}
+	return want
 }
 
 // batchesFrom returns the batches that have records at or above an offset.

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/effects"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 )
 
@@ -28,8 +29,9 @@ type logs struct {
 	// drained has the draining nodes, each with the groups of its replicas.
 	drained map[api.NodeID][]api.GroupID
 	// heard is when another node last received a message from each node.
-	heard  map[env.Endpoint]env.Time
-	orders orders
+	heard    map[env.Endpoint]env.Time
+	orders   orders
+	commands commands
 	// produced is when a client first sent each batch, by its checksum.
 	produced map[uint32]env.Time
 	// disturbed is the last time at which a node's clock or progress may have been held up.
@@ -61,6 +63,11 @@ type group struct {
 	kept    retained
 	// commits says of each transaction with a marker in this log whether it committed.
 	commits map[transactionID]bool
+	// open and aborted are a partition's transactions that readers must know of, oldest first.
+	open       []openTransaction
+	aborted    []partition.Aborted
+	metaRules  *effects.Meta
+	shardRules *effects.Shard
 	// compacted: the log has had compaction turned on. pass is its latest pass.
 	compacted bool
 	pass      partition.Pass
@@ -113,7 +120,7 @@ func (l *logs) group(id api.GroupID) *group {
 func newGroup(id api.GroupID) *group {
 	return &group{
 		id: id, first: segment.Frame{Index: firstIndex, Term: 1}, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame),
-		homes: make(map[api.ReplicaID]env.Endpoint), commits: make(map[transactionID]bool),
+		homes: make(map[api.ReplicaID]env.Endpoint), commits: make(map[transactionID]bool), metaRules: effects.NewMeta(),
 	}
 }
 
@@ -331,7 +338,6 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 	}
 	saved := g.machine.Save()
 	g.entries = append(g.entries, entry{frame: kept, state: fingerprint(saved), conf: conf})
-	l.checkRestored(g, did, len(saved))
 	l.checkCompaction(g, &kept, did, start)
 	l.checkRetention(g, &kept)
 	l.checkTransactions(g, &kept, did)
@@ -344,6 +350,8 @@ func (l *logs) appendEntry(h *host, g *group, f *segment.Frame) {
 		l.noteChanges()
 		l.checkDrains()
 	}
+	l.checkEffect(g, &kept, did)
+	l.checkRestored(g, did, len(saved))
 }
 
 // checkStateFrame compares the state in a frame with the reference state. The first state frame of
@@ -399,6 +407,9 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 		l.fail(OffsetMismatch, h.about(g.id, SavedState).At(f.Index),
 			"%s: the state frame of group %d at index %d has term %d and next offset %d, but the log has term %d and next offset %d",
 			h.name, g.id, f.Index, f.Term, f.Base, g.term(f.Index), g.nextAfter(f.Index))
+	case !slices.Equal(st.starts, g.termStarts(f)):
+		l.fail(OffsetMismatch, h.about(g.id, SavedState).At(f.Index),
+			"%s: the state frame of group %d at index %d lists the starts of terms as %v, but by the log they are %v", h.name, g.id, f.Index, st.starts, g.termStarts(f))
 	case fingerprint(st.machine) != g.state(f.Index):
 		l.fail(LiveReplay, h.about(g.id, SavedState).At(f.Index),
 			"%s: the state frame of group %d at index %d does not follow from the log: %s. %s", h.name, g.id, f.Index,
@@ -409,6 +420,17 @@ func (l *logs) checkStateFrame(h *host, g *group, f *segment.Frame) {
 			"%s: the state frame of group %d at index %d has %s, but by the log it has %s",
 			h.name, g.id, f.Index, g.confNames(st.conf), g.confNames(g.conf(f.Index)))
 	}
+}
+
+// termStarts returns state.starts for a state frame, which counts the entries of the segment before it.
+func (g *group) termStarts(f *segment.Frame) (starts [][2]uint64) {
+	previous := f.Index - api.Index(f.Count)
+	for i := previous + 1; i <= f.Index; i++ {
+		if step := g.term(i) - g.term(previous); step > 0 {
+			starts, previous = append(starts, [2]uint64{uint64(i - previous), uint64(step)}), i
+		}
+	}
+	return starts
 }
 
 // nextAfter is the offset of the next record after an entry.

@@ -55,6 +55,9 @@ type effect struct {
 	// piece is set if a partition took the entry as one. age is the partition's age afterwards.
 	piece *partition.Piece
 	age   api.Milliseconds
+	// response is set in the meta group, and outcome in a shard.
+	response *api.Response
+	outcome  *consumergroup.Outcome
 }
 
 func (m *machine) isNew() bool { return m.reference == nil }
@@ -132,7 +135,8 @@ type metaReference struct{ *meta.State }
 func (r metaReference) state() statediff.Machine { return r.State }
 
 func (r metaReference) apply(_ api.Index, data []byte) effect {
-	return effect{above: r.Apply(data).Above}
+	out := r.Apply(data)
+	return effect{above: out.Above, response: out.Response}
 }
 func (r metaReference) offsets(int) (start, next api.Offset) { return 0, 0 }
 
@@ -162,7 +166,7 @@ func (r shardReference) state() statediff.Machine { return r.State }
 
 func (r shardReference) apply(_ api.Index, data []byte) effect {
 	out := r.Apply(data)
-	e := effect{count: out.Count, decided: out.Decided}
+	e := effect{count: out.Count, decided: out.Decided, outcome: &out}
 	if m := out.Marker; m != nil {
 		e.transaction, e.marker, e.commit = transactionID{api.ProducerID(m.ProducerId), api.TransactionNumber(m.Number)}, true, m.Commit
 	}

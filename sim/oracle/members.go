@@ -100,6 +100,27 @@ func (l *logs) checkRenewal(r renewal) {
 	}
 }
 
+// checkDeletion checks that a node deletes a voter's log only when a majority has its committed entries.
+// After a fault of any disk the oracle cannot tell which copies are there.
+func (o *Oracle) checkDeletion(h *host, id api.GroupID, replica api.ReplicaID) {
+	if replica == 0 || o.deleted(id) || o.hosts.hadFault() {
+		return
+	}
+	g, im := o.group(id), h.durable.image(id)
+	conf, index := g.conf(g.last()), g.last()
+	if im == nil || im.replica != replica || g.term(index) <= o.recoveredIn || o.Meta().PartitionOf(id).Recovery.Excludes(replica) ||
+		!slices.Contains(slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), uint64(replica)) {
+		return
+	}
+	for index > g.first.Index && !im.holds(index, g.term(index)) {
+		index--
+	}
+	if index > g.first.Index && !o.acks.isDurable(g, index, replica) {
+		o.fail(PromiseBroken, h.about(id, Replicas).At(index), "%s deletes replica %d of group %d, but entry %d needs it for a majority: it is synced on %v, and there are %s",
+			h.name, replica, id, index, o.acks.holders(g, index), g.confNames(conf))
+	}
+}
+
 // checkMembers checks an entry that changes the configuration of a group.
 func (l *logs) checkMembers(g *group, at api.Index, before, after *raftpb.ConfState) {
 	c, changing := l.changes[g.id]

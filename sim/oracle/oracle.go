@@ -12,7 +12,8 @@
 //   - direct writes: the journal refers only to data that is durable, and that data stays;
 //   - election safety and leader completeness;
 //   - log matching: all replicas write the same entry at the same index, also after restarts;
-//   - replay: a replica's state in memory equals the state of the reference;
+//   - replay: a replica's state in memory equals the state of the reference, and that equals its restored copy;
+//   - effects: each command does what it asks for, and nothing else;
 //   - moves: a partition never has fewer voters than were asked for, and no command leaves a group
 //     that served without a majority;
 //   - bounds: no batch is larger than its topic allows;
@@ -28,6 +29,7 @@
 package oracle
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -153,6 +155,10 @@ type hosts struct {
 	order  []*host // the hosts in the order in which they were added
 }
 
+func (all *hosts) hadFault() bool {
+	return slices.ContainsFunc(all.order, func(h *host) bool { return h.disk.HadFault() })
+}
+
 // Stats counts the oracle's checks and the leader changes. A run with few of them proves little.
 type Stats struct {
 	// Promises counts the checked raft messages that need durable state, such as votes.
@@ -212,6 +218,7 @@ func New(w World) *Oracle {
 		findings: &findings{world: w}, groups: make(map[api.GroupID]*group),
 		changes: make(map[api.GroupID]change), heard: make(map[env.Endpoint]env.Time),
 		orders: newOrders(), transactions: newTransactions(), produced: make(map[uint32]env.Time),
+		commands: commands{make(map[callKey]string), make(map[string]bool), make(map[abort]bool)},
 	}
 	h := &hosts{byName: make(map[env.Endpoint]*host)}
 	return &Oracle{
@@ -284,6 +291,7 @@ func (o *Oracle) Called(name env.Endpoint, op disk.Operation) {
 		if op.Kind == disk.Write {
 			for _, u := range h.written.take(op.Data) {
 				o.checkExtents(h, &u)
+				o.checkDeletion(h, u.Group, u.Destroyed)
 			}
 		}
 		return
@@ -335,6 +343,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		o.acks.noteRequest(from, to, body.Request)
 		if o.hosts.byName[from] == nil {
 			o.noteCommand(body.Request.GetMoveReplica())
+			o.commands.noteRequest(from, body.Request)
 			o.noteOrder(from, body.Request)
 			o.noteEnd(from, body.Request)
 			o.noteRead(from, body.Request)
@@ -342,6 +351,7 @@ func (o *Oracle) Sent(from, to env.Endpoint, m *api.Message) {
 		}
 	case *api.Message_Response:
 		o.acks.noteResponse(from, to, body.Response)
+		o.checkCommand(from, to, body.Response)
 		o.noteOutcome(to, body.Response)
 		o.noteEnded(from, to, body.Response)
 		o.checkRead(from, to, body.Response)

@@ -249,6 +249,11 @@ func (l *logs) PendingRetention(id api.GroupID) string {
 	if have := g.machine.partition().Settings().Version; have != p.Topic.ConfigVersion {
 		return fmt.Sprintf("group %d has version %d of its topic's configs, but meta has version %d", id, have, p.Topic.ConfigVersion)
 	}
+	if state := g.machine.partition(); state.Level() >= api.CompactionLevel {
+		if have, want := state.Settings().Compaction, compactionOf(l.Meta().Configs(p.Topic)); have != want {
+			return fmt.Sprintf("group %d compacts by %+v, but its topic's configs say %+v", id, have, want)
+		}
+	}
 	if len(g.kept.batches) == 0 {
 		return ""
 	}

@@ -48,8 +48,10 @@ func (o *Oracle) Decide(t Transaction, name string, commit bool) {
 
 // Cleaned reports whether compaction has removed the record at an offset of a group.
 func (o *Oracle) Cleaned(id api.GroupID, offset api.Offset) bool {
-	records := o.group(id).clean.records
-	return int(offset) < len(records) && records[offset].status == removed
+	for _, r := range o.group(id).clean.between(offset, offset+1) {
+		return r.status == removed
+	}
+	return false
 }
 
 func refounded(id api.GroupID) *group {

@@ -171,7 +171,7 @@ func (o *Oracle) checkClaims(final bool) {
 	for _, c := range o.due {
 		switch v := c(); {
 		case v == nil || o.first != nil:
-		case !final && slices.ContainsFunc(o.hosts.order, func(h *host) bool { return h.disk.HadFault() }):
+		case !final && o.hosts.hadFault():
 			o.postponed = append(o.postponed, c)
 		default:
 			o.first = v

@@ -44,6 +44,7 @@ var Cases = []Case{
 		"state that depends on more than the entries, or a field that is lost in a restart or a snapshot"}},
 	{"replica-mismatch", oracle.Segments, Meaning{"a replica that has the whole log has no segment", "who deletes files, and which folder the replica uses"}},
 	{"offset-mismatch", oracle.SavedState, Meaning{"a segment begins with a term or an offset that does not follow from the log", "what a new segment takes from the one before"}},
+	{"promise-broken", oracle.Replicas, Meaning{"a node deleted a log that a majority still needs", "when a moved or renewed replica is given up"}},
 	{"live-replay", oracle.Restarts, Meaning{"a state machine would be different after a restart",
 		"the named field: Save or Restore leaves it out, or it is derived from others and the entry has not updated it"}},
 	{"live-replay", oracle.SavedState, Meaning{"the state that a replica saved in a segment does not follow from its log",

@@ -90,6 +90,7 @@ var Inside = map[string]Meaning{
 	"stopped-with-rack":  {"the loss of one rack stopped a group that could have survived it", "how the group's nodes were chosen, and whether meta knew their racks"},
 	"uneven-replicas":    {"a rebalance ended although a move would have improved the placement", "when the planner stops, and which moves it takes for impossible"},
 	"majority-lost":      {"a command left a group that served without a live majority", "whom the leader has heard from before it changes the voters, and which voters meta chooses"},
+	"wrong-effect":       {"a command has not done what it asks for, or has done more", "how the state machine applies the named entry, and why the leader proposed it; all replicas agree"},
 	"drain-ignored":      {"a drained node got a new replica", "which nodes the last command of meta could choose from"},
 	"brought-back":       {"a replica came back to its group after meta had recorded that it is gone", "a leader that is behind in meta"},
 	"batch-too-large":    {"a leader took a batch above the topic's limit, long after that was set", "which limit the leader checks, and how it learns configs"},

@@ -77,6 +77,7 @@ var plan = map[string]int{
 	"broker/internal/cleaner":     5,
 	"broker/fetch":                5,
 	"broker/notices":              5,
+	"sim/internal/effects":        5,
 	"sim/planfile":                5,
 	"workloads/runner":            5,
 

@@ -90,8 +90,9 @@ func (d *Disaster) Recover(given Producers) {
 	}
 	d.stage = serving
 	d.run.LogEvent("", "the survivors are recovered")
+	former := d.run.Oracle.Meta()
 	d.run.Oracle.Rewind(d.remains, d.preview.Term)
-	d.checkMetadata()
+	d.checkMetadata(former)
 }
 
 // Recovering reports whether the survivors' machines run the recovery, and no nodes. d may be nil.

@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-// checkMetadata compares the first state of the new meta group with the survivors' best.
-func (d *Disaster) checkMetadata() {
+// checkMetadata compares the first state of the new meta group with the survivors' best. former is the last
+// committed state of the lost cluster.
+func (d *Disaster) checkMetadata(former *meta.State) {
 	was, now := d.remains.Meta, d.run.Oracle.Meta()
 	switch {
 	case now == nil:
@@ -18,10 +19,17 @@ func (d *Disaster) checkMetadata() {
 		return
 	case now.Cluster() == was.Cluster():
 		d.fail(NotFenced, api.MetaGroup, "the recovered cluster has the former one's id, %s", now.Cluster())
+	case now.LastTopic() < former.LastTopic() || now.LastGroup() < former.LastGroup():
+		d.fail(NotFenced, api.MetaGroup, "the recovered cluster will reuse the ids of topics or raft groups that the survivors have not heard of")
 	case now.Cluster() != d.preview.Cluster:
 		d.fail(FalsePreview, api.MetaGroup, "the recovered cluster has the id %s, but the preview said %s", now.Cluster(), d.preview.Cluster)
 	case !slices.Equal(was.Access().Users, now.Access().Users) || !slices.Equal(was.Access().Rules, now.Access().Rules):
 		d.fail(NotRecovered, api.MetaGroup, "the recovered cluster has other users or ACLs than the survivors had")
+	}
+	for _, n := range now.Nodes() {
+		if old := was.Node(n.ID); n.Draining || n.Removing || old != nil && old.Rack != n.Rack {
+			d.fail(NotRecovered, api.MetaGroup, "the survivor with node id %d has lost its rack, or may take no replicas", n.ID)
+		}
 	}
 	for _, t := range was.Topics() {
 		if before, after := describeTopic(was, t.ID), describeTopic(now, t.ID); before != after {
@@ -38,9 +46,7 @@ func describeTopic(m *meta.State, id api.TopicID) string {
 	}
 	text := fmt.Sprintf("topic %s with %d partitions", t.Name, len(t.Partitions))
 	for _, c := range m.Configs(t) {
-		if c.GetName() != "replication.factor" {
-			text += fmt.Sprintf(", %s=%s", c.GetName(), c.GetValue())
-		}
+		text += fmt.Sprintf(", %s=%s", c.GetName(), c.GetValue())
 	}
 	return text
 }

@@ -1,13 +1,12 @@
 package disaster
 
 import (
-	"slices"
-
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
-	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
 // readOffsets reads and judges the offsets of all consumer groups that the survivors had.
@@ -21,6 +20,11 @@ func (v *verifier) readOffsets() {
 		if log == nil || log.Shard == nil {
 			continue
 		}
+		for _, marker := range log.Shard.Unsettled() {
+			t := oracle.TransactionOf(api.ProducerID(marker.ProducerId), api.TransactionNumber(marker.Number))
+			marker.Commit = v.commits[t] || v.remains.Decided[t]
+			log.Shard.Settle(marker)
+		}
 		for _, g := range log.Shard.Groups() {
 			v.insist(p, func(done func(core.Result)) { v.client.FetchOffsets(g.Name, asked, verifierTimeout, done) }, func(r core.Result) {
 				v.checkOffsets(log.Shard, g.Name, r.Response.GetFetchOffsets().GetOffsets())
@@ -29,23 +33,29 @@ func (v *verifier) readOffsets() {
 	}
 }
 
-// checkOffsets compares a group's offsets with those in the survivor's shard. An offset stays, unless
-// it lies beyond the end of its partition, or the recovery commits a transaction that has staged another.
+// checkOffsets compares a group's offsets with those in the survivor's shard, whose transactions have ended.
+// An offset stays with its metadata and its leader epoch, unless it lies beyond the end of its partition.
 func (v *verifier) checkOffsets(shard *consumergroup.State, group string, offsets []*api.GroupOffset) {
 	for _, e := range v.expectations {
-		key, got, want := consumergroup.Partition{Topic: e.Topic.ID, Number: e.Number}, histories.NoOffset, histories.NoOffset
+		key := consumergroup.Partition{Topic: e.Topic.ID, Number: e.Number}
+		got := consumergroup.Offset{Partition: key, Offset: histories.NoOffset}
+		want, committed := shard.Committed(group, key)
+		if !committed {
+			want = got
+		} else if want.Offset > e.end {
+			want.Offset, want.LeaderEpoch = e.end, 0
+		}
 		for _, o := range offsets {
-			if p := o.GetPartition(); api.TopicID(p.GetTopicId()) == key.Topic && api.Partition(p.GetPartition()) == key.Number {
-				got = api.Offset(o.GetOffset())
+			if p := o.GetPartition(); api.TopicID(p.GetTopicId()) != key.Topic || api.Partition(p.GetPartition()) != key.Number {
+				continue
+			}
+			if got.Offset, got.Metadata = api.Offset(o.Offset), o.Metadata; o.LeaderEpoch != nil {
+				got.LeaderEpoch = consumergroup.LeaderEpoch(*o.LeaderEpoch + 1)
 			}
 		}
-		if was, ok := shard.Committed(group, key); ok {
-			want = min(was.Offset, e.end)
-		}
-		_, stagers := shard.Staged(group, []consumergroup.Partition{key})
-		replaced := slices.ContainsFunc(v.preview.Transactions, func(t recovery.Transaction) bool { return t.Commit && slices.Contains(stagers, t.Producer) })
-		if got > e.end || got != want && !replaced {
-			v.fail(NotRecovered, e.Group, "group %q has offset %d in %s, which ends at %d; by the survivors' logs it must have %d", group, got, e, e.end, want)
+		if got != want {
+			v.fail(NotRecovered, e.Group, "the offset of group %q in %s, which ends at %d, is wrong: %s",
+				group, e, e.end, statediff.Compare(got, want).Describe("after the recovery", "by the survivors' logs"))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package takeover
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -11,6 +12,8 @@ import (
 
 const (
 	group = "rescued"
+	// stager is the group whose offset transactions commit.
+	stager = "stager"
 	// longTimeoutMs outlasts the run, so no timeout hides a transaction that hangs.
 	longTimeoutMs = 900_000
 	maxPadding    = 3000
@@ -75,7 +78,7 @@ func (d *drill) begin(name string, topics []*topic) *transaction {
 		d.must(&api.ProduceRequest{Topic: t.ref, Batch: d.encode(x.value, producer), Transactor: x.holder})
 	}
 	if len(topics) > 1 {
-		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: "stager", Transactor: x.holder, Offsets: []*api.GroupOffset{{Partition: topics[0].partition()}}})
+		d.must(&api.CommitOffsetsRequest{Shard: groupsTopic(), Group: stager, Transactor: x.holder, Offsets: []*api.GroupOffset{{Partition: topics[0].partition(), Metadata: x.value}}})
 	}
 	return x
 }
@@ -87,6 +90,9 @@ func (x *transaction) ending() *api.EndTransactionRequest {
 // commit expects the values wherever the marker or the coordinator's decision survives.
 func (d *drill) commit(x *transaction) {
 	d.must(x.ending())
+	if len(x.topics) > 1 && (!d.losesNow(d.shardOf(stager)) || !d.losesNow(d.shardOf(x.name))) {
+		d.staged = x.value
+	}
 	for _, t := range x.topics {
 		t.expect(x.value, !d.losesNow(t.layout) || !d.losesNow(d.shardOf(x.name)))
 	}
@@ -145,8 +151,16 @@ func (d *drill) checkTruncations() {
 // checkRecords waits until no transaction is open, and judges the committed records.
 func (d *drill) checkRecords() {
 	d.await("end of the transactions with staged offsets", func() bool {
-		return len(d.must(&api.FetchOffsetsRequest{Shard: groupsTopic(), Group: "stager", ListStaged: true}).GetFetchOffsets().GetStaged()) == 0
+		return len(d.must(&api.FetchOffsetsRequest{Shard: groupsTopic(), Group: stager, ListStaged: true}).GetFetchOffsets().GetStaged()) == 0
 	})
+	q := &api.FetchOffsetsRequest{Shard: groupsTopic(), Group: stager, Partitions: []*api.GroupPartition{d.topics[0].partition()}}
+	staged := ""
+	for _, o := range d.must(q).GetFetchOffsets().GetOffsets() {
+		staged = o.GetMetadata()
+	}
+	if staged != d.staged {
+		d.run.Fail(disaster.NotRecovered, "a group has the offset of transaction %q, but must have that of %q", staged, d.staged)
+	}
 	for _, t := range d.topics {
 		d.await("end of the transactions in "+t.ref.Name, func() bool {
 			return d.latest(t, api.Isolation_READ_COMMITTED).GetOffset() == d.latest(t, api.Isolation_READ_UNCOMMITTED).GetOffset()
@@ -154,7 +168,8 @@ func (d *drill) checkRecords() {
 		got := slices.DeleteFunc(d.read(t), func(v string) bool { return slices.Contains(t.uncertain, v) })
 		slices.Sort(got)
 		slices.Sort(t.values)
-		if got = slices.Compact(got); !slices.Equal(got, t.values) { // a retry may repeat a plain record
+		retried := func(a, b string) bool { return a == b && strings.HasPrefix(a, "plain") }
+		if got = slices.CompactFunc(got, retried); !slices.Equal(got, t.values) {
 			d.run.Fail(disaster.NotRecovered, "%s has the records %v, but must have %v", t.ref.Name, got, t.values)
 		}
 	}

@@ -45,6 +45,8 @@ type drill struct {
 	shards []layout
 	// lagging: c is down, and a and b are not lost yet.
 	lagging bool
+	// staged is the value of the transaction whose offset the group stager must have, or "".
+	staged string
 }
 
 // Run loses and recovers partitions in a healthy cluster of five nodes.
@@ -116,6 +118,9 @@ func (d *drill) writeAndLose() (open, orphan *transaction) {
 		if t.layout == destroyed {
 			t.values, t.lowest = nil, 0
 		}
+	}
+	if d.shardOf(stager) == destroyed {
+		d.staged = ""
 	}
 	return open, orphan
 }

@@ -1,0 +1,129 @@
+package effects
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
+)
+
+// The rules of this file are those of docs/placement.md. They do not repeat meta's choice of nodes. They
+// ask whether an exchange of one node would have been better.
+
+func (s *metaStep) addPartitions(topic string, count, factor int, assigned []*api.Assignment) {
+	for number := range count {
+		name := fmt.Sprint(topic, "/", number)
+		if s.want.partitions[name] != nil {
+			continue
+		}
+		want, nodes := &placed{replicas: make(map[api.NodeID]role)}, s.got.partitions[name].nodes()
+		if s.want.partitions[name] = want; len(assigned) > 0 {
+			nodes, assigned = nodeIDs(assigned[0].Nodes), assigned[1:]
+			want.preferred, want.elected = nodes[0], true
+		} else {
+			s.checkAdded(name, nil, nodes)
+			s.preferAnyOf(name, nodes)
+		}
+		if len(nodes) != factor {
+			s.fail("%s begins with %d replicas instead of %d", name, len(nodes), factor)
+		}
+		for _, id := range nodes {
+			want.replicas[id] = voting
+		}
+	}
+}
+
+func (s *metaStep) resize(p *meta.Partition, factor int) {
+	want := s.want.partitions[p.String()]
+	had, has := want.nodes(), s.got.partitions[p.String()].nodes()
+	switch {
+	case len(has) != factor || len(without(had, has...)) > 0 && len(without(has, had...)) > 0:
+		s.fail("%s goes from nodes %v to %v, to have %d replicas", p, had, has, factor)
+	case !p.Changing(): // otherwise meta first takes back what is under way
+		s.checkAdded(p.String(), had, has)
+		s.checkRemoved(p.String(), had, has)
+	}
+	want.moveTo(has)
+}
+
+func (s *metaStep) checkAdded(name string, had, has []api.NodeID) {
+	// A new partition may have a minority of silent nodes, so that it is spread well when they return.
+	maySilent := len(without(has, s.silent...)) - len(has)/2 - 1
+	if had != nil {
+		maySilent = -1
+	}
+	for _, chosen := range without(has, had...) {
+		for _, other := range without(s.want.takers(), has...) {
+			rest, live := without(has, chosen), !slices.Contains(s.silent, other)
+			if live && maySilent < 0 && slices.Contains(s.silent, chosen) {
+				s.fail("%s gets a replica on the silent node %d, although node %d is live", name, chosen, other)
+			}
+			if (live || maySilent > 0) && s.want.neighbours(other, rest) < s.want.neighbours(chosen, rest) {
+				s.fail("%s is put on nodes %v, although node %d in place of %d would spread it better over the racks", name, has, other, chosen)
+			}
+		}
+	}
+}
+
+func (s *metaStep) checkRemoved(name string, had, has []api.NodeID) {
+	healthy := func(id api.NodeID) bool { return s.want.takesReplicas(id) && !slices.Contains(s.silent, id) }
+	for _, removed := range without(had, has...) {
+		for _, kept := range has {
+			if rest := without(has, kept); healthy(removed) && (!healthy(kept) || s.want.neighbours(removed, rest) < s.want.neighbours(kept, rest)) {
+				s.fail("%s loses its replica on node %d, although node %d is silent, drained or in a fuller rack", name, removed, kept)
+			}
+		}
+	}
+}
+
+// grow judges a command that nobody has asked for. It may give back the replicas that a recovery has
+// removed, and give the consumer groups more replicas or more racks.
+func (s *metaStep) grow() {
+	live := len(without(s.want.takers(), s.silent...))
+	for _, t := range s.before.Topics() {
+		want, regrown := s.want.topics[t.Name], true
+		for _, p := range t.Partitions {
+			had, has := s.want.partitions[p.String()].nodes(), s.got.partitions[p.String()].nodes()
+			switch {
+			case len(has) > len(had) && len(had) < t.Regrow:
+				s.resize(p, min(t.Regrow, live))
+			case t.Name != api.GroupsTopic:
+			case len(has) > len(had) && want.number(factorConfig) == 0:
+				s.resize(p, defaultFactor)
+			case len(has) == len(had) && !p.Changing() && s.crowding(has) < s.crowding(had):
+				s.want.partitions[p.String()].moveTo(has)
+			}
+			regrown = regrown && len(has) >= t.Regrow
+		}
+		if got := s.got.topics[t.Name]; regrown && got != nil && got.regrow == 0 {
+			want.regrow = 0
+		}
+	}
+}
+
+func (s *metaStep) crowding(nodes []api.NodeID) (sum int) {
+	for _, id := range nodes {
+		sum += s.want.neighbours(id, nodes)
+	}
+	return sum
+}
+
+// checkMetaVoters judges the voters that the meta group wants once all nodes are live.
+func (s *metaStep) checkMetaVoters() {
+	replicas, learners := s.after.MetaConfig()
+	voters, takers, racks := nodeIDs(replicas), s.got.takers(), 0
+	most := min(5, (len(voters)+len(learners)-1)|1)
+	if len(takers) < most {
+		return // drained nodes keep their votes
+	}
+	for i, id := range takers {
+		if s.got.neighbours(id, takers[:i]) == 0 {
+			racks++
+		}
+	}
+	survives := !slices.ContainsFunc(voters, func(id api.NodeID) bool { return 2*(s.got.neighbours(id, voters)+1) >= len(voters) })
+	if len(without(voters, takers...)) > 0 || racks >= 3 && !survives || len(voters) != most && (len(voters) != 3 || racks == len(takers)) {
+		s.fail("the meta group wants the voters %v, of the undrained nodes %v in %d racks", voters, takers, racks)
+	}
+}
