@@ -25,8 +25,10 @@ var Kinds = []string{Retention, Group, Membership, Mixed, Transactions, Compacti
 // run, and it gets more partitions.
 func (c Config) Retains() bool { return c.Kind == Retention || c.Kind == Mixed }
 
-// Grouped reports whether a consumer group reads the topic.
-func (c Config) Grouped() bool { return c.Kind == Group || c.Kind == Mixed }
+// Grouped reports whether a consumer group reads the topic. Beside a pipeline, the group is optional.
+func (c Config) Grouped() bool {
+	return c.Kind == Group || c.Kind == Mixed || c.Members > 0 && (c.Kind == Transactions || c.Kind == Compaction)
+}
 
 // Moves reports whether nodes join and leave the cluster during the run, and replicas and leaders
 // move.

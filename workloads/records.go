@@ -26,5 +26,7 @@ func ParseRecord(offset api.Offset, r batch.Record) histories.Record {
 	if r.Value == nil {
 		return histories.ParsePayload(offset, r.Header(histories.PayloadHeader))
 	}
-	return histories.ParsePayload(offset, r.Value)
+	parsed := histories.ParsePayload(offset, r.Value)
+	parsed.Corrupt = parsed.Corrupt || !hasItsHeaders(r, parsed.Value)
+	return parsed
 }

@@ -49,8 +49,7 @@ func topicConfigs(w *workloads.Config) []*api.TopicConfig {
 	return list
 }
 
-// CreateTopic creates the workload's main topic, which all clients share, and those of the pipeline.
-// It retries until it succeeds.
+// CreateTopic creates all of Plan.Topics. It retries until it succeeds.
 func (a *Admin) CreateTopic(done func()) {
 	w := &a.run.Plan.Workload
 	all := []*api.CreateTopicRequest{{Name: w.Topic, Partitions: int32(w.Partitions), Configs: topicConfigs(w)}}
@@ -59,6 +58,9 @@ func (a *Admin) CreateTopic(done func()) {
 	}
 	if l := &a.run.Plan.Pipeline; l.Compacts() {
 		all[len(all)-1].Configs = compactionConfigs(&l.Compaction)
+	}
+	if a.run.Plan.Habits.SeveralTopics {
+		all = append(all, &api.CreateTopicRequest{Name: a.run.Plan.SideTopic(), Partitions: plan.SidePartitions})
 	}
 	a.create(all, done)
 }

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"slices"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -13,8 +15,9 @@ import (
 // records are committed, it stops the members.
 type audit struct {
 	clients *Clients
-	// committed has the committed offset of each partition.
-	committed []api.Offset
+	// committed has the committed offset of each of the partitions.
+	committed  []api.Offset
+	partitions []testbed.TopicPartition
 	// known is true once committed is valid. That happens only after all producers are done.
 	known bool
 	// lastError is the error of the last read, nil if it succeeded.
@@ -37,29 +40,29 @@ func (a *audit) readRegularly() {
 // read reads the committed offsets. The answers are part of the history.
 func (a *audit) read() {
 	c, run := a.clients, a.clients.run
-	topic := run.SharedTopic()
-	if topic == 0 {
+	subscribed := run.PartitionsOf(run.Plan.Subscription()...)
+	if len(subscribed) == 0 {
 		return
 	}
 	final := run.Healed() && c.isProducingDone()
 	var processes []histories.Process
 	var partitions []*api.GroupPartition
-	for p := range c.partitions() {
+	for _, p := range subscribed {
 		process := run.Recorder.NewProcess()
 		processes = append(processes, process)
-		partitions = append(partitions, &api.GroupPartition{TopicId: uint64(topic), Partition: int32(p)})
+		partitions = append(partitions, &api.GroupPartition{TopicId: uint64(a.topicID(p)), Partition: int32(p.Number)})
 		run.Recorder.Invoke(run.Now(), process, histories.Call{
-			Op: histories.FetchOffset, Group: plan.GroupName, Topic: run.Plan.Workload.Topic, Partition: api.Partition(p),
+			Op: histories.FetchOffset, Group: plan.GroupName, Topic: p.Topic, Partition: p.Number,
 		})
 	}
 	c.Admin.Do(func(client *core.Client) {
-		client.FetchOffsets(plan.GroupName, partitions, testbed.AdminTimeout, func(result core.Result) { a.recordOffsets(processes, final, result) })
+		client.FetchOffsets(plan.GroupName, partitions, testbed.AdminTimeout, func(result core.Result) { a.recordOffsets(subscribed, processes, final, result) })
 	})
 }
 
 // recordOffsets adds the committed offsets to the history. The argument final is true if, when the
 // read began, the faults had ended and all producers were done.
-func (a *audit) recordOffsets(processes []histories.Process, final bool, result core.Result) {
+func (a *audit) recordOffsets(subscribed []testbed.TopicPartition, processes []histories.Process, final bool, result core.Result) {
 	run := a.clients.run
 	a.lastError = result.Err
 	if result.Err != nil {
@@ -68,26 +71,21 @@ func (a *audit) recordOffsets(processes []histories.Process, final bool, result 
 		}
 		return
 	}
-	committed := make([]api.Offset, len(processes))
-	for i := range committed {
-		committed[i] = histories.NoOffset
-	}
-	for _, o := range result.Response.GetFetchOffsets().GetOffsets() {
-		if p := int(o.GetPartition().GetPartition()); p < len(committed) {
-			committed[p] = api.Offset(o.GetOffset())
+	committed, lags := slices.Repeat([]api.Offset{histories.NoOffset}, len(subscribed)), false
+	for i, p := range subscribed {
+		for _, o := range result.Response.GetFetchOffsets().GetOffsets() {
+			if at := o.GetPartition(); api.TopicID(at.GetTopicId()) == a.topicID(p) && api.Partition(at.GetPartition()) == p.Number {
+				committed[i] = api.Offset(o.GetOffset())
+			}
 		}
-	}
-	lag := api.Offset(0)
-	for p, process := range processes {
-		run.Recorder.Ok(run.Now(), process, histories.Answer{Offset: committed[p]})
-		start, end := a.clients.cluster.LogBounds(api.Partition(p))
-		lag += end - max(committed[p], start) // records that retention deleted need no commit
+		run.Recorder.Ok(run.Now(), processes[i], histories.Answer{Offset: committed[i]})
+		lags = lags || final && committed[i] < run.ReadableEnd(p)
 	}
 	if !final {
 		return
 	}
-	a.committed, a.known = committed, true
-	if lag == 0 && !a.stopping {
+	a.committed, a.partitions, a.known = committed, subscribed, true
+	if !lags && !a.stopping {
 		a.stopping = true
 		a.clients.stopMembers()
 	}
@@ -97,4 +95,8 @@ func (c *Clients) stopMembers() {
 	for _, m := range c.members {
 		m.Host.Do(func(env.Process) { m.runner.Stop(m.finish) })
 	}
+}
+
+func (a *audit) topicID(p testbed.TopicPartition) api.TopicID {
+	return a.clients.run.Oracle.Meta().TopicByName(p.Topic).ID
 }

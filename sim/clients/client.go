@@ -6,6 +6,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/pipeline"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -46,9 +47,12 @@ func (c *Client) SpeaksKafka() bool {
 	return speaks
 }
 
-// InPipeline reports whether the client is a worker or a reader of the pipeline.
-func (c *Client) InPipeline() bool {
-	return c.Kind == plan.PipelineWorker || c.Kind == plan.PipelineReader
+// IsTimed reports whether the bound on a failover applies to an operation that the client has just begun.
+func (c *Client) IsTimed(op histories.Process) bool {
+	if app, ok := c.app.(*kafkaclient.Client); ok {
+		return app.IsProbe(op)
+	}
+	return c.Kind == plan.WorkloadClient || c.Kind == plan.GroupMember
 }
 
 // Crash kills the client and its operations under way.
@@ -97,7 +101,7 @@ func (c *Clients) newWorker(one *Client) application {
 	}
 	w := &worker{Client: one, runner: runner.New(runner.Config{
 		Log: c.logOf(one.Host), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: timeout, Done: one.finish,
-		Keyed: p.NeedsKeys(),
+		Keyed: p.NeedsKeys(), Headers: p.Habits.Headers,
 	})}
 	c.workers = append(c.workers, w)
 	return w

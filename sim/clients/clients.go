@@ -108,7 +108,7 @@ func (c *Clients) logOf(h *world.Host) runner.Log {
 
 // Add makes the clients of the plan. Start starts them.
 func (c *Clients) Add() {
-	group := kafkaclient.NewGroup(c.run, c.cluster, c.isProducingDone)
+	group := kafkaclient.NewGroup(c.run, c.isProducingDone)
 	for _, who := range c.run.Plan.Clients() {
 		one := &Client{Client: who, clients: c, Host: c.run.ClientHost(who.Name())}
 		switch who.Kind {
@@ -118,6 +118,8 @@ func (c *Clients) Add() {
 			one.app = c.newMember(one)
 		case plan.KafkaMember:
 			one.app = group.NewMember(one.kafkaConfig())
+		case plan.KafkaConsole:
+			one.app = kafkaclient.NewConsole(one.kafkaConfig())
 		default:
 			one.app = c.newPiped(one)
 		}

@@ -28,7 +28,7 @@ type FinalReads struct {
 // StartFinalReads starts reading back all partitions at the end of a run; see FinalReads.
 func (c *Clients) StartFinalReads() *FinalReads {
 	w := &c.run.Plan.Workload
-	topics := []runner.Topic{{Name: w.Topic, Recorded: w.Topic, Partitions: c.partitions()}}
+	topics := []runner.Topic{{Name: w.Topic, Recorded: w.Topic, Partitions: len(c.run.PartitionsOf(w.Topic))}}
 	for _, one := range c.workers {
 		topics = append(topics, one.runner.Topics()...)
 	}
@@ -36,8 +36,8 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		c.audit.read() // the committed offsets must still be there
 	}
 	f := &FinalReads{clients: c, searches: c.search(topics)}
-	for _, name := range c.run.Plan.Pipeline.Topics() {
-		topics = append(topics, runner.Topic{Name: name, Recorded: name, Partitions: c.run.Plan.Pipeline.Width()})
+	for _, name := range c.run.Plan.Topics()[1:] {
+		topics = append(topics, runner.Topic{Name: name, Recorded: name, Partitions: len(c.run.PartitionsOf(name))})
 	}
 	for _, one := range c.All {
 		if app, ok := one.app.(*kafkaclient.Client); ok {
@@ -52,11 +52,6 @@ func (c *Clients) StartFinalReads() *FinalReads {
 		runner.NewReader(c.log(), client, topics, func(all bool) { f.done, f.Complete = true, all }).Start()
 	})
 	return f
-}
-
-// partitions returns the number of partitions of the workload's main topic.
-func (c *Clients) partitions() int {
-	return len(c.run.Oracle.Meta().TopicByName(c.run.Plan.Workload.Topic).Partitions)
 }
 
 // Done reports whether all reads have finished, and every client has found the leader of every

@@ -58,12 +58,12 @@ func (c *Clients) watchGroup() {
 
 // memberConfig draws the config of the group's member i.
 func (c *Clients) memberConfig(i int) runner.MemberConfig {
-	seed, w := c.run.Plan.Seed, &c.run.Plan.Workload
+	seed, w, varied := c.run.Plan.Seed, &c.run.Plan.Workload, c.run.Plan.Habits.Varied
 	draw := func(purpose string, below int64) int64 {
 		return prng.Scale(prng.Hash(seed, prng.HashString(purpose), uint64(i)), below)
 	}
 	options := core.ConsumerOptions{
-		Group: plan.GroupName, Topics: []string{w.Topic},
+		Group: plan.GroupName, Topics: c.run.Plan.Subscription(),
 		Session:    2*env.Second + env.Time(draw("session", 6000))*env.Millisecond,
 		Rebalance:  2*env.Second + env.Time(draw("rebalance", 6000))*env.Millisecond,
 		Assignor:   api.Assignor(prng.Scale(prng.Hash(seed, prng.HashString("assignor")), 3)),
@@ -93,7 +93,7 @@ func (c *Clients) memberConfig(i int) runner.MemberConfig {
 		churn = prng.New(prng.Hash(seed, prng.HashString("churn times"), uint64(i)))
 	}
 	return runner.MemberConfig{
-		Churn: churn, CommitAll: w.Churning && draw("commit all", 2) == 0,
+		Churn: churn, CommitAll: (w.Churning || varied) && draw("commit all", 2) == 0, Confirms: varied && draw("confirms", 3) == 0,
 		FailEvery: failEvery, Name: c.recordedTopic, Options: options, Max: int(16 + draw("max", 64)),
 		Work: env.Time(draw("work", 100)) * env.Millisecond, CommitEvery: int(1 + draw("commit", 5)),
 		StallEvery: int(draw("stall", 2) * (40 + draw("stall every", 60))), Stall: options.PollInterval + env.Time(draw("stalled", 3000))*env.Millisecond,
@@ -110,7 +110,7 @@ func (c *Clients) isStatic(id uint64) bool {
 // topics and create them again under the same name, but the history gives each of these topics its
 // own name.
 func (c *Clients) recordedTopic(p core.TopicPartition) string {
-	if p.Topic == c.run.Plan.Workload.Topic {
+	if slices.Contains(c.run.Plan.Topics(), p.Topic) {
 		return p.Topic
 	}
 	return runner.Incarnation(p.Topic, c.topics.number(p.Topic, p.ID))

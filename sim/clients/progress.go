@@ -16,15 +16,17 @@ func (c *Clients) Answered() bool {
 	return !slices.ContainsFunc(c.All, func(one *Client) bool { return !one.done }) && c.run.Pending() == 0 && !c.Pipeline.Missing().Exists()
 }
 
-// isProducingDone reports whether all clients outside consumer groups are done.
+// isProducingDone reports whether the workload's clients are done, and the pipeline is drained.
 func (c *Clients) isProducingDone() bool {
-	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.Kind == plan.WorkloadClient && !one.done })
+	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.Kind == plan.WorkloadClient && !one.done }) && !c.Pipeline.Missing().Exists()
 }
 
 // Missing describes what the clients still have to do, if anything.
 func (c *Clients) Missing() testbed.Unmet {
-	if i := slices.IndexFunc(c.All, func(one *Client) bool { return !one.done }); i >= 0 {
-		return c.All[i].app.Missing()
+	for _, one := range c.All {
+		if !one.done && (one.Kind == plan.WorkloadClient || c.isProducingDone()) {
+			return one.app.Missing()
+		}
 	}
 	return c.Pipeline.Missing()
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -44,22 +43,22 @@ func (a *audit) describeLag() testbed.Unmet {
 	members := run.Oracle.Members(plan.GroupName)
 	var partitions, owners []string
 	about := oracle.About(oracle.Consumers)
-	for p, committed := range a.committed {
-		start, end := c.cluster.LogBounds(api.Partition(p))
-		if max(committed, start) == end {
+	for i, p := range a.partitions {
+		committed, end := a.committed[i], run.ReadableEnd(p)
+		if committed >= end {
 			continue
 		}
 		progress := fmt.Sprintf("is committed up to %d", committed)
 		if committed == histories.NoOffset {
 			progress = "has no commit"
 		}
-		partition := consumergroup.Partition{Topic: run.SharedTopic(), Number: api.Partition(p)}
+		partition := consumergroup.Partition{Topic: a.topicID(p), Number: p.Number}
 		member, state := ownerOf(members, partition)
 		if next := uint64(run.Oracle.Assignee(plan.GroupName, partition)); next != 0 && next != member {
 			state += fmt.Sprintf("; it is assigned to member %d, but not granted to it", next)
 		}
-		partitions = append(partitions, fmt.Sprintf("partition %d of %s ends at offset %d, %s, and %s", p, run.Plan.Workload.Topic, end, progress, state))
-		about = about.In(run.AboutPartition(run.Plan.Workload.Topic, partition.Number).Groups...)
+		partitions = append(partitions, fmt.Sprintf("partition %d of %s ends at offset %d, %s, and %s", p.Number, p.Topic, end, progress, state))
+		about = about.In(run.AboutPartition(p.Topic, partition.Number).Groups...)
 		if member != 0 && !slices.Contains(about.Members, member) {
 			owners, about = append(owners, c.describeMember(member)), about.Of(member)
 		}

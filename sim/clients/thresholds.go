@@ -18,7 +18,7 @@ func tuneClient(t plan.Thresholds, config *core.Config) {
 	testbed.Tune(t, "client", &config.Limits)
 	config.Codec = testbed.Codec(batch.Compression(t[plan.WithGzip]))
 	if t[plan.WithOldCodecs] != 0 {
-		config.Codecs = batch.NewCodecs(testbed.Gzip())
+		config.Codecs = batch.NewCodecs(testbed.Gzip(), testbed.Codec(batch.Zstd))
 	}
 }
 

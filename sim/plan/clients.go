@@ -16,6 +16,7 @@ const (
 	KafkaMember
 	PipelineWorker
 	PipelineReader
+	KafkaConsole
 	clientKinds
 )
 
@@ -27,7 +28,7 @@ type Client struct {
 }
 
 // Name is the name of the client's host, such as "c1".
-func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwr"[c.Kind], c.Index+1) }
+func (c Client) Name() string { return fmt.Sprintf("%c%d", "cmkwrt"[c.Kind], c.Index+1) }
 
 // Clients returns the clients of the plan. Fault.Client is an index into this list.
 func (p *Plan) Clients() (all []Client) {
@@ -49,11 +50,14 @@ func (p *Plan) FirstClient(kind ClientKind) (number int) {
 }
 
 func (p *Plan) clientCounts() [clientKinds]int {
-	l, members := &p.Pipeline, 0
+	l, members, consoles := &p.Pipeline, 0, 0
+	if p.Habits.Console {
+		consoles = 1
+	}
 	if p.Workload.Grouped() {
 		members = p.Workload.Members
 	}
-	return [...]int{p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders}
+	return [...]int{p.Workload.Clients, members, p.Kafka.Members, l.Workers(), l.Readers + l.KafkaReaders, consoles}
 }
 
 // drawClient draws the number of a client of a kind. The plan must have one.

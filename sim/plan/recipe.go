@@ -123,6 +123,7 @@ func (g *generator) draft(w workload, faults schedule) {
 	if w.tune != nil {
 		w.tune(g)
 	}
+	g.drawHabits()
 }
 
 // swarm turns some families of faults on, and draws faults of most of their kinds.

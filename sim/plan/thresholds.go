@@ -24,7 +24,7 @@ const (
 	MaxBatchBytes = "node.MaxBatchBytes"
 	// WithFirstUser gives the nodes a first user to create.
 	WithFirstUser = "node.FirstUser"
-	// WithGzip makes the clients compress their batches: 1 is gzip, 2 snappy and 3 lz4.
+	// WithGzip makes the clients compress their batches: 1 is gzip, 2 snappy, 3 lz4 and 4 zstd.
 	WithGzip = "client.Codec"
 	// WithOldCodecs makes the clients read neither snappy nor lz4, like those of earlier releases.
 	WithOldCodecs = "client.Codecs"
@@ -111,7 +111,7 @@ var thresholds = []threshold{
 	{"client.BackoffMax", 50 * ms, 250 * ms},
 	{"client.BatchBytes", 1, 8 * kibi},
 	{"client.BufferedBytes", 4 * kibi, 64 * kibi},
-	{WithGzip, 1, 3},
+	{WithGzip, 1, 4},
 	{WithOldCodecs, 1, 1},
 	{"client.Linger", ms / 10, 100 * ms},
 	{"client.OperationTimeout", 500 * ms, 8_000 * ms},

@@ -47,6 +47,7 @@ func (g *generator) tuneTransactions() {
 func (g *generator) beginPipeline() {
 	w := &g.plan.Workload
 	w.Clients, w.Partitions, w.Ops = 1, 1, w.Ops/4
+	g.drawOrdinaryGroup()
 }
 
 // tunePipeline lowers the thresholds of transactions.

@@ -82,7 +82,7 @@ func (d *decoder) completeWorkload() error {
 	case w.Grouped() && w.Members == 0:
 		return d.errorf("workload.members", "a consumer group needs a member")
 	case !w.Grouped() && (w.Members > 0 || w.Failing || w.Churning || w.Latest || w.Reborn):
-		return d.errorf("workload.kind", "the settings of a consumer group need the kind group or mixed")
+		return d.errorf("workload.kind", "the settings of a consumer group need the kind group or mixed; with members, transactions and compaction will do")
 	case !w.Retains() && (w.RetentionTime > 0 || w.RetentionBytes > 0):
 		return d.errorf("workload.kind", "retention needs the kind retention or mixed")
 	}

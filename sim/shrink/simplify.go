@@ -57,6 +57,10 @@ var plainer = []func(*plan.Plan){
 	func(p *plan.Plan) {
 		p.Workload.Clients = slices.Max(slices.Concat(clientsOf(p), p.Kafka.Clients, []int{0})) + 1
 	},
+	func(p *plan.Plan) { p.Habits.Console = false },
+	func(p *plan.Plan) { p.Habits.SeveralTopics = false },
+	func(p *plan.Plan) { p.Habits.Varied = false },
+	func(p *plan.Plan) { p.Habits.Headers = false },
 	func(p *plan.Plan) { p.Workload.Scanners = 0 },
 	func(p *plan.Plan) { p.Workload.Churning = false },
 	func(p *plan.Plan) { p.Workload.Roaming = false },

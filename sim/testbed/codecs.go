@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/batch/zstd"
 )
 
 // NewCodecs returns the compression codecs of a simulated node or client. A codec has state, so each
@@ -15,7 +16,7 @@ import (
 // These codecs write their formats without making anything smaller. The output of a real compressor
 // may change with its release and the processor, and a seed's trace must not.
 func NewCodecs() batch.Codecs {
-	return batch.NewCodecs(Gzip(), storedSnappy{batch.NewSnappy().(batch.Appender)}, storedLZ4{batch.NewLZ4().(batch.Appender)})
+	return batch.NewCodecs(Gzip(), storedSnappy{batch.NewSnappy().(batch.Appender)}, storedLZ4{batch.NewLZ4().(batch.Appender)}, &storedZstd{})
 }
 
 // Codecs is one shared result of NewCodecs.
@@ -70,4 +71,32 @@ func (storedLZ4) Compress(dst, src []byte) []byte {
 		dst = append(binary.LittleEndian.AppendUint32(dst, stored|uint32(len(part))), part...)
 	}
 	return append(dst, 0, 0, 0, 0)
+}
+
+// storedZstd makes its decoder on first use, because that is costly.
+type storedZstd struct{ decoder batch.Codec }
+
+// ID implements batch.Codec.
+func (*storedZstd) ID() batch.Compression { return batch.Zstd }
+
+// Compress appends one frame of raw blocks; see RFC 8878, 3.1.1.
+func (*storedZstd) Compress(dst, src []byte) []byte {
+	const header, blockBytes = "\x28\xb5\x2f\xfd\xa0", 1 << 17 // the size follows in four bytes
+	dst = binary.LittleEndian.AppendUint32(append(dst, header...), uint32(len(src)))
+	for last := 0; last == 0; {
+		n := min(len(src), blockBytes)
+		if n == len(src) {
+			last = 1
+		}
+		dst, src = append(append(dst, byte(n<<3|last), byte(n>>5), byte(n>>13)), src[:n]...), src[n:]
+	}
+	return dst
+}
+
+// Decompress implements batch.Codec.
+func (z *storedZstd) Decompress(src []byte, limit int) ([]byte, error) {
+	if z.decoder == nil {
+		z.decoder = zstd.New()
+	}
+	return z.decoder.Decompress(src, limit)
 }

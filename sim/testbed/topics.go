@@ -72,5 +72,5 @@ func (r *Run) RecordedTopic(name string, nth int) string {
 }
 
 func isPermanent(p *plan.Plan, topic string) bool {
-	return topic == p.Workload.Topic || slices.Contains(p.Pipeline.Topics(), topic)
+	return topic == p.Workload.Topic || slices.Contains(p.Topics(), topic)
 }

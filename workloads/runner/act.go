@@ -98,6 +98,9 @@ func (r *Runner) produce(s *slot, op *workloads.Op) {
 			call.Times = append(call.Times, int64(op.Time(i)))
 		}
 	}
+	if r.config.Headers && !op.Forged {
+		workloads.AddHeaders(records)
+	}
 	done := r.invoke(s, op, call, func(result core.Result) {
 		if result.Err != nil || !result.Definite {
 			r.recordFailedChange(s, result)

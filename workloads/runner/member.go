@@ -42,6 +42,9 @@ type MemberConfig struct {
 	// calls Commit for that, and otherwise CommitOffsets.
 	CommitEvery int
 	CommitAll   bool
+	// Confirms: after each poll with records, the member calls Done and Commit, and polls on when the commit
+	// has ended. It does so with AutoCommit, too.
+	Confirms bool
 	// Churn, if set, draws times at which the member leaves the group and joins it again. That stops
 	// at the time Until.
 	Churn *prng.Stream
@@ -80,6 +83,8 @@ type Member struct {
 	// generation are ignored.
 	life  int
 	polls int
+	// waiting counts the calls of Commit that polls have made, and that have not ended.
+	waiting int
 	// record writes the member's events to the history. Start resets it.
 	record *histories.Member
 	// spells holds the member's progress in each partition that it owns now. Start resets it.
@@ -163,6 +168,7 @@ func (m *Member) Crash() {
 		m.config.Log.Recorder.Info(m.config.Log.Now(), p, api.Code_DISCONNECTED)
 	}
 	clear(m.open)
+	m.waiting = 0
 }
 
 // Stop makes the member close its consumer, which leaves the group, and then calls done.
@@ -284,6 +290,8 @@ func (m *Member) poll() {
 		then := m.poll
 		if m.isToFail(records) {
 			then = func() { m.fail(records) }
+		} else if m.config.Confirms && len(records) > 0 {
+			then = func() { m.confirm(goesOn) }
 		}
 		m.client.After(m.pauseLength(err), func() {
 			if goesOn() {
@@ -295,10 +303,22 @@ func (m *Member) poll() {
 	switch {
 	case m.config.Options.AutoCommit > 0 || m.polls%m.config.CommitEvery != 0:
 	case m.config.CommitAll:
-		m.consumer.Commit(func(*api.Error) {})
+		m.waiting++
+		m.consumer.Commit(func(*api.Error) { m.waiting-- })
 	default:
 		m.commit(m.partitions(), func(*api.Error) {})
 	}
+}
+
+// confirm commits the records of the last poll, and then polls again.
+func (m *Member) confirm(goesOn func() bool) {
+	m.markProcessed()
+	m.consumer.Done()
+	m.consumer.Commit(func(*api.Error) {
+		if goesOn() {
+			m.poll()
+		}
+	})
 }
 
 // isToFail reports whether the member is to fail while it processes these records.
@@ -368,6 +388,11 @@ func (m *Member) commit(partitions []core.TopicPartition, then func(*api.Error))
 	}
 	if len(list) == 0 || m.config.Options.AutoCommit > 0 {
 		then(nil)
+		return
+	}
+	if m.config.Confirms || m.waiting > 0 {
+		// An earlier Commit may still wait, and go past markers. CommitOffsets would then take the group back.
+		m.consumer.Commit(then)
 		return
 	}
 	life := m.life

@@ -20,10 +20,10 @@ type scriptedConsumer struct {
 	commits []core.CommitPosition
 }
 
-func (*scriptedConsumer) Member() uint64          { return 1 }
-func (*scriptedConsumer) Done()                   {}
-func (*scriptedConsumer) Commit(func(*api.Error)) {}
-func (*scriptedConsumer) Close(func(*api.Error))  {}
+func (*scriptedConsumer) Member() uint64               { return 1 }
+func (*scriptedConsumer) Done()                        {}
+func (*scriptedConsumer) Commit(done func(*api.Error)) { done(nil) }
+func (*scriptedConsumer) Close(func(*api.Error))       {}
 
 func (c *scriptedConsumer) Poll(_ int, _ env.Time, done func([]core.ConsumedRecord, *api.Error)) {
 	c.answer = done

@@ -1,6 +1,6 @@
 // Package zstd is the codec for record batches with zstd.
 //
-// The simulator must not use it, so it is a package of its own. The library's compressed bytes
+// The simulator must not compress with it, so it is a package of its own. The library's compressed bytes
 // depend on its version and on the processor, and a simulation must always give the same bytes.
 package zstd
 

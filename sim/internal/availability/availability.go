@@ -5,7 +5,7 @@
 //
 // The judge reads the state of the world's machines, disks and links, and knows no kind of fault. It
 // judges the workload's own operations and sends nothing, so it changes no run and wakes no group.
-// Kafka clients are not judged, because their own timeouts decide how soon they find a new leader.
+// Of Kafka's clients it judges the console's probes. The others' requests also wait for other partitions.
 package availability
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -37,6 +38,8 @@ const (
 	lookEvery = 50 * env.Millisecond
 	// searchTime is how long a client may take to find a leader that is there.
 	searchTime = env.Second
+	// detourTime is what a Kafka client may lose at a node that cannot serve it: two request timeouts.
+	detourTime = 2 * kafkaclient.ConsoleTimeout
 	// catchUpPause is the longest time without progress of a replica that counts as catching up.
 	catchUpPause = 250 * env.Millisecond
 	// shortestTick is the least that a tick counts for, because shorter ones make no message faster.
@@ -78,6 +81,7 @@ type wait struct {
 type request struct {
 	wait
 	host    *world.Host
+	kafka   bool
 	client  machine
 	process histories.Process
 	event   histories.Index
@@ -153,8 +157,8 @@ func (j *Judge) Returned(host env.Endpoint) {
 		switch e := &events[j.read]; e.Kind {
 		case histories.Noted:
 		case histories.Invoke:
-			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host && !c.SpeaksKafka() && !c.InPipeline() }); at >= 0 {
-				j.requests = append(j.requests, &request{host: j.clients.All[at].Host, process: e.Process, event: e.Index, call: e.Call, began: j.now()})
+			if at := slices.IndexFunc(j.clients.All, func(c *clients.Client) bool { return c.Host.Name == host && c.IsTimed(e.Process) }); at >= 0 {
+				j.requests = append(j.requests, &request{host: j.clients.All[at].Host, kafka: j.clients.All[at].SpeaksKafka(), process: e.Process, event: e.Index, call: e.Call, began: j.now()})
 			}
 		default:
 			j.requests = slices.DeleteFunc(j.requests, func(r *request) bool { return r.process == e.Process })
@@ -195,6 +199,13 @@ func (j *Judge) judgeRequest(r *request) {
 	}
 	waited, bound := j.measure(&r.wait, r.client.good, id, api.MetaGroup)
 	bound += searchTime
+	if r.kafka {
+		detours, bounded := j.health.detours(&r.client, r.clique)
+		if !bounded {
+			return
+		}
+		waited -= env.Time(detours) * detourTime
+	}
 	if r.call.Op == histories.Fetch {
 		waited -= j.fetchWait
 	}
@@ -245,7 +256,7 @@ func (j *Judge) measure(w *wait, reached nodeSet, groups ...api.GroupID) (waited
 func (j *Judge) groupOf(call *histories.Call) (api.GroupID, bool) {
 	m := j.run.Oracle.Meta()
 	switch call.Op {
-	case histories.Commit:
+	case histories.Commit, histories.FetchOffset:
 		if t := m.TopicByName(api.GroupsTopic); t != nil {
 			return t.Partitions[api.GroupShard(call.Group, len(t.Partitions))].Group, true
 		}

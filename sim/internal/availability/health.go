@@ -128,6 +128,22 @@ func cliques(nodes []machine) []nodeSet {
 	return all
 }
 
+// detours counts the nodes at which a Kafka client may lose time on its way to a clique. It returns false if
+// one of them may keep the client: a node sends clients away only if it is cut off.
+func (h *health) detours(client *machine, clique nodeSet) (n int, bounded bool) {
+	for i, node := range h.nodes {
+		if (clique & client.good).has(i) {
+			continue
+		}
+		inTouch := (node.heard|h.where(func(m *machine) bool { return m.heard.has(i) }))&clique != 0
+		if node.runs() && client.open.has(i) && (inTouch || node.condition != healthy || !client.good.has(i)) {
+			return 0, false
+		}
+		n++
+	}
+	return n, true
+}
+
 // index returns the position of a host among the nodes, or -1.
 func (h *health) index(host env.Endpoint) int {
 	return slices.IndexFunc(h.nodes, func(m machine) bool { return m.name == host })

@@ -18,15 +18,15 @@ type classic struct {
 	cooperative bool
 	// joins counts the joins. It is part of the subscription, so that each of them starts a rebalance.
 	joins uint64
-	// covered is how many partitions the last assignment gave out. While the topic has more, members join
-	// again: it has grown, or partitions are on their way between cooperative members.
+	// covered is how many partitions the last assignment gave out. While the topics have more, members join
+	// again: one has grown, or partitions are on their way between cooperative members.
 	covered int32
 }
 
 const consumerProtocol = "consumer"
 
 func (m *classic) beat(done func()) {
-	if m.generation == 0 || m.covered != partitionCount(m.Run, m.topic) {
+	if m.generation == 0 || m.covered != int32(len(m.all())) {
 		m.rejoin(done)
 		return
 	}
@@ -62,8 +62,10 @@ func (m *classic) rejoin(done func()) {
 
 func (m *classic) join(done func()) {
 	subscription := kmsg.ConsumerMemberMetadata{
-		Version: 1, Topics: []string{m.topic}, UserData: binary.AppendUvarint(nil, m.joins),
-		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: m.topic, Partitions: m.owner.partitions()}},
+		Version: 1, Topics: m.topics, UserData: binary.AppendUvarint(nil, m.joins),
+		OwnedPartitions: nest(m.owner.partitions(), func(name string, list []int32) kmsg.ConsumerMemberMetadataOwnedPartition {
+			return kmsg.ConsumerMemberMetadataOwnedPartition{Topic: name, Partitions: list}
+		}, justNumber),
 	}
 	q := &kmsg.JoinGroupRequest{
 		Group: m.coordinator.name, MemberID: m.id, InstanceID: m.instance, ProtocolType: consumerProtocol,
@@ -100,13 +102,17 @@ func (m *classic) sync(joined *kmsg.JoinGroupResponse, done func()) {
 			return
 		}
 		var own kmsg.ConsumerMemberAssignment
-		if own.ReadFrom(a.MemberAssignment) != nil || len(own.Topics) != 1 || len(own.UserData) != 4 {
+		if own.ReadFrom(a.MemberAssignment) != nil || len(own.UserData) != 4 {
 			m.fail(WrongAnswer, oracle.About(oracle.KafkaGroup, oracle.Consumers), "in generation %d it gets the assignment %q, which no leader has sent", m.generation, a.MemberAssignment)
 			return
 		}
 		renew()
 		m.covered = int32(binary.BigEndian.Uint32(own.UserData))
-		m.owner.adopt(own.Topics[0].Partitions, done)
+		var share []place
+		for _, t := range own.Topics {
+			share = append(share, placesOf(t.Topic, t.Partitions)...)
+		}
+		m.owner.adopt(share, done)
 	})
 }
 
@@ -118,16 +124,19 @@ func (m *classic) assign(members []kmsg.JoinGroupResponseMember) (all []kmsg.Syn
 	if m.cooperative {
 		shift = 0
 	}
-	shares, covered := make([][]int32, len(members)), uint32(0)
-	for p := range partitionCount(m.Run, m.topic) {
-		if to := (int(p) + shift) % len(members); !slices.ContainsFunc(claims[p], func(by int) bool { return by != to }) {
+	shares, covered := make([][]place, len(members)), uint32(0)
+	for i, p := range m.all() {
+		if to := (i + shift) % len(members); !slices.ContainsFunc(claims[p], func(by int) bool { return by != to }) {
 			shares[to] = append(shares[to], p)
 			covered++
 		}
 	}
 	for i, share := range shares {
 		a := kmsg.ConsumerMemberAssignment{
-			Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.topic, Partitions: share}}, UserData: binary.BigEndian.AppendUint32(nil, covered),
+			Topics: nest(share, func(name string, list []int32) kmsg.ConsumerMemberAssignmentTopic {
+				return kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: list}
+			}, justNumber),
+			UserData: binary.BigEndian.AppendUint32(nil, covered),
 		}
 		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: a.AppendTo(nil)})
 	}
@@ -135,16 +144,18 @@ func (m *classic) assign(members []kmsg.JoinGroupResponseMember) (all []kmsg.Syn
 }
 
 // claims returns for each partition the indexes of the members that say that they own it.
-func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[int32][]int {
-	claims := make(map[int32][]int)
+func (m *classic) claims(members []kmsg.JoinGroupResponseMember) map[place][]int {
+	claims := make(map[place][]int)
 	for i, other := range members {
 		var s kmsg.ConsumerMemberMetadata
-		if s.ReadFrom(other.ProtocolMetadata) != nil || len(s.OwnedPartitions) != 1 {
+		if s.ReadFrom(other.ProtocolMetadata) != nil || !slices.Equal(s.Topics, m.topics) {
 			m.fail(WrongAnswer, oracle.About(oracle.KafkaGroup, oracle.Consumers), "it gets the subscription %q, which member %s has not sent", other.ProtocolMetadata, other.MemberID)
 			continue
 		}
-		for _, p := range s.OwnedPartitions[0].Partitions {
-			claims[p] = append(claims[p], i)
+		for _, t := range s.OwnedPartitions {
+			for _, p := range placesOf(t.Topic, t.Partitions) {
+				claims[p] = append(claims[p], i)
+			}
 		}
 	}
 	return claims
@@ -154,7 +165,11 @@ func (m *classic) fences(old *kmsg.OffsetCommitRequest, _ bool) bool {
 	return old.MemberID != m.id || old.Generation < m.generation
 }
 
-func (m *classic) leave(done func()) {
+func (m *classic) leave(restarts bool, done func()) {
+	if restarts {
+		done()
+		return
+	}
 	q := &kmsg.LeaveGroupRequest{Group: m.coordinator.name, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
 	askCoordinator(&m.coordinator, q, func(a *kmsg.LeaveGroupResponse) int16 { return a.ErrorCode }, func(_ *kmsg.LeaveGroupResponse, e code) {
 		if e != none {

@@ -56,7 +56,7 @@ type Client struct {
 	app     application
 }
 
-// application is what runs in a client's process: a worker, a member or a library.
+// application is what runs in a client's process: a worker, a member, a library or a console.
 type application interface {
 	step()
 	// check reads once more, at the end of the run, what the cluster has to remember for the client.
@@ -101,11 +101,6 @@ func (c *Client) Missing() testbed.Unmet {
 
 // isServed reports whether the cluster's level allows Kafka's protocol.
 func isServed(run *testbed.Run) bool { return run.Oracle.Level(api.MetaGroup) >= api.KafkaLevel }
-
-// partitionCount returns how many partitions a topic has now.
-func partitionCount(run *testbed.Run, topic string) int32 {
-	return int32(len(run.Oracle.Meta().TopicByName(topic).Partitions))
-}
 
 // countdown returns a function whose nth call calls done.
 func countdown(n int, done func()) func() {

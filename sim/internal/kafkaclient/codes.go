@@ -22,6 +22,7 @@ const (
 	notLeaderOrFollower       code = 6
 	requestTimedOut           code = 7
 	messageTooLarge           code = 10
+	offsetMetadataTooLarge    code = 12
 	networkException          code = 13 // also stands for a connection that ended before the answer
 	coordinatorLoadInProgress code = 14
 	coordinatorNotAvailable   code = 15
@@ -29,6 +30,7 @@ const (
 	notEnoughReplicas         code = 19
 	notEnoughAfterAppend      code = 20
 	illegalGeneration         code = 22
+	inconsistentGroupProtocol code = 23
 	unknownMemberID           code = 25
 	rebalanceInProgress       code = 27
 	invalidTimestamp          code = 32
@@ -38,16 +40,21 @@ const (
 	invalidTxnState           code = 48
 	invalidProducerIDMapping  code = 49
 	concurrentTransactions    code = 51
+	operationNotAttempted     code = 55
 	kafkaStorageError         code = 56
 	unknownProducerID         code = 59
+	nonEmptyGroup             code = 68
+	groupIDNotFound           code = 69
 	fencedLeaderEpoch         code = 74
 	unknownLeaderEpoch        code = 75
 	offsetNotAvailable        code = 78
 	memberIDRequired          code = 79
 	fencedInstanceID          code = 82
+	groupSubscribedToTopic    code = 86
 	unstableOffsetCommit      code = 88
 	producerFenced            code = 90
 	fencedMemberEpoch         code = 110
+	unreleasedInstanceID      code = 111
 	staleMemberEpoch          code = 113
 	transactionAbortable      code = 120
 )

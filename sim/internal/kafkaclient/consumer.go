@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,10 +15,11 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// The timestamps by which ListOffsets asks for the ends of a log.
+// The timestamps by which ListOffsets asks for the ends of a log, and for its highest timestamp.
 const (
 	latest   = -1
 	earliest = -2
+	highest  = -3
 )
 
 // consumer fetches records and lists offsets.
@@ -31,7 +33,7 @@ type consumer struct {
 
 // cursor is a position in a partition.
 type cursor struct {
-	partition int32
+	partition place
 	offset    api.Offset
 	// guessed: the log may never have reached the offset.
 	guessed bool
@@ -45,6 +47,9 @@ type cursor struct {
 
 func newConsumer(p *router) *consumer {
 	r := p.random
+	if len(p.topics) > 1 && p.Run.Plan.Pipeline.Used() {
+		p.floors[kmsg.ListOffsets] = max(2, p.floors[kmsg.ListOffsets]) // for the isolation
+	}
 	return &consumer{
 		router: p, codecs: testbed.NewCodecs(), isolation: int8(r.Below(2)),
 		minBytes: 1 + int32(r.Below(2)*r.Below(2<<10)), maxBytes: int32(r.Between(4<<10, 64<<10)), partitionBytes: int32(r.Between(2<<10, 16<<10)),
@@ -77,28 +82,71 @@ type reading struct {
 }
 
 func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func()) {
-	t := kmsg.FetchRequestTopic{Topic: r.topic}
-	var readings []reading
-	for _, at := range cursors {
+	readings := mapped(cursors, func(at *cursor) reading {
+		op := r.invoke(at.partition, histories.Call{Op: histories.Fetch, Offset: at.offset})
+		return reading{at, c, op, r.Run.World.Agenda.Now(), func() { at.busy = false; each() }}
+	})
+	q, asked, partitionBytes := kmsg.NewPtrFetchRequest(), partitionsOf(cursors), r.drawLimit(r.partitionBytes)
+	q.ReplicaID, q.MaxWaitMillis, q.MinBytes, q.MaxBytes, q.IsolationLevel = -1, waitMillis, r.minBytes, r.drawLimit(r.maxBytes), r.isolation
+	q.Topics = nest(asked, func(name string, list []kmsg.FetchRequestTopicPartition) kmsg.FetchRequestTopic {
+		return kmsg.FetchRequestTopic{Topic: name, Partitions: list}
+	}, func(i int, number int32) kmsg.FetchRequestTopicPartition {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, int64(at.offset), r.partitionBytes
-		p.CurrentLeaderEpoch = r.router.leaders[at.partition].epoch
-		t.Partitions = append(t.Partitions, p)
-		op := r.history.invokeOn(at.partition, histories.Call{Op: histories.Fetch, Offset: at.offset})
-		readings = append(readings, reading{at, c, op, r.Run.World.Agenda.Now(), func() { at.busy = false; each() }})
-	}
-	q := kmsg.NewPtrFetchRequest()
-	q.ReplicaID, q.MaxWaitMillis, q.MinBytes, q.MaxBytes = -1, waitMillis, r.minBytes, r.maxBytes
-	q.IsolationLevel, q.Topics = r.isolation, []kmsg.FetchRequestTopic{t}
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = number, int64(cursors[i].offset), partitionBytes, r.leaders[asked[i]].epoch
+		return p
+	})
 	ask(c, q, func(a *kmsg.FetchResponse) {
+		entries := slices.Repeat([]kmsg.FetchResponseTopicPartition{{ErrorCode: int16(networkException)}}, len(asked))
+		if a != nil {
+			entries = match(c, asked, a.Topics,
+				func(t kmsg.FetchResponseTopic) (string, []kmsg.FetchResponseTopicPartition) {
+					return t.Topic, t.Partitions
+				},
+				func(p kmsg.FetchResponseTopicPartition) int32 { return p.Partition })
+			checkSize(q, readings, entries)
+		}
 		for i, one := range readings {
-			p := kmsg.FetchResponseTopicPartition{ErrorCode: int16(networkException)}
-			if a != nil {
-				p = exactly(c, len(readings), only(c, a.Topics).Partitions)[i]
-			}
-			r.answered(one, &p)
+			r.answered(one, &entries[i])
 		}
 	})
+}
+
+// drawLimit sometimes lowers the limit of a fetch, often below one batch.
+func (r *consumer) drawLimit(usual int32) int32 {
+	if r.Run.Healed() || !r.varies(1, 6) {
+		return usual
+	}
+	return int32(r.random.Below(1 << r.random.Between(6, 11)))
+}
+
+// checkSize checks that only single batches exceed the limits of a fetch, and that no limit keeps a consumer
+// from making progress (KIP-74).
+func checkSize(q *kmsg.FetchRequest, readings []reading, entries []kmsg.FetchResponseTopicPartition) {
+	c, left, empty, behind := readings[0].conn, int(q.MaxBytes), true, -1
+	for i, p := range entries {
+		size, limit := len(p.RecordBatches), int(q.Topics[0].Partitions[0].PartitionMaxBytes)
+		if _, rest, _ := batch.Next(p.RecordBatches); len(rest) > 0 {
+			if size > min(limit, left) {
+				c.reject("answers with %d bytes of %v in several batches; the fetch allows %d, and %d in all", size, readings[i].partition, limit, q.MaxBytes)
+			}
+			left -= size
+		}
+		if empty = empty && size == 0 && p.ErrorCode == 0; int64(readings[i].offset) < p.LastStableOffset {
+			behind = i
+		}
+	}
+	if empty && behind >= 0 {
+		at := readings[behind]
+		c.reject("answers a fetch without any batch, although %v is read at offset %d and stable up to %d", at.partition, at.offset, entries[behind].LastStableOffset)
+	}
+}
+
+// invoke records a read. Its isolation matters except in the main topic, which has no transactions.
+func (r *consumer) invoke(partition place, call histories.Call) histories.Process {
+	if partition.Topic != r.Run.Plan.Workload.Topic {
+		call.Isolation = [...]api.Isolation{api.Isolation_READ_UNCOMMITTED, api.Isolation_READ_COMMITTED}[r.isolation]
+	}
+	return r.history.invokeOn(partition, call)
 }
 
 func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
@@ -106,7 +154,11 @@ func (r *consumer) answered(at reading, p *kmsg.FetchResponseTopicPartition) {
 	switch c := code(p.ErrorCode); c {
 	case none:
 		records, next := r.decode(at, p)
-		r.history.fetched(at.op, histories.Answer{Records: records, HighWatermark: api.Offset(p.HighWatermark), LogStart: api.Offset(p.LogStartOffset)})
+		a := histories.Answer{Records: records, HighWatermark: api.Offset(p.HighWatermark), LogStart: api.Offset(p.LogStartOffset)}
+		if at.partition.Topic != r.Run.Plan.Workload.Topic {
+			a.Stable = new(api.Offset(p.LastStableOffset))
+		}
+		r.history.fetched(at.op, a)
 		if at.offset = next; len(records) > 0 && at.handed != nil {
 			at.handed(records)
 		}
@@ -138,12 +190,21 @@ func (r *consumer) decode(at reading, p *kmsg.FetchResponseTopicPartition) (reco
 			err = batch.Visit(first, r.codecs, take)
 		}
 		if err != nil {
-			at.conn.reject("answers a fetch of %s/%d at offset %d with a bad batch: %v", r.topic, at.partition, at.offset, err)
+			at.conn.reject("answers a fetch of %v at offset %d with a bad batch: %v", at.partition, at.offset, err)
 			break
+		}
+		if !r.mayHaveEpoch(at.partition, api.Offset(header.FirstOffset), header.PartitionLeaderEpoch) {
+			at.conn.reject("gives the batch at offset %d of %v the leader epoch %d, in which it was not written", header.FirstOffset, at.partition, header.PartitionLeaderEpoch)
 		}
 		data, next = rest, max(next, api.Offset(header.FirstOffset)+api.Offset(header.LastOffsetDelta)+1)
 	}
 	return records, next
+}
+
+// mayHaveEpoch reports whether an offset may have been written in a leader epoch.
+func (r *consumer) mayHaveEpoch(partition place, offset api.Offset, epoch int32) bool {
+	term := r.Run.Oracle.TermAt(r.Run.GroupOf(partition), offset)
+	return term == 0 || int32(term) == epoch || r.Run.Plan.Unrestricted
 }
 
 // reset moves a cursor to the log start, as auto.offset.reset=earliest does. If that is no step
@@ -156,11 +217,11 @@ func (r *consumer) reset(at reading) {
 		case start > at.offset:
 		case !at.guessed:
 			r.fail(FalseReset, about,
-				"%s says that offset %d of %s/%d is out of range, so the client goes back to the log start, %d; the log had reached the offset before the fetch",
-				node, at.offset, r.topic, at.partition, start)
+				"%s says that offset %d of %v is out of range, so the client goes back to the log start, %d; the log had reached the offset before the fetch",
+				node, at.offset, at.partition, start)
 		case unconfirmed: // the answer is wrong only if the leader is deposed, which few runs show
-			r.fail(oracle.UnconfirmedRead, about, "%s says that offset %d of %s/%d is beyond the end, and has heard from no other node since the fetch was sent",
-				node, at.offset, r.topic, at.partition)
+			r.fail(oracle.UnconfirmedRead, about, "%s says that offset %d of %v is beyond the end, and has heard from no other node since the fetch was sent",
+				node, at.offset, at.partition)
 		}
 		at.offset = start
 		at.done()
@@ -168,8 +229,8 @@ func (r *consumer) reset(at reading) {
 }
 
 // list asks for the start or the end of a log.
-func (r *consumer) list(partition int32, spec api.OffsetSpec, done func(api.Offset)) {
-	op, stamp := r.history.invokeOn(partition, histories.Call{Op: histories.ListOffsets, Spec: spec}), int64(latest)
+func (r *consumer) list(partition place, spec api.OffsetSpec, done func(api.Offset)) {
+	op, stamp := r.invoke(partition, histories.Call{Op: histories.ListOffsets, Spec: spec}), int64(latest)
 	if spec == api.OffsetSpec_EARLIEST {
 		stamp = earliest
 	}
@@ -182,8 +243,8 @@ func (r *consumer) list(partition int32, spec api.OffsetSpec, done func(api.Offs
 // seek asks for the first record at or after a time. The checker has to know where the search began and,
 // if it found nothing, where it ended. Kafka's answer has neither. But it has covered at least the
 // records from a later log start up to an earlier end, so seek asks for those two as well.
-func (r *consumer) seek(partition int32, stamp int64, done func()) {
-	op := r.history.invokeOn(partition, histories.Call{Op: histories.ListOffsets, Spec: api.OffsetSpec_AT_TIME, Time: stamp})
+func (r *consumer) seek(partition place, stamp int64, done func()) {
+	op := r.invoke(partition, histories.Call{Op: histories.ListOffsets, Spec: api.OffsetSpec_AT_TIME, Time: stamp})
 	var a histories.Answer
 	gotStart := func(start api.Offset, _ int64) {
 		a.LogStart = min(start, a.Offset)
@@ -203,17 +264,10 @@ func (r *consumer) seek(partition int32, stamp int64, done func()) {
 }
 
 // listOffset repeats a ListOffsets until it succeeds.
-func (r *consumer) listOffset(partition int32, stamp int64, done func(offset api.Offset, time int64)) {
+func (r *consumer) listOffset(partition place, stamp int64, done func(offset api.Offset, time int64)) {
 	r.router.withLeader(partition, func(l leader) {
-		c := r.connTo(l.address, kmsg.Metadata)
-		q := &kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: r.isolation, Topics: []kmsg.ListOffsetsRequestTopic{{
-			Topic: r.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: l.epoch, Timestamp: stamp}},
-		}}}
-		ask(c, q, func(a *kmsg.ListOffsetsResponse) {
-			p := kmsg.ListOffsetsResponseTopicPartition{ErrorCode: int16(networkException)}
-			if a != nil {
-				p = only(c, only(c, a.Topics).Partitions)
-			}
+		r.listOffsets(r.connTo(l.address, r.purpose), []query{{partition, l.epoch, stamp}}, func(entries []kmsg.ListOffsetsResponseTopicPartition) {
+			p := entries[0]
 			if p.ErrorCode != 0 {
 				r.router.failed(kmsg.ListOffsets, partition, code(p.ErrorCode))
 				r.listOffset(partition, stamp, done)
@@ -221,5 +275,35 @@ func (r *consumer) listOffset(partition int32, stamp int64, done func(offset api
 			}
 			done(api.Offset(p.Offset), p.Timestamp)
 		})
+	})
+}
+
+// query asks a partition's leader, whose epoch the client names, about a timestamp or an earlier epoch.
+type query struct {
+	partition place
+	epoch     int32
+	value     int64
+}
+
+func (q query) where() place { return q.partition }
+
+// listOffsets sends one ListOffsets.
+func (r *consumer) listOffsets(c *conn, queries []query, done func([]kmsg.ListOffsetsResponseTopicPartition)) {
+	asked := mapped(queries, query.where)
+	topics := nest(asked, func(name string, list []kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsRequestTopic {
+		return kmsg.ListOffsetsRequestTopic{Topic: name, Partitions: list}
+	}, func(i int, number int32) kmsg.ListOffsetsRequestTopicPartition {
+		return kmsg.ListOffsetsRequestTopicPartition{Partition: number, CurrentLeaderEpoch: queries[i].epoch, Timestamp: queries[i].value}
+	})
+	ask(c, &kmsg.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: r.isolation, Topics: topics}, func(a *kmsg.ListOffsetsResponse) {
+		if a == nil {
+			done(slices.Repeat([]kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: int16(networkException)}}, len(asked)))
+			return
+		}
+		done(match(c, asked, a.Topics,
+			func(t kmsg.ListOffsetsResponseTopic) (string, []kmsg.ListOffsetsResponseTopicPartition) {
+				return t.Topic, t.Partitions
+			},
+			func(p kmsg.ListOffsetsResponseTopicPartition) int32 { return p.Partition }))
 	})
 }

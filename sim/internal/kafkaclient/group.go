@@ -15,14 +15,13 @@ import (
 // Group is the consumer group whose members speak Kafka's protocol. It sees all of them, and judges
 // that a partition has one owner at a time.
 type Group struct {
-	run     *testbed.Run
-	cluster Cluster
+	run *testbed.Run
 	// produced reports whether all producers are done.
 	produced func() bool
 	// owners has the last ownership of each partition.
-	owners map[int32]*ownership
+	owners map[place]*ownership
 	// committed has the highest offset of each partition that a member knows to be committed.
-	committed map[int32]api.Offset
+	committed map[place]api.Offset
 	// lastMember is the last number that the history has got for a member id.
 	lastMember uint64
 	finished   bool
@@ -45,16 +44,16 @@ const firstMember = 9_000_000
 
 // NewGroup returns a group without members. They leave when produced returns true after the heal, and
 // all records are committed.
-func NewGroup(run *testbed.Run, c Cluster, produced func() bool) *Group {
+func NewGroup(run *testbed.Run, produced func() bool) *Group {
 	return &Group{
-		run: run, cluster: c, produced: produced, lastMember: firstMember,
-		owners: make(map[int32]*ownership), committed: make(map[int32]api.Offset),
+		run: run, produced: produced, lastMember: firstMember,
+		owners: make(map[place]*ownership), committed: make(map[place]api.Offset),
 	}
 }
 
 // NewMember returns a client that is a member of the group.
 func (g *Group) NewMember(c Config) *Client {
-	return &Client{config: c, launch: func(p *process) application { return newMember(newRouter(p, c.Run.Plan.Workload.Topic), g) }}
+	return &Client{config: c, launch: func(p *process) application { return newMember(newRouter(p, c.Run.Plan.Subscription()...), g) }}
 }
 
 // admit checks that a member may begin to read a partition. It returns false if the member has been
@@ -68,7 +67,7 @@ func (g *Group) admit(next *ownership) bool {
 		return false
 	case last.generation == next.generation:
 		g.failShared(last, next, "got it in the same generation")
-	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && !g.mayTimeOutEarly():
+	case !last.ended && g.run.World.Agenda.Now() < last.member.safeUntil && !mayTimeOutEarly(g.run):
 		g.failShared(last, next, fmt.Sprintf("has read it since generation %d, and its timeouts allow it %d ms more",
 			last.generation, (last.member.safeUntil-g.run.World.Agenda.Now())/env.Millisecond))
 	}
@@ -78,10 +77,10 @@ func (g *Group) admit(next *ownership) bool {
 
 // mayTimeOutEarly reports whether the clock of some node may have run fast or leapt within the last
 // session. A fault that waits for a moment may strike at any later time.
-func (g *Group) mayTimeOutEarly() bool {
-	now := g.run.World.Agenda.Now()
-	return slices.ContainsFunc(g.run.Plan.Faults, func(f plan.Fault) bool {
-		recent := now >= g.run.At(f.At) && (f.Moment != plan.AtOnce || now < g.run.At(f.At+f.Length)+session)
+func mayTimeOutEarly(run *testbed.Run) bool {
+	now := run.World.Agenda.Now()
+	return slices.ContainsFunc(run.Plan.Faults, func(f plan.Fault) bool {
+		recent := now >= run.At(f.At) && (f.Moment != plan.AtOnce || now < run.At(f.At+f.Length)+session)
 		return recent && (f.Kind == plan.Drift || f.Kind == plan.Freeze)
 	})
 }
@@ -89,7 +88,7 @@ func (g *Group) mayTimeOutEarly() bool {
 func (g *Group) failShared(last, next *ownership, why string) {
 	m := next.member
 	m.fail(SharedPartition, m.about(next.partition, oracle.KafkaGroup, oracle.Consumers).On(last.member.Host.Name),
-		"it is assigned %s/%d in generation %d, although %s %s", m.topic, next.partition, next.generation, last.member.Host.Name, why)
+		"it is assigned %v in generation %d, although %s %s", next.partition, next.generation, last.member.Host.Name, why)
 }
 
 // isFinished reports whether the members may leave for good.
@@ -100,11 +99,10 @@ func (g *Group) isFinished() bool {
 
 // lag describes a partition with records that the group has not committed, if there is one.
 func (g *Group) lag() testbed.Unmet {
-	topic := g.run.Plan.Workload.Topic
-	for p := range partitionCount(g.run, topic) {
-		if start, end := g.cluster.LogBounds(api.Partition(p)); max(start, g.committed[p]) < end {
-			return testbed.NotYet(g.run.AboutPartition(topic, api.Partition(p), oracle.KafkaGroup, oracle.Consumers),
-				"group %q has committed offset %d of %s/%d, which ends at %d", plan.KafkaGroupName, g.committed[p], topic, p, end)
+	for _, p := range g.run.PartitionsOf(g.run.Plan.Subscription()...) {
+		if end := g.run.ReadableEnd(p); g.committed[p] < end {
+			return testbed.NotYet(g.run.AboutPartition(p.Topic, p.Number, oracle.KafkaGroup, oracle.Consumers),
+				"group %q has committed offset %d of %v, which ends at %d", plan.KafkaGroupName, g.committed[p], p, end)
 		}
 	}
 	return testbed.Unmet{}

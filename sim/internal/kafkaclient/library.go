@@ -31,6 +31,9 @@ func (l *library) After(d env.Time, do func()) { l.after(d, do) }
 
 func (l *library) Open(job pipeline.Job, done func(pipeline.Session, pipeline.Outcome)) {
 	t := newTransactor(newRouter(l.process, job.Output), job)
+	if l.Run.Plan.Habits.SeveralTopics {
+		t.topics = append(t.topics, l.Run.Plan.SideTopic())
+	}
 	t.initialize(func(o pipeline.Outcome) {
 		if !o.OK() {
 			done(nil, o)
@@ -45,7 +48,7 @@ func (l *library) Open(job pipeline.Job, done func(pipeline.Session, pipeline.Ou
 
 func (l *library) Fetch(from histories.GroupOffset, wait env.Time, done func(pipeline.Fetched, pipeline.Outcome)) {
 	var records []histories.Record
-	at := &cursor{partition: int32(from.Partition), offset: from.Offset, handed: func(got []histories.Record) { records = got }}
+	at := &cursor{partition: placeOf(from.Topic, int32(from.Partition)), offset: from.Offset, handed: func(got []histories.Record) { records = got }}
 	l.consumer(from.Topic).fetch(at, nil, int32(wait/env.Millisecond), func() {
 		switch c := code(at.last.ErrorCode); c {
 		case none:

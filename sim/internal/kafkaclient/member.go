@@ -25,7 +25,9 @@ type member struct {
 	owned    []*ownership
 	// lastCommit is the last commit that was acknowledged, or nil.
 	lastCommit *kmsg.OffsetCommitRequest
-	gone       bool
+	// commits is how many of two heartbeats a commit precedes. With 0, only revocations and the heal bring one.
+	commits int64
+	gone    bool
 }
 
 func newMember(p *router, g *Group) *member {
@@ -34,6 +36,12 @@ func newMember(p *router, g *Group) *member {
 	if name := string(p.Host.Name); prng.Hash(p.Run.Plan.Seed, prng.HashString("static "+name))%3 == 0 {
 		m.instance = &name
 		maps.Copy(p.floors, map[kmsg.Key]int16{kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 3, kmsg.OffsetCommit: max(7, p.floors[kmsg.OffsetCommit])})
+	}
+	if m.commits = 1; m.varies(1, 2) {
+		m.commits = 2 * m.random.Below(2)
+	}
+	if p.Run.Plan.Pipeline.Used() {
+		m.consumer.isolation = 1 // the history has no members that read aborted records
 	}
 	m.poll()
 	return m
@@ -46,14 +54,19 @@ func (m *member) step() {
 	beat := func() { m.protocol.beat(m.stepLater) }
 	switch old := m.lastCommit; {
 	case m.group.isFinished():
-		m.leave(func() { m.gone = true; m.Done() })
+		m.leave(false, func() { m.gone = true; m.Done() })
 	case !isServed(m.Run):
 		m.stepLater()
 	case !m.Run.Healed() && m.random.Chance(1, 30):
-		m.leave(func() { m.after(m.drawMillis(0, 4_000), m.step) })
+		m.leave(false, func() { m.after(m.drawMillis(0, 4_000), m.step) })
+	case !m.Run.Healed() && m.instance != nil && m.varies(1, 8):
+		m.leave(true, func() {
+			m.lastCommit = nil // it stays valid until the member is back
+			m.after(m.drawMillis(0, 500), m.step)
+		})
 	case old != nil && m.protocol.fences(old, m.hasPassedOn(old)):
 		m.commitLate(beat)
-	case m.Run.Healed() || m.random.Chance(1, 2):
+	case m.Run.Healed() || m.random.Chance(m.commits, 2):
 		m.commit(beat)
 	default:
 		beat()
@@ -85,13 +98,11 @@ func (m *member) renamed() {
 
 // hasPassedOn reports whether another member has since got a partition of a commit.
 func (m *member) hasPassedOn(old *kmsg.OffsetCommitRequest) bool {
-	return slices.ContainsFunc(old.Topics[0].Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
-		return m.group.owners[p.Partition].member != m
-	})
+	return slices.ContainsFunc(committedBy(old), func(o position) bool { return m.group.owners[o.partition].member != m })
 }
 
-func (m *member) partitions() []int32 {
-	list := []int32{}
+func (m *member) partitions() []place {
+	list := []place{}
 	for _, o := range m.owned {
 		list = append(list, o.partition)
 	}
@@ -99,9 +110,9 @@ func (m *member) partitions() []int32 {
 }
 
 // adopt makes an assignment the member's own: it revokes what is missing there, and acquires the rest.
-func (m *member) adopt(assigned []int32, done func()) {
+func (m *member) adopt(assigned []place, done func()) {
 	m.revoke(assigned, func() {
-		added := slices.DeleteFunc(slices.Clone(assigned), func(p int32) bool { return slices.Contains(m.partitions(), p) })
+		added := slices.DeleteFunc(slices.Clone(assigned), func(p place) bool { return slices.Contains(m.partitions(), p) })
 		if len(added) == 0 || m.generation == 0 {
 			done()
 			return
@@ -115,18 +126,18 @@ func (m *member) adopt(assigned []int32, done func()) {
 	})
 }
 
-func (m *member) acquire(partition int32, committed api.Offset) {
+func (m *member) acquire(partition place, committed api.Offset) {
 	start := max(committed, 0)
 	o := &ownership{cursor: cursor{partition: partition, offset: start}, member: m, generation: m.generation, processed: start}
 	if !m.group.admit(o) {
 		return
 	}
 	m.group.committed[partition] = max(m.group.committed[partition], start)
-	m.recorder.Assigned(m.Run.Now(), m.topic, api.Partition(partition), start, committed >= 0)
-	o.spell, m.owned = m.recorder.Reads(m.topic, api.Partition(partition)), append(m.owned, o)
+	m.recorder.Assigned(m.Run.Now(), partition.Topic, partition.Number, start, committed >= 0)
+	o.spell, m.owned = m.recorder.Reads(partition.Topic, partition.Number), append(m.owned, o)
 	o.handed = func(records []histories.Record) {
 		if !o.stopped {
-			m.recorder.Handed(m.Run.Now(), m.topic, api.Partition(partition), records)
+			m.recorder.Handed(m.Run.Now(), partition.Topic, partition.Number, records)
 			m.recorder.Processed(m.Run.Now())
 			o.processed = o.offset
 		}
@@ -134,7 +145,7 @@ func (m *member) acquire(partition int32, committed api.Offset) {
 }
 
 // revoke gives up all partitions except the kept ones, after a last commit.
-func (m *member) revoke(kept []int32, done func()) {
+func (m *member) revoke(kept []place, done func()) {
 	if !slices.ContainsFunc(m.owned, func(o *ownership) bool { return !slices.Contains(kept, o.partition) }) {
 		done()
 		return
@@ -167,7 +178,7 @@ func (m *member) lose() {
 }
 
 // stopExcept stops reading all partitions except the kept ones.
-func (m *member) stopExcept(kept []int32) {
+func (m *member) stopExcept(kept []place) {
 	for _, o := range m.owned {
 		o.stopped = !slices.Contains(kept, o.partition)
 	}
@@ -188,25 +199,25 @@ func (m *member) release(how histories.Op) {
 
 // commit commits what has been processed, if that differs from what the group has committed.
 func (m *member) commit(done func()) {
-	t := kmsg.OffsetCommitRequestTopic{Topic: m.topic}
+	var list []position
 	for _, o := range m.owned {
 		if o.processed != m.group.committed[o.partition] {
-			t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.partition, Offset: int64(o.processed), LeaderEpoch: -1})
+			list = append(list, position{partition: o.partition, offset: o.processed, epoch: -1})
 		}
 	}
-	if len(t.Partitions) == 0 {
+	if len(list) == 0 {
 		done()
 		return
 	}
 	q := &kmsg.OffsetCommitRequest{
 		Group: plan.KafkaGroupName, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,
-		RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{t},
+		RetentionTimeMillis: -1, Topics: commitTopics(list),
 	}
 	m.coordinator.commit(q, m.recorder.ID, func(accepted bool) {
 		if accepted {
 			m.lastCommit = q
-			for _, p := range t.Partitions {
-				m.group.committed[p.Partition] = api.Offset(p.Offset)
+			for _, p := range list {
+				m.group.committed[p.partition] = p.offset
 			}
 		}
 		done() // after a refusal, the next heartbeat says what to do
@@ -220,7 +231,7 @@ func (m *member) commitLate(done func()) {
 	m.lastCommit = nil
 	m.coordinator.commit(q, m.recorder.ID, func(accepted bool) {
 		if accepted {
-			m.fail(StaleGeneration, m.about(q.Topics[0].Partitions[0].Partition, oracle.KafkaGroup, oracle.Consumers).ShownBy(m.Run.Recorder.Len()-1),
+			m.fail(StaleGeneration, m.about(committedBy(q)[0].partition, oracle.KafkaGroup, oracle.Consumers).ShownBy(m.Run.Recorder.Len()-1),
 				"its commit as member %q of generation %d is accepted, although it has since become member %q of generation %d",
 				q.MemberID, q.Generation, m.id, m.generation)
 		}
@@ -230,11 +241,7 @@ func (m *member) commitLate(done func()) {
 
 // check reads all offsets of the group, which the checker compares with the commits.
 func (m *member) check(done func()) {
-	var all []int32
-	for p := range partitionCount(m.Run, m.topic) {
-		all = append(all, p)
-	}
-	m.coordinator.fetchOffsets(all, func([]api.Offset) { done() })
+	m.coordinator.fetchOffsets(m.all(), func([]api.Offset) { done() })
 }
 
 func (m *member) crashed() { m.lose() }

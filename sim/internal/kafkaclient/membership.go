@@ -10,7 +10,7 @@ import (
 // session is the session timeout of members, the shortest that Kafka allows by default.
 const session = 6 * env.Second
 
-// membership keeps a client in a consumer group that reads one topic.
+// membership keeps a client in a consumer group.
 type membership struct {
 	*router
 	owner       owner
@@ -29,9 +29,9 @@ type membership struct {
 
 // owner reads the partitions that a membership gets.
 type owner interface {
-	partitions() []int32
-	adopt(assigned []int32, done func())
-	revoke(kept []int32, done func())
+	partitions() []place
+	adopt(assigned []place, done func())
+	revoke(kept []place, done func())
 	lose()
 	// renamed is called when the client has a new member id.
 	renamed()
@@ -41,7 +41,8 @@ type owner interface {
 type protocol interface {
 	// beat joins the group or sends a heartbeat, and acts on the answer.
 	beat(done func())
-	leave(done func())
+	// leave ends the membership, unless a static member only restarts.
+	leave(restarts bool, done func())
 	// fences reports whether the coordinator must by now refuse an earlier commit of this client.
 	// passedOn: another member has since got one of its partitions.
 	fences(old *kmsg.OffsetCommitRequest, passedOn bool) bool
@@ -52,9 +53,12 @@ func newMembership(r *router, group string, how plan.Protocol, o owner) *members
 		router: r, owner: o, coordinator: coordinator{router: r, name: group, purpose: kmsg.JoinGroup},
 		interval: r.drawMillis(250, 750), rebalanceTimeout: r.drawMillis(2_000, 5_000),
 	}
+	if r.varies(1, 2) {
+		m.interval /= 2
+	}
 	m.protocol = &classic{membership: m, cooperative: how == plan.Cooperative}
 	if how == plan.Consumer {
-		m.protocol, r.floors[kmsg.OffsetCommit] = &assigned{membership: m}, 9
+		m.protocol = newAssigned(m)
 	}
 	return m
 }
@@ -84,13 +88,13 @@ func (m *membership) expelled(key kmsg.Key, c code) {
 	}
 }
 
-func (m *membership) leave(done func()) {
+func (m *membership) leave(restarts bool, done func()) {
 	m.owner.revoke(nil, func() {
 		if m.id == "" {
 			done()
 			return
 		}
-		m.protocol.leave(func() {
+		m.protocol.leave(restarts, func() {
 			m.id, m.generation = "", 0
 			done()
 		})

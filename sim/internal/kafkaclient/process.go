@@ -54,6 +54,11 @@ func (p *process) drawMillis(low, high int64) env.Time {
 	return env.Time(p.random.Between(low, high)) * env.Millisecond
 }
 
+// varies draws whether the client does something that needs plan.Habits.Varied.
+func (p *process) varies(times, in int64) bool {
+	return p.Run.Plan.Habits.Varied && p.random.Chance(times, in)
+}
+
 func (p *process) after(d env.Time, do func()) { p.timers.Call(p.clock.Now()+d, do) }
 
 // pause is like after, but takes 20 ms at most once the faults are over. A client then has to work off
@@ -117,9 +122,9 @@ func (h *history) invoke(call histories.Call) histories.Process {
 	return op
 }
 
-// invokeOn is invoke for an operation on a partition of the workload's main topic.
-func (h *history) invokeOn(partition int32, call histories.Call) histories.Process {
-	call.Topic, call.Partition = h.run.Plan.Workload.Topic, api.Partition(partition)
+// invokeOn is invoke for an operation on a partition.
+func (h *history) invokeOn(partition place, call histories.Call) histories.Process {
+	call.Topic, call.Partition = partition.Topic, partition.Number
 	return h.invoke(call)
 }
 

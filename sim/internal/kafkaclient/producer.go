@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/timers"
 	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/workloads"
 )
@@ -27,7 +29,7 @@ type producer struct {
 	// id is 0 until InitProducerId has given one. initializing: that request has been begun.
 	id           api.ProducerID
 	initializing bool
-	// writers has the writer of each partition, by its number.
+	// writers are sorted by partition.
 	writers []*writer
 	linger  env.Time
 	flusher timers.Timer
@@ -35,7 +37,7 @@ type producer struct {
 
 // attempt is one batch in a request.
 type attempt struct {
-	partition int32
+	partition place
 	data      []byte
 	done      func(code, histories.Answer)
 }
@@ -45,19 +47,36 @@ func newProducer(p *router) *producer {
 	r := &producer{router: p, codec: codecs[p.random.Below(int64(len(codecs)))], linger: p.drawMillis(0, 5)}
 	r.flusher.Do = r.flush
 	p.floors[kmsg.Produce] = max(3, p.floors[kmsg.Produce]) // like Kafka, the gateway advertises older versions than it serves
+	const zstdVersion = 7
+	if v, drawn := p.versions[kmsg.Produce]; (!drawn || v >= zstdVersion) && p.varies(1, 5) {
+		r.codec, p.floors[kmsg.Produce] = testbed.Codec(batch.Zstd), max(zstdVersion, p.floors[kmsg.Produce])
+	}
 	return r
 }
 
-// produce writes the records of an operation as one batch.
+// produce writes the records of an operation as one batch. With a side topic, the last one often goes there.
 func (r *producer) produce(op *workloads.Op, done func()) {
-	b, call, partition := &pending{done: done, offset: histories.NoOffset}, histories.Call{Op: histories.Produce}, int32(op.Partition)
-	for i := range op.Count {
+	count := op.Count
+	if r.Run.Plan.Habits.SeveralTopics && count > 1 && r.random.Chance(1, 2) {
+		count, done = count-1, countdown(2, done)
+		r.producePart(placeOf(r.Run.Plan.SideTopic(), int32(r.random.Below(plan.SidePartitions))), op, [2]int{count, op.Count}, done)
+	}
+	r.producePart(placeOf(r.topics[0], int32(op.Partition)), op, [2]int{0, count}, done)
+}
+
+// producePart writes the records of an operation from span[0] up to span[1].
+func (r *producer) producePart(partition place, op *workloads.Op, span [2]int, done func()) {
+	b, call := &pending{done: done, offset: histories.NoOffset}, histories.Call{Op: histories.Produce}
+	for i := span[0]; i < span[1]; i++ {
 		stamp := cmp.Or(op.Time(i), api.Milliseconds(r.clock.Wall()))
 		b.records = append(b.records, batch.Record{Key: []byte{}, Value: op.Payload(i), Timestamp: stamp})
 		if r.Run.Plan.NeedsKeys() {
-			b.records[i].Key = op.Key(i)
+			b.records[i-span[0]].Key = op.Key(i)
 		}
 		call.Values, call.Times = append(call.Values, op.Value(i)), append(call.Times, int64(stamp))
+	}
+	if r.Run.Plan.Habits.Headers && !op.Forged {
+		workloads.AddHeaders(b.records)
 	}
 	if op.Action == workloads.ProduceNone {
 		call.Acks = api.Acks_NONE
@@ -74,7 +93,7 @@ func (r *producer) produce(op *workloads.Op, done func()) {
 }
 
 // produceOnce sends a batch without a producer id, and so without retries.
-func (r *producer) produceOnce(partition int32, b *pending, acks int16) {
+func (r *producer) produceOnce(partition place, b *pending, acks int16) {
 	once := attempt{partition, r.encode(b, batch.Producer{}), func(c code, a histories.Answer) {
 		switch {
 		case c == none:
@@ -99,11 +118,12 @@ func (r *producer) produceOnce(partition int32, b *pending, acks int16) {
 // and set clocks wrong.
 func refusesBatch(c code) bool { return c == messageTooLarge || c == invalidTimestamp }
 
-func (r *producer) writer(partition int32) *writer {
-	for int(partition) >= len(r.writers) {
-		r.writers = append(r.writers, &writer{producer: r, partition: int32(len(r.writers))})
+func (r *producer) writer(partition place) *writer {
+	i, found := slices.BinarySearchFunc(r.writers, partition, func(w *writer, p place) int { return comparePlaces(w.partition, p) })
+	if !found {
+		r.writers = slices.Insert(r.writers, i, &writer{producer: r, partition: partition})
 	}
-	return r.writers[partition]
+	return r.writers[i]
 }
 
 // firstSequence is where an epoch's sequences begin. Every other producer acts as one that all
@@ -172,22 +192,28 @@ func (r *producer) sendNext(c *conn) {
 }
 
 func (r *producer) send(c *conn, acks int16, attempts []attempt) {
-	t := kmsg.ProduceRequestTopic{Topic: r.topic}
-	for _, a := range attempts {
-		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: a.partition, Records: a.data})
-	}
-	q := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: int32(r.timeout / env.Millisecond), Topics: []kmsg.ProduceRequestTopic{t}}
+	asked := mapped(attempts, func(a attempt) place { return a.partition })
+	topics := nest(asked, func(name string, list []kmsg.ProduceRequestTopicPartition) kmsg.ProduceRequestTopic {
+		return kmsg.ProduceRequestTopic{Topic: name, Partitions: list}
+	}, func(i int, number int32) kmsg.ProduceRequestTopicPartition {
+		return kmsg.ProduceRequestTopicPartition{Partition: number, Records: attempts[i].data}
+	})
+	q := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: int32(r.timeout / env.Millisecond), Topics: topics}
 	if r.transactor != nil {
 		q.TransactionID = &r.transactor.job.ID
 		c.mayStraggle(atEnd)
 	}
 	ask(c, q, func(answer *kmsg.ProduceResponse) {
-		for i, a := range attempts {
-			p := kmsg.ProduceResponseTopicPartition{ErrorCode: int16(networkException)}
-			if answer != nil {
-				p = exactly(c, len(attempts), only(c, answer.Topics).Partitions)[i]
-			}
-			a.done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset)})
+		entries := slices.Repeat([]kmsg.ProduceResponseTopicPartition{{ErrorCode: int16(networkException)}}, len(asked))
+		if answer != nil {
+			entries = match(c, asked, answer.Topics,
+				func(t kmsg.ProduceResponseTopic) (string, []kmsg.ProduceResponseTopicPartition) {
+					return t.Topic, t.Partitions
+				},
+				func(p kmsg.ProduceResponseTopicPartition) int32 { return p.Partition })
+		}
+		for i, p := range entries {
+			attempts[i].done(code(p.ErrorCode), histories.Answer{Offset: api.Offset(p.BaseOffset), LogStart: api.Offset(p.LogStartOffset)})
 		}
 	})
 }

@@ -1,22 +1,29 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
 )
 
-// router finds the leaders of a topic's partitions. It believes whichever node it asks, so it may
+// router finds the leaders of some topics' partitions. It believes whichever node it asks, so it may
 // go back to a leader that was deposed.
 type router struct {
 	*process
-	topic   string
-	leaders map[int32]leader
+	topics   []string
+	topicIDs map[string][16]byte
+	// purpose chooses the connections for requests that do not wait.
+	purpose kmsg.Key
+	// stays: the router asks one node until that connection ends, as librdkafka and Java's client do. home is
+	// that connection. asksAll: it asks for all topics, as a subscriber by pattern does.
+	stays, asksAll bool
+	home           *conn
+	leaders        map[place]leader
 	// waiting are called after the next attempt to get metadata. One is under way if there are any.
 	waiting []func()
 }
@@ -26,16 +33,19 @@ type leader struct {
 	epoch   int32
 }
 
-func newRouter(p *process, topic string) *router {
-	return &router{process: p, topic: topic, leaders: make(map[int32]leader)}
+func newRouter(p *process, topics ...string) *router {
+	return &router{
+		process: p, topics: topics, purpose: kmsg.Metadata, stays: p.varies(2, 3), asksAll: p.varies(1, 4),
+		leaders: make(map[place]leader), topicIDs: make(map[string][16]byte),
+	}
 }
 
-func (r *router) about(partition int32, aspects ...oracle.Aspect) oracle.Subject {
-	return r.Run.AboutPartition(r.topic, api.Partition(partition), aspects...)
+func (r *router) about(partition place, aspects ...oracle.Aspect) oracle.Subject {
+	return r.Run.AboutPartition(partition.Topic, partition.Number, aspects...)
 }
 
 // withLeader calls a function as soon as a partition's leader is known.
-func (r *router) withLeader(partition int32, do func(leader)) {
+func (r *router) withLeader(partition place, do func(leader)) {
 	if l, known := r.leaders[partition]; known {
 		do(l)
 		return
@@ -44,7 +54,7 @@ func (r *router) withLeader(partition int32, do func(leader)) {
 }
 
 // failed handles an error of a partition's leader. The next attempt waits for new metadata.
-func (r *router) failed(key kmsg.Key, partition int32, c code) {
+func (r *router) failed(key kmsg.Key, partition place, c code) {
 	r.expect(key, c, leaderErrors)
 	delete(r.leaders, partition)
 }
@@ -57,10 +67,15 @@ func (r *router) refresh(done func()) {
 }
 
 func (r *router) askMetadata() {
-	c := r.anyNode()
-	ask(c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.topic}}}, func(a *kmsg.MetadataResponse) {
+	c, q := r.anyNode(), &kmsg.MetadataRequest{}
+	if !r.asksAll {
+		q.Topics = mapped(r.topics, func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} })
+	}
+	ask(c, q, func(a *kmsg.MetadataResponse) {
 		if a != nil {
-			r.learn(only(c, a.Topics), a.Brokers)
+			for _, t := range exactly(c, cmp.Or(len(q.Topics), len(a.Topics)), a.Topics) {
+				r.learn(t, a.Brokers)
+			}
 		}
 		waiting := r.waiting
 		r.waiting = nil
@@ -75,20 +90,49 @@ func (r *router) learn(t kmsg.MetadataResponseTopic, brokers []kmsg.MetadataResp
 		r.expect(kmsg.Metadata, code(t.ErrorCode), leaderErrors)
 		return
 	}
+	if t.TopicID != [16]byte{} {
+		r.topicIDs[*t.Topic] = t.TopicID
+	}
 	for _, p := range t.Partitions {
 		if !r.sendsEpochs {
 			p.LeaderEpoch = -1
 		}
 		if i := slices.IndexFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == p.Leader }); i >= 0 {
-			r.leaders[p.Partition] = leader{address(brokers[i].Host, brokers[i].Port), p.LeaderEpoch}
+			r.leaders[placeOf(*t.Topic, p.Partition)] = leader{address(brokers[i].Host, brokers[i].Port), p.LeaderEpoch}
 		}
 	}
 }
 
-// anyNode returns a connection to a node that is drawn at random.
-func (p *process) anyNode() *conn {
-	nodes := p.Cluster.Bootstrap()
-	return p.connTo(nodes[p.random.Below(int64(len(nodes)))], kmsg.Metadata)
+// anyNode returns a connection for a request that any node may answer.
+func (r *router) anyNode() *conn {
+	switch nodes := r.Cluster.Bootstrap(); {
+	case !r.stays || r.home == nil:
+		r.home = r.connTo(nodes[r.random.Below(int64(len(nodes)))], r.purpose)
+	case !r.home.isOpen():
+		r.home = r.connTo(nodes[(slices.Index(nodes, r.home.key.address)+1)%len(nodes)], r.purpose)
+	}
+	return r.home
+}
+
+// all returns the partitions that the router's topics have now.
+func (r *router) all() []place { return r.Run.PartitionsOf(r.topics...) }
+
+// resolve finds the partitions of an assignment, which names topics by their ids.
+func (r *router) resolve(a *kmsg.ConsumerGroupHeartbeatResponseAssignment, done func([]place)) {
+	list := []place{}
+	for _, t := range a.Topics {
+		if len(r.topics) == 1 {
+			r.topicIDs[r.topics[0]] = t.TopicID
+		}
+		i := slices.IndexFunc(r.topics, func(name string) bool { return r.topicIDs[name] == t.TopicID })
+		if i < 0 {
+			r.lastError = fmt.Sprintf("none of its topics has the assigned id %x", t.TopicID)
+			r.refresh(func() { r.resolve(a, done) })
+			return
+		}
+		list = append(list, placesOf(r.topics[i], t.Partitions)...)
+	}
+	done(list)
 }
 
 func address(host string, port int32) env.Endpoint { return env.Endpoint(fmt.Sprint(host, ":", port)) }

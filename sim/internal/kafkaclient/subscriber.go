@@ -42,9 +42,9 @@ func newSubscriber(c *consumer, job pipeline.Job) *subscriber {
 func (s *subscriber) step() {
 	switch later := func() { s.after(s.interval, s.step) }; {
 	case s.closed != nil:
-		s.leave(s.closed)
+		s.leave(false, s.closed)
 	case s.absent:
-		s.leave(later)
+		s.leave(false, later)
 	default:
 		s.protocol.beat(later)
 	}
@@ -113,7 +113,7 @@ func (s *subscriber) take(fetched map[*cursor][]histories.Record, limit int) (po
 			records, at.offset = records[:share], records[share].Offset
 		}
 		if len(records) > 0 {
-			polled = append(polled, pipeline.Polled{Partition: api.Partition(at.partition), Records: records})
+			polled = append(polled, pipeline.Polled{Partition: at.partition.Number, Records: records})
 		}
 	}
 	if len(polled) > 0 && s.reader == nil {
@@ -132,7 +132,7 @@ func (s *subscriber) ended(committed bool) {
 	}
 }
 
-func (s *subscriber) adopt(assigned []int32, done func()) {
+func (s *subscriber) adopt(assigned []place, done func()) {
 	for _, p := range assigned {
 		if !slices.Contains(s.partitions(), p) {
 			s.owned = append(s.owned, &cursor{partition: p, offset: histories.NoOffset})
@@ -141,16 +141,16 @@ func (s *subscriber) adopt(assigned []int32, done func()) {
 	s.revoke(assigned, done)
 }
 
-func (s *subscriber) revoke(kept []int32, done func()) {
+func (s *subscriber) revoke(kept []place, done func()) {
 	s.owned = slices.DeleteFunc(s.owned, func(at *cursor) bool { return !slices.Contains(kept, at.partition) })
 	done()
 }
 
-func (s *subscriber) partitions() []int32 { return partitionsOf(s.owned) }
+func (s *subscriber) partitions() []place { return partitionsOf(s.owned) }
 func (s *subscriber) lose()               { s.owned = nil }
 func (s *subscriber) renamed()            { s.lose() }
 
-func partitionsOf(cursors []*cursor) (list []int32) {
+func partitionsOf(cursors []*cursor) (list []place) {
 	for _, at := range cursors {
 		list = append(list, at.partition)
 	}

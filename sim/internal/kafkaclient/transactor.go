@@ -39,7 +39,7 @@ type transaction struct {
 	// begun: the coordinator may know of it.
 	begun bool
 	// added are the partitions that version 1 has added. unsent are the batches that wait for that.
-	added  []int32
+	added  []place
 	unsent []unsent
 	// failure is the first error. The transaction can then only be aborted.
 	failure code
@@ -49,7 +49,7 @@ type transaction struct {
 
 type unsent struct {
 	*pending
-	partition int32
+	partition place
 }
 
 func newTransactor(r *router, job pipeline.Job) *transactor {
@@ -91,7 +91,7 @@ func (t *transactor) Poll(limit int, wait env.Time, done func([]pipeline.Polled,
 	t.input.poll(limit, wait, func(polled []pipeline.Polled) { done(polled, pipeline.Outcome{}) })
 }
 
-func (t *transactor) Produce(p api.Partition, records []batch.Record, done func(api.Offset, pipeline.Outcome)) {
+func (t *transactor) Produce(topic string, p api.Partition, records []batch.Record, done func(api.Offset, pipeline.Outcome)) {
 	b := &pending{offset: histories.NoOffset}
 	for _, r := range records {
 		if r.Timestamp = api.Milliseconds(t.clock.Wall()); r.Key == nil {
@@ -104,14 +104,14 @@ func (t *transactor) Produce(p api.Partition, records []batch.Record, done func(
 		o := t.written(afterWrite, result{code: b.failure, doubtful: b.attempts > 1})
 		t.after(0, func() { done(b.offset, o) })
 	}
-	if t.unsent = append(t.unsent, unsent{b, int32(p)}); len(t.unsent) == 1 {
+	if t.unsent = append(t.unsent, unsent{b, placeOf(topic, int32(p))}); len(t.unsent) == 1 {
 		t.after(0, t.dispatch)
 	}
 }
 
 // dispatch hands the unsent batches to their writers. Version 1 adds their partitions first.
 func (t *transactor) dispatch() {
-	var lacking []int32
+	var lacking []place
 	for _, b := range t.unsent {
 		if !slices.Contains(t.added, b.partition) && !slices.Contains(lacking, b.partition) {
 			lacking = append(lacking, b.partition)
@@ -133,14 +133,23 @@ func (t *transactor) dispatch() {
 	t.unsent = nil
 }
 
-func (t *transactor) addPartitions(partitions []int32, done func()) {
+func (t *transactor) addPartitions(partitions []place, done func()) {
 	q := &kmsg.AddPartitionsToTxnRequest{
 		TransactionalID: t.job.ID, ProducerID: t.id, ProducerEpoch: t.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: t.topic, Partitions: partitions}},
+		Topics: nest(partitions, func(name string, list []int32) kmsg.AddPartitionsToTxnRequestTopic {
+			return kmsg.AddPartitionsToTxnRequestTopic{Topic: name, Partitions: list}
+		}, justNumber),
 	}
 	transact(&t.coordinator, q, func(c *conn, a *kmsg.AddPartitionsToTxnResponse) (e int16) {
-		for _, p := range exactly(c, len(partitions), only(c, a.Topics).Partitions) {
-			e = cmp.Or(e, p.ErrorCode)
+		entries := match(c, partitions, a.Topics,
+			func(t kmsg.AddPartitionsToTxnResponseTopic) (string, []kmsg.AddPartitionsToTxnResponseTopicPartition) {
+				return t.Topic, t.Partitions
+			},
+			func(p kmsg.AddPartitionsToTxnResponseTopicPartition) int32 { return p.Partition })
+		for _, p := range entries {
+			if e == 0 || code(e) == operationNotAttempted {
+				e = cmp.Or(p.ErrorCode, e)
+			}
 		}
 		return e
 	}, func(r result) {
@@ -188,19 +197,15 @@ func (t *transactor) stage(offsets []histories.GroupOffset, staged func(result))
 }
 
 func (t *transactor) commitOffsets(offsets []histories.GroupOffset, done func(result)) {
-	topic := kmsg.TxnOffsetCommitRequestTopic{Topic: t.job.Input}
-	for _, o := range offsets {
-		topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: int32(o.Partition), Offset: int64(o.Offset), LeaderEpoch: -1})
-	}
+	list := mapped(offsets, func(o histories.GroupOffset) position {
+		return position{partition: placeOf(o.Topic, int32(o.Partition)), offset: o.Offset, epoch: -1}
+	})
 	q := &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: t.job.ID, ProducerID: t.id, ProducerEpoch: t.epoch, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic},
+		TransactionalID: t.job.ID, ProducerID: t.id, ProducerEpoch: t.epoch, Topics: stageTopics(list),
 		Group: t.job.Group, MemberID: t.input.reader.id, Generation: t.input.reader.generation,
 	}
-	transact(&t.group, q, func(c *conn, a *kmsg.TxnOffsetCommitResponse) (e int16) {
-		for _, p := range exactly(c, len(offsets), only(c, a.Topics).Partitions) {
-			e = cmp.Or(e, p.ErrorCode)
-		}
-		return e
+	transact(&t.group, q, func(c *conn, a *kmsg.TxnOffsetCommitResponse) int16 {
+		return int16(cmp.Or(stageCodes(c, list, a)...))
 	}, done)
 }
 

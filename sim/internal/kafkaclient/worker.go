@@ -23,8 +23,11 @@ const window = 12
 // NewWorker returns a client that carries out operations of a workload.
 func NewWorker(c Config, ops []workloads.Op) *Client {
 	return &Client{config: c, launch: func(p *process) application {
-		r := newRouter(p, c.Run.Plan.Workload.Topic)
+		r := newRouter(p, c.Run.Plan.Subscription()...)
 		w := &worker{router: r, producer: newProducer(r), consumer: newConsumer(r), left: &ops}
+		for _, partition := range c.Run.PartitionsOf(r.topics[1:]...) {
+			w.others = append(w.others, &cursor{partition: partition})
+		}
 		w.alarm.Do = w.step
 		return w
 	}}
@@ -39,9 +42,13 @@ type worker struct {
 	// running are the operations under way, oldest first.
 	running []*workloads.Op
 	alarm   timers.Timer
-	// cursors has the position of workloads.Poll in each partition, by its number.
-	cursors []*cursor
+	// cursors has the position of workloads.Poll in each partition of the main topic, by its number. others
+	// has those in the other topics.
+	cursors, others []*cursor
 }
+
+// main returns a partition of the workload's main topic.
+func (w *worker) main(number api.Partition) place { return place{Topic: w.topics[0], Number: number} }
 
 // step begins the operations that are due.
 func (w *worker) step() {
@@ -67,8 +74,8 @@ func (w *worker) end(op *workloads.Op) {
 }
 
 func (w *worker) begin(op *workloads.Op, done func()) {
-	partition := int32(op.Partition)
-	if !isServed(w.Run) || partition >= partitionCount(w.Run, w.topic) {
+	partition := w.main(op.Partition)
+	if !isServed(w.Run) || w.Run.GroupOf(partition) == 0 {
 		w.router.refresh(func() {}) // a real client would ask, too
 		done()
 		return
@@ -100,10 +107,10 @@ func (w *worker) begin(op *workloads.Op, done func()) {
 // poll reads on in all partitions that have the same leader as the operation's.
 func (w *worker) poll(op *workloads.Op, done func()) {
 	for int(op.Partition) >= len(w.cursors) {
-		w.cursors = append(w.cursors, &cursor{partition: int32(len(w.cursors))})
+		w.cursors = append(w.cursors, &cursor{partition: w.main(api.Partition(len(w.cursors)))})
 	}
 	if at := w.cursors[op.Partition]; !at.busy {
-		w.consumer.fetch(at, w.cursors, op.Wait, done)
+		w.consumer.fetch(at, slices.Concat(w.others, w.cursors), op.Wait, done)
 		return
 	}
 	done()
@@ -113,8 +120,8 @@ func (w *worker) poll(op *workloads.Op, done func()) {
 // had passed them on. So the node that this client takes for the leader may not have got so far.
 func (w *worker) tail(op *workloads.Op, done func()) {
 	var ends []*cursor
-	for partition := range partitionCount(w.Run, w.topic) {
-		_, end := w.Cluster.LogBounds(api.Partition(partition))
+	for _, partition := range w.Run.PartitionsOf(w.topics[0]) {
+		_, end := w.Cluster.LogBounds(partition.Number)
 		ends = append(ends, &cursor{partition: partition, offset: end})
 	}
 	w.consumer.fetch(ends[op.Partition], ends, op.Wait, done)
@@ -133,10 +140,10 @@ func (w *worker) offsetOf(op *workloads.Op) api.Offset {
 }
 
 func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
-	partition, before := int32(op.Partition), w.offsetOf(op)
+	partition, before := w.main(op.Partition), w.offsetOf(op)
 	recorded := w.history.invokeOn(partition, histories.Call{Op: histories.DeleteRecords, Offset: before})
 	q := &kmsg.DeleteRecordsRequest{TimeoutMillis: int32(w.timeout / env.Millisecond), Topics: []kmsg.DeleteRecordsRequestTopic{{
-		Topic: w.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: int64(before)}},
+		Topic: partition.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: int32(op.Partition), Offset: int64(before)}},
 	}}}
 	ask(c, q, func(a *kmsg.DeleteRecordsResponse) {
 		p := kmsg.DeleteRecordsResponseTopicPartition{ErrorCode: int16(networkException)}
@@ -158,10 +165,10 @@ func (w *worker) trim(c *conn, op *workloads.Op, done func()) {
 
 // check repeats the last batches, and finds the leader of each partition.
 func (w *worker) check(done func()) {
-	count := partitionCount(w.Run, w.topic)
-	each := countdown(int(count)+1, done)
+	all := w.all()
+	each := countdown(len(all)+1, done)
 	w.producer.repeat(each)
-	for partition := range count {
+	for _, partition := range all {
 		w.consumer.list(partition, api.OffsetSpec_LATEST, func(api.Offset) { each() })
 	}
 }
@@ -173,6 +180,6 @@ func (w *worker) missing() testbed.Unmet {
 		return testbed.NotYet(oracle.About(oracle.Clients), "it waits for the answers of its last check, or for the time of %d operations", len(*w.left))
 	}
 	op := w.running[0]
-	return testbed.NotYet(w.about(int32(op.Partition), oracle.Clients), "its operation %d, %s in %s/%d, has not ended, and %d have not begun",
-		op.Number, op.Action, w.topic, op.Partition, len(*w.left))
+	return testbed.NotYet(w.about(w.main(op.Partition), oracle.Clients), "its operation %d, %s in %v, has not ended, and %d have not begun",
+		op.Number, op.Action, w.main(op.Partition), len(*w.left))
 }

@@ -19,7 +19,7 @@ const FullPipeline = "Kafka client filled its pipeline"
 // that are still due, and then sends all batches again, from the oldest on.
 type writer struct {
 	*producer
-	partition int32
+	partition place
 	epoch     api.Epoch
 	// sequence is that of the next batch that is sent for the first time in this epoch.
 	sequence api.Sequence
@@ -191,6 +191,6 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) failAt(name oracle.Name, b *pending, what string) {
-	w.fail(name, w.about(w.partition, oracle.Retries).On(w.conn.stream.Peer()), "attempt %d of the batch with sequence %d of producer %d in epoch %d for %s/%d %s",
-		b.attempts, b.sequence, w.id, w.epoch, w.topic, w.partition, what)
+	w.fail(name, w.about(w.partition, oracle.Retries).On(w.conn.stream.Peer()), "attempt %d of the batch with sequence %d of producer %d in epoch %d for %v %s",
+		b.attempts, b.sequence, w.id, w.epoch, w.partition, what)
 }

@@ -49,8 +49,8 @@ type Job struct {
 type Session interface {
 	// Poll returns about limit committed records at most, from partitions that the member owns.
 	Poll(limit int, wait env.Time, done func([]Polled, Outcome))
-	// Produce writes one batch to the job's output, and returns its offset, or histories.NoOffset.
-	Produce(p api.Partition, records []batch.Record, done func(api.Offset, Outcome))
+	// Produce writes one batch to the job's output or the side topic, and returns its offset, or histories.NoOffset.
+	Produce(topic string, p api.Partition, records []batch.Record, done func(api.Offset, Outcome))
 	// Stage adds to the transaction the offsets that follow the records polled in it.
 	Stage(offsets []histories.GroupOffset, done func(Outcome))
 	// End commits or aborts. Unless it has committed, polls go on at the group's committed offsets.

@@ -105,9 +105,9 @@ func (s *ownSession) Poll(limit int, wait env.Time, done func([]Polled, Outcome)
 	}, func(o Outcome) { done(nil, o) })
 }
 
-func (s *ownSession) Produce(p api.Partition, records []batch.Record, done func(api.Offset, Outcome)) {
+func (s *ownSession) Produce(topic string, p api.Partition, records []batch.Record, done func(api.Offset, Outcome)) {
 	s.within(func() {
-		s.tx.Produce(s.job.Output, p, records, s.timeout, func(r core.Result) { done(r.Offset, outcomeOf(r)) })
+		s.tx.Produce(topic, p, records, s.timeout, func(r core.Result) { done(r.Offset, outcomeOf(r)) })
 	}, func(o Outcome) { done(histories.NoOffset, o) })
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // Pipeline has the workers and readers of a run, and what they share.
@@ -103,11 +104,17 @@ func (p *Pipeline) newBatch(s *prng.Stream, topic string, count int) (call histo
 	if p.run.Plan.Pipeline.IsCompacted(topic) {
 		p.addKeys(s, &call, records)
 	}
+	if p.run.Plan.Habits.Headers {
+		workloads.AddHeaders(records)
+	}
 	return call, records
 }
 
 func (p *Pipeline) newKeylessBatch(s *prng.Stream, topic string, count int) (call histories.Call, records []batch.Record) {
 	call = histories.Call{Op: histories.Produce, Topic: topic, Partition: p.anyPartition(s)}
+	if topic == p.run.Plan.SideTopic() {
+		call.Partition %= plan.SidePartitions
+	}
 	for range count {
 		p.last++
 		call.Values, records = append(call.Values, p.last), append(records, batch.Record{Value: histories.Payload(p.last, int(s.Below(300)))})

@@ -192,14 +192,21 @@ func (w *worker) carryOut(actions []action) {
 // produce writes several batches at once, and reports the worst outcome.
 func (w *worker) produce(inputs []histories.Value, done func(Outcome)) {
 	batches := slices.Collect(slices.Chunk(inputs, int(w.random.Between(2, batchRecords))))
+	if w.run.Plan.Habits.SeveralTopics && w.random.Chance(1, 3) {
+		batches = append(batches, nil) // a record for the side topic, which has no input
+	}
 	left, worst := len(batches), Outcome{}
 	for _, from := range batches {
-		call, records := w.newBatch(w.random, w.job.Output, len(from))
+		topic := w.job.Output
+		if from == nil {
+			topic = w.run.Plan.SideTopic()
+		}
+		call, records := w.newBatch(w.random, topic, max(len(from), 1))
 		if call.Txn = w.txn; w.step > 0 {
 			call.From = from
 		}
 		ended := w.history.produce(call)
-		w.session.Produce(call.Partition, records, func(offset api.Offset, o Outcome) {
+		w.session.Produce(topic, call.Partition, records, func(offset api.Offset, o Outcome) {
 			if ended(offset, o); worst.OK() || o.Fatal {
 				worst = o
 			}

@@ -97,13 +97,14 @@ func (k *consumer) mayFailPoll(code api.Code, pause env.Time) bool {
 }
 
 // handed checks that a record is the next of its partition. The checker judges whether the member
-// owns the partition.
+// owns the partition, and the gaps that transactions and compaction leave.
 func (k *consumer) handed(r *core.ConsumedRecord) {
 	p := k.owned[r.TopicPartition]
 	if p == nil {
 		return
 	}
-	if r.Offset != p.next {
+	hasGaps := k.run.Plan.Pipeline.Used() && slices.Contains(k.run.Plan.Topics()[1:], r.Topic)
+	if r.Offset < p.next || r.Offset > p.next && !hasGaps {
 		k.fail(Misread, k.about(), "member %d is handed offset %d of %s/%d, but the next is %d, and Displaced was not called",
 			k.member, r.Offset, r.Topic, r.Partition, p.next)
 	}
@@ -217,7 +218,7 @@ func (k *consumer) revoked(list []core.TopicPartition, release func()) {
 // lost checks that partitions go without a commit only when their topic may be deleted, the lease is
 // over, or the coordinator has ended the membership.
 func (k *consumer) lost(list []core.TopicPartition) {
-	if i := slices.IndexFunc(list, func(p core.TopicPartition) bool { return p.Topic == k.run.Plan.Workload.Topic }); i >= 0 {
+	if i := slices.IndexFunc(list, func(p core.TopicPartition) bool { return slices.Contains(k.run.Plan.Topics(), p.Topic) }); i >= 0 {
 		if left := k.ownsUntil - k.clock.Now(); left > 0 && k.expelled == k.expulsions && !k.run.Plan.Unrestricted {
 			k.fail(Uncommitted, k.about(), "member %d loses %s/%d without a chance to commit. Its lease has %d ms left, and no coordinator has ended its membership",
 				k.member, list[i].Topic, list[i].Partition, left/env.Millisecond)

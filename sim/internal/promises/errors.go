@@ -40,7 +40,7 @@ func (j *Judge) hasSecondCluster(*call) bool { return j.mayHave(plan.SecondClust
 // usesOwnTopic reports whether a call concerns a topic that its client deletes at some time.
 func (j *Judge) usesOwnTopic(c *call) bool {
 	return c.Op != nil && c.Op.Own ||
-		slices.ContainsFunc(c.Call.Offsets, func(o histories.GroupOffset) bool { return o.Topic != j.run.Plan.Workload.Topic })
+		slices.ContainsFunc(c.Call.Offsets, func(o histories.GroupOffset) bool { return !slices.Contains(j.run.Plan.Topics(), o.Topic) })
 }
 
 // mayRenewTwice reports whether a client may ask for an epoch that it got just before a crash.

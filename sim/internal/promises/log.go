@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // bounds are the log start and the end of a partition, as the oracle knows them.
@@ -51,9 +52,10 @@ func (j *Judge) visit(p core.TopicPartition, f func(api.Offset, batch.Record)) {
 	if !ok {
 		return
 	}
+	codecs := testbed.NewCodecs()
 	j.run.Oracle.Batches(id, func(base api.Offset, data []byte) {
 		// The checker reports a batch that cannot be read.
-		_ = batch.Visit(data, testbed.NewCodecs(), func(_ api.Offset, r batch.Record) {
+		_ = batch.Visit(data, codecs, func(_ api.Offset, r batch.Record) {
 			f(base, r)
 			base++
 		})
@@ -103,7 +105,7 @@ func (p *process) noteRead(r *core.ConsumedRecord) {
 	if p.read[r.TopicPartition] == nil {
 		p.read[r.TopicPartition] = make(map[api.Offset]histories.Record)
 	}
-	got := histories.ParsePayload(r.Offset, r.Value)
+	got := workloads.ParseRecord(r.Offset, r.Record.Record)
 	if before, known := p.read[r.TopicPartition][r.Offset]; known && before != got {
 		p.fail(Misread, p.aboutLog(r.TopicPartition), "a reader is handed value %d at offset %d of %s/%d, where value %d was read before",
 			got.Value, r.Offset, r.Topic, r.Partition, before.Value)

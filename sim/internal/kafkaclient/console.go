@@ -1,0 +1,116 @@
+package kafkaclient
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+)
+
+// ConsoleTimeout is the console's request timeout.
+const ConsoleTimeout = 500 * env.Millisecond
+
+// NewConsole returns a client that has three jobs until the heal. It surveys logs, runs drills on groups of
+// its own, and probes how soon a partition or a coordinator answers.
+func NewConsole(c Config) *Client {
+	var doubts []func()
+	return &Client{config: c, launch: func(p *process) application {
+		p.timeout, p.backoff, p.sharesConns = ConsoleTimeout, 20*env.Millisecond, false
+		p.floors = map[kmsg.Key]int16{
+			kmsg.Metadata: 10, kmsg.JoinGroup: 5, kmsg.SyncGroup: 3, kmsg.Heartbeat: 3, kmsg.LeaveGroup: 3, kmsg.ConsumerGroupHeartbeat: 1, kmsg.EndTxn: 5,
+		}
+		if p.random.Chance(1, 2) { // the newest versions have the most logic
+			maps.Copy(p.floors, map[kmsg.Key]int16{kmsg.ListOffsets: 7, kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 8, kmsg.JoinGroup: 9, kmsg.ListGroups: 5})
+		}
+		if !c.Run.Plan.Config.Older {
+			p.floors[kmsg.TxnOffsetCommit] = 5
+		}
+		return &console{process: p, doubts: &doubts}
+	}}
+}
+
+// IsProbe reports whether an operation under way is one of the console's probes.
+func (c *Client) IsProbe(op histories.Process) bool {
+	app, ok := c.app.(*console)
+	return ok && slices.Contains(app.probes, op)
+}
+
+type console struct {
+	*process
+	// doubts are those of the surveyors of all the client's processes.
+	doubts *[]func()
+	probes []histories.Process
+	// routers counts the routers. Each has connections of its own, so that no job waits for another.
+	routers kmsg.Key
+	drills  int
+}
+
+func (c *console) step() {
+	const drillers = 2
+	done := countdown(3+drillers, c.Done)
+	c.repeat(400, (&surveyor{newConsumer(c.newRouter(c.Run.Plan.Topics()...)), c.doubts}).survey, done)
+	for range drillers {
+		r := c.newRouter(c.Run.Plan.Topics()...)
+		c.repeat(1_500, func(ended func()) {
+			c.drills++
+			runDrill(r, fmt.Sprintf("drill-%s-%d-%d", r.topics[0], c.Host.Life(), c.drills), ended)
+		}, done)
+	}
+	reader, r := newConsumer(c.newRouter(c.Run.Plan.Workload.Topic)), c.newRouter(c.Run.Plan.Workload.Topic)
+	group := &coordinator{router: r, name: plan.KafkaGroupName, purpose: r.purpose}
+	c.probe(func(ended func()) {
+		reader.list(pick(c.random, r.all()), api.OffsetSpec_LATEST, func(api.Offset) { ended() })
+	}, done)
+	c.probe(func(ended func()) { group.fetchOffsets(r.all()[:1], func([]api.Offset) { ended() }) }, done)
+}
+
+func (c *console) newRouter(topics ...string) *router {
+	r := newRouter(c.process, topics...)
+	c.routers++
+	r.purpose, r.stays = -c.routers, true
+	return r
+}
+
+// repeat runs a job again and again until the heal, with pauses of up to longest milliseconds.
+func (c *console) repeat(longest int64, job func(ended func()), done func()) {
+	switch again := func() { c.pause(c.drawMillis(20, longest), func() { c.repeat(longest, job, done) }) }; {
+	case c.Run.Healed():
+		done()
+	case !isServed(c.Run) || len(c.Run.PartitionsOf(c.Run.Plan.Workload.Topic)) == 0:
+		again()
+	default:
+		job(again)
+	}
+}
+
+// probe repeats a job that records one operation.
+func (c *console) probe(job func(ended func()), done func()) {
+	c.repeat(600, func(ended func()) {
+		job(ended)
+		c.probes = append(c.probes, c.history.open[len(c.history.open)-1])
+	}, done)
+}
+
+func (c *console) check(done func()) {
+	for _, doubt := range *c.doubts {
+		doubt()
+	}
+	done()
+}
+
+func (c *console) crashed() {}
+
+func (c *console) missing() testbed.Unmet {
+	return testbed.NotYet(oracle.About(oracle.Clients), "it waits for a leader or a coordinator")
+}
+
+func pick[T any](random *prng.Stream, list []T) T { return list[random.Below(int64(len(list)))] }
