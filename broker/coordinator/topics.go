@@ -71,6 +71,9 @@ func (s *Shard) proposeTopics(name string) {
 		t.stale[name] = true
 		return
 	}
+	if s.state.Mode(name) == nil {
+		return // the group is gone, so no command would ever bring it up to date
+	}
 	known, says, due := s.state.Known(name), s.catalogue(name), s.state.Due(name)
 	if says.Version < known.Version {
 		// The consumer group's topic list came from a previous leader whose metadata was newer than

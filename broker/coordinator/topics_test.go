@@ -48,3 +48,38 @@ func TestWhatIsNotKnownIsNotGone(t *testing.T) {
 		t.Errorf("topics %v are said to be gone, want %d alone", says.Gone, gone)
 	}
 }
+
+// countingLog counts proposals, and applies none.
+type countingLog struct {
+	Log
+	proposals int
+}
+
+func (l *countingLog) Propose(func(command.Tag, api.Milliseconds) ([]byte, *api.Error), func(*api.Response)) {
+	l.proposals++
+}
+
+// Each command with topics is followed by another check. One for a deleted group would thus repeat for ever.
+func TestDeletedGroupGetsNoTopics(t *testing.T) {
+	state, e := meta.Found(0, "c", "n1:1", []byte("0123456789abcdef"), 1<<20)
+	if e != nil {
+		t.Fatal(e)
+	}
+	data, e := meta.Encode(0, command.Tag{}, 0, &api.Request{Body: &api.Request_CreateTopic{CreateTopic: &api.CreateTopicRequest{Name: "t", Partitions: 1}}})
+	if e != nil {
+		t.Fatal(e)
+	}
+	state.Apply(data)
+	log := &countingLog{}
+	s := New(consumergroup.New(api.HighestLevel, 1<<20), Config{Cluster: around{state}, Log: log})
+	s.topics.forget()
+	offsets := []consumergroup.Offset{{Partition: consumergroup.Partition{Topic: state.LastTopic()}}}
+	for _, name := range []string{"kept", "deleted"} {
+		s.state.Apply(consumergroup.EncodeCommit(command.Tag{}, 0, name, consumergroup.Commit{Offsets: offsets}))
+		s.topics.noteChange(name, false)
+	}
+	s.state.Apply(consumergroup.EncodeDelete(command.Tag{}, 0, "deleted"))
+	if s.refreshTopics(); log.proposals != 1 {
+		t.Errorf("%d proposals, want one for the group that is kept", log.proposals)
+	}
+}
