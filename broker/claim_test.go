@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -23,7 +24,9 @@ func (c *cluster) copyFolder(of env.Endpoint) {
 		for i, name := range from.Names() {
 			p.Disk.Create(name, 0)
 			p.Disk.WriteAt(name, 0, append([]byte{}, from.Contents(name)...))
-			p.Disk.Sync(env.Ticket(i), name)
+			p.Disk.Sync(env.Ticket(2*i), name)
+			folder, _ := path.Split(name)
+			p.Disk.Sync(env.Ticket(2*i+1), folder)
 		}
 		return &bare{}
 	})

@@ -80,6 +80,7 @@ func TestInstanceGivesUpInTime(t *testing.T) {
 func TestGroupGetsItsTopicsWhenThereIsRoom(t *testing.T) {
 	const node, partitions = "n1:1", 250
 	c := newCluster(t, 52, node)
+	c.StopOracle("it would save and restore a full shard after each commit, which takes a minute")
 	c.ok(func() *api.Request { return createTopic(api.GroupsTopic, 1) }, node)
 	c.ok(func() *api.Request { return createTopic("t", partitions) }, node)
 	id := c.metadata(node).GetTopics()[1].GetId()

@@ -41,6 +41,7 @@ func TestJoinerMustBeReachable(t *testing.T) {
 	for what, advertised := range map[string]env.Endpoint{"a member": "n2:1", "another cluster": "x:1", "nobody": "typo:1"} {
 		c := newCluster(t, 61, three...)
 		c.prepareTopic(three...)
+		c.StopOracle(twoClusters)
 		c.Start("x:1", func(cfg *broker.Config) { cfg.Init = true })
 		c.Listening["n1:1"] = true
 		c.startDeaf("n4:1", advertised, func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three[:1] })

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/recovery"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/world"
 )
 
@@ -50,6 +51,9 @@ func (c *cluster) planRecovery(names ...env.Endpoint) (plan *recovery.Plan, firs
 	c.t.Helper()
 	var folders []*recovery.Folder
 	for _, name := range names {
+		if c.Hosts[name].Disk.HadDamage() {
+			c.StopOracle("the majority is lost, and a survivor's disk is damaged too")
+		}
 		c.called = func(op disk.Operation) {
 			if op.Kind != disk.Sync {
 				c.t.Errorf("the survey changes %s", op.Name)
@@ -84,6 +88,7 @@ func (c *cluster) recoverFrom(names ...env.Endpoint) *recovery.Plan {
 	c.t.Helper()
 	c.killThree()
 	plan, _ := c.planRecovery(names...)
+	resume := c.suspendOracle(names...)
 	for _, name := range names {
 		c.applyRecovery(name, plan, -1)
 	}
@@ -93,7 +98,26 @@ func (c *cluster) recoverFrom(names ...env.Endpoint) *recovery.Plan {
 		}
 		c.Start(name, func(cfg *broker.Config) { cfg.Join = names })
 	}
+	resume(plan)
 	return plan
+}
+
+// suspendOracle hides a recovery from the oracle. After resume, it judges the recovered cluster by what
+// the survivors had.
+func (c *cluster) suspendOracle(survivors ...env.Endpoint) (resume func(*recovery.Plan)) {
+	o := c.Oracle
+	if o == nil {
+		return func(*recovery.Plan) {}
+	}
+	remains := o.Remains(survivors)
+	c.Oracle = nil
+	return func(plan *recovery.Plan) {
+		for _, t := range plan.Transactions {
+			o.Decide(oracle.TransactionOf(t.Producer, api.TransactionNumber(t.Number)), t.Name, t.Commit)
+		}
+		o.Rewind(remains, plan.Term)
+		c.Oracle = o
+	}
 }
 
 // expectRegrown waits for three complete replicas of t/0, and reads all its records.
@@ -167,6 +191,7 @@ func TestRecoveryTakesTheBestLog(t *testing.T) {
 func TestRecoveryGoesOnAfterPowerFailures(t *testing.T) {
 	c := newFilledCluster(t, 40)
 	c.killThree()
+	resume := c.suspendOracle(survivor)
 	var begun *recovery.Plan
 	for events, ended := 1, false; !ended; events++ {
 		plan, stage := c.planRecovery(survivor)
@@ -187,6 +212,7 @@ func TestRecoveryGoesOnAfterPowerFailures(t *testing.T) {
 	if c.recoverFrom(survivor).Cluster != begun.Cluster {
 		t.Error("a repeat has made another cluster")
 	}
+	resume(begun)
 	c.expectRegrown(0, 40)
 }
 
@@ -194,6 +220,7 @@ func TestRecoveredNodeIgnoresTheOldMajority(t *testing.T) {
 	c := newFilledCluster(t, 0)
 	c.killThree()
 	plan, _ := c.planRecovery(three[0])
+	c.StopOracle(twoClusters)
 	c.applyRecovery(three[0], plan, -1)
 	for _, name := range three {
 		c.Start(name, func(cfg *broker.Config) { cfg.Init, cfg.Join = true, three })

@@ -123,6 +123,7 @@ func TestEmptyDiskNeedsACluster(t *testing.T) {
 
 func TestDiskOfAnotherCluster(t *testing.T) {
 	c := newCluster(t, 5, "n1:1")
+	c.StopOracle(twoClusters)
 	c.Start("m1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.Run(3 * env.Second)
 	c.Hosts["m1:1"].Kill()

@@ -26,6 +26,7 @@ func TestSecondClusterStandsAside(t *testing.T) {
 	c := newCluster(t, 45, three...)
 	c.prepareTopic(three...)
 	c.askUntilFinal(func() *api.Request { return createTopic("t", 1) }, three...)
+	c.StopOracle(twoClusters)
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.Run(env.Second)
 	for _, q := range []*api.Request{createTopic("u", 1), {Body: &api.Request_DescribeNode{DescribeNode: &api.DescribeNodeRequest{}}}} {
@@ -104,6 +105,7 @@ func TestFoundUnlessThereIsACluster(t *testing.T) {
 func TestJoinNamesAnotherCluster(t *testing.T) {
 	c := newCluster(t, 48, three...)
 	c.prepareTopic(three...)
+	c.StopOracle(twoClusters)
 	c.Start("x:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.prepareTopic("x:1")
 	c.Hosts["n3:1"].Kill()
@@ -135,6 +137,7 @@ func TestJoinerIsSentToAnotherCluster(t *testing.T) {
 	c.Start("n4:1", func(cfg *broker.Config) { cfg.Join = []env.Endpoint{"n2:1"} })
 	c.waitFor("redirect", func() bool { return redirected })
 	c.cut("n1:1", "n2:1", "n3:1") // or the second cluster hears of the first, and stands aside
+	c.StopOracle(twoClusters)
 	c.restartWiped("n1:1", func(cfg *broker.Config) { cfg.Init = true })
 	c.waitFor("fourth node", c.Nodes["n4:1"].Serves)
 	want, _ := c.Nodes["n2:1"].Identity()

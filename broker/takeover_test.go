@@ -18,6 +18,13 @@ func (c *cluster) planOfRecovery(nodes ...env.Endpoint) *api.RecoveryPlan {
 	return c.ok(recovering(nil), nodes...).GetRecoverPartition().GetPlan()
 }
 
+// takeOver recovers t/0 on the given nodes.
+func (c *cluster) takeOver(nodes ...env.Endpoint) {
+	c.t.Helper()
+	c.StopOracle("a partition has lost its majority, and goes on without it")
+	c.ok(recovering(c.planOfRecovery(nodes...)), nodes...)
+}
+
 func (c *cluster) selfReport(name env.Endpoint) *api.DescribeNodeResponse {
 	return c.ok(func() *api.Request { return api.NewRequest(&api.DescribeNodeRequest{Group: 1}) }, name).GetDescribeNode()
 }
@@ -45,7 +52,7 @@ func TestInterruptedTakeover(t *testing.T) {
 		c.fill(3, three...)
 		c.Hosts["n1:1"].Kill()
 		c.loseUnsynced("n2:1")
-		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.takeOver(three[1:]...)
 		c.Run(wait)
 		c.loseUnsynced("n2:1")
 		c.awaitHomes([]uint64{2, 3}, three[1:]...)
@@ -72,7 +79,7 @@ func TestLastingDamageIsReported(t *testing.T) {
 	c.Hosts[lone].Disk.Flip(newest(c.syncedSegments(lone, "1")), 20, 1)
 	c.Start(lone, unchanged)
 	c.waitFor("report of the log that cannot open", func() bool { return len(c.selfReport(lone).GetUnopened()) == 1 })
-	c.ok(recovering(c.planOfRecovery(lone)), lone)
+	c.takeOver(lone)
 	c.fill(1, lone)
 	c.expectFine()
 }
@@ -91,7 +98,7 @@ func TestTakeoverWritesTheMissingMarkers(t *testing.T) {
 			c.post(name, decided.ending(true))
 		}
 		c.Run(env.Second)
-		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.takeOver(three[1:]...)
 		c.awaitHomes([]uint64{2, 3}, three[1:]...)
 		if got := c.valuesByOffset(1); len(got) != 1 || got[2] != "committed" {
 			t.Errorf("seed %d: the log has %v", seed, got)
@@ -123,7 +130,7 @@ func TestSettledTakeoverAsksNoShardAgain(t *testing.T) {
 				t.Errorf("seed %d: after its request to end the recovery, the survivor sends %v", seed, q)
 			}
 		}
-		c.ok(recovering(c.planOfRecovery(three[1:]...)), three[1:]...)
+		c.takeOver(three[1:]...)
 		c.awaitHomes([]uint64{2, 3}, three[1:]...)
 		c.fill(1, three[1:]...)
 		c.expectFine()

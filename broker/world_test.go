@@ -24,12 +24,18 @@ type cluster struct {
 	called func(disk.Operation)
 }
 
+// twoClusters is a reason to stop the oracle.
+const twoClusters = "a second cluster has other logs under the same group ids"
+
 // newCluster starts nodes "n1:1" and so on. The first node founds a cluster, and the others join
 // it.
 func newCluster(t testing.TB, seed uint64, nodes ...env.Endpoint) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
 	c.Cluster = testcluster.New(t, seed, watcher{cluster: c})
+	if _, timed := t.(*testing.B); timed {
+		c.StopOracle("a benchmark measures the nodes alone")
+	}
 	for i, name := range nodes {
 		if i == 0 {
 			c.Start(name, func(cfg *broker.Config) { cfg.Init = true })

@@ -30,6 +30,8 @@ type lab struct {
 	// Functions that can change an event before the oracle sees it; nil passes the real event.
 	durable func(host env.Endpoint, op disk.Operation, show func(disk.Operation))
 	sent    func(from, to env.Endpoint, m *api.Message, show func(*api.Message))
+	// hidden is a folder whose writes the oracle does not see, or "".
+	hidden string
 	// journal has the durable writes to each host's journal.
 	journal map[env.Endpoint][]disk.Operation
 }
@@ -46,8 +48,13 @@ type watcher struct {
 	*lab
 }
 
-func (w watcher) Called(host env.Endpoint, op disk.Operation) { w.oracle.Called(host, op) }
-func (w watcher) Returned(env.Endpoint)                       { w.oracle.Returned() }
+func (w watcher) Called(host env.Endpoint, op disk.Operation) {
+	if w.hidden == "" || !strings.HasPrefix(op.Name, w.hidden) {
+		w.oracle.Called(host, op)
+	}
+}
+
+func (w watcher) Returned(env.Endpoint) { w.oracle.Returned() }
 
 func (w watcher) Durable(host env.Endpoint, op disk.Operation) {
 	if strings.HasPrefix(op.Name, "journal/") {
@@ -75,6 +82,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, _ uint64) {
 func newLab(t *testing.T, seed uint64) *lab {
 	l := &lab{t: t, journal: make(map[env.Endpoint][]disk.Operation)}
 	l.Cluster = testcluster.New(t, seed, watcher{lab: l})
+	l.StopOracle("the lab has its own, which is shown forged events")
 	l.oracle = oracle.New(l)
 	for _, name := range names {
 		l.oracle.AddHost(name)

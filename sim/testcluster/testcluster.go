@@ -1,6 +1,6 @@
 // Not a stable API:
 // package testcluster runs simulated nodes for Go tests that script each step themselves. It has no
-// plan, injects no fault and judges nothing, except that no node may panic.
+// plan and injects no fault. A panic of a node fails the test, and so does what package oracle finds.
 package testcluster
 
 import (
@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -35,19 +36,32 @@ type Cluster struct {
 	Listening map[env.Endpoint]bool
 	// Limits are for the nodes that start from now on; nil for the defaults.
 	Limits *limits.Node
+	// Intercept, if not nil, may drop, delay or replace each answer. The oracle judges the original.
+	Intercept func(*Answer)
+	// Oracle judges the nodes. It is nil after StopOracle.
+	Oracle *oracle.Oracle
+
+	t Test
+	// running has the hosts whose current process is a node.
+	running map[env.Endpoint]bool
+	// names has the name of the node that last started at each address.
+	names map[env.Endpoint]env.Endpoint
 }
 
 // calm is a network without faults.
 var calm = netsim.Profile{Latency: netsim.Time(100 * env.Microsecond), Jitter: netsim.Time(100 * env.Microsecond)}
 
-// New returns a cluster without nodes. A panic in one of its processes fails the test.
+// New returns a cluster without nodes.
 func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
 	c := &Cluster{
-		World: world.New(seed, calm, tracehash.New(nil), watcher),
 		Hosts: make(map[env.Endpoint]*world.Host), Nodes: make(map[env.Endpoint]*broker.Node),
 		Failed: make(map[env.Endpoint]error), Told: make(map[env.Endpoint][]trace.Event),
 		Listening: make(map[env.Endpoint]bool),
+		t:         t, running: make(map[env.Endpoint]bool), names: make(map[env.Endpoint]env.Endpoint),
 	}
+	v := view{watcher, c}
+	c.World, c.Oracle = world.New(seed, calm, tracehash.New(nil), v), oracle.New(v)
+	t.Cleanup(func() { c.StopOracle("the test is over") })
 	c.World.Failed = func(h *world.Host, what string) { t.Errorf("%s panicked: %s", h.Name, what) }
 	return c
 }
@@ -56,6 +70,9 @@ func New(t Test, seed uint64, watcher world.Watcher) *Cluster {
 func (c *Cluster) Host(name env.Endpoint) *world.Host {
 	if c.Hosts[name] == nil {
 		c.Hosts[name] = c.World.Host(name, world.Config{Disk: disk.Normal})
+		if c.Oracle != nil {
+			c.Oracle.AddHost(name)
+		}
 	}
 	return c.Hosts[name]
 }
@@ -70,9 +87,11 @@ func (c *Cluster) Start(name env.Endpoint, change func(*broker.Config)) {
 	cfg.SegmentBytes, cfg.CheckpointBytes = 16<<10, 24<<10
 	cfg.SpreadTicks = 0 // tests choose the leaders themselves
 	change(&cfg)
+	c.names[h.Address] = name
+	c.announce(h, &cfg)
 	h.Start(func(p world.Place) env.Process {
 		n := broker.New(cfg, broker.World{
-			Clock: p.Clock, Disk: p.Disk, Network: p.Network, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
+			Clock: p.Clock, Disk: p.Disk, Network: network{p.Network, c, h}, Random: p.Random, Trace: c.sinkOf(name), Limits: c.Limits,
 			Accepts: func(at env.Endpoint) bool { return c.Listening[at] },
 		})
 		c.Nodes[name] = n

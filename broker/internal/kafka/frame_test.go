@@ -41,6 +41,7 @@ func FuzzRequests(f *testing.F) {
 		const clientsPerCluster = 300
 		if c == nil || c.clients > clientsPerCluster {
 			c = newTestCluster(t)
+			c.StopOracle("the cluster outlives the test of one input")
 			c.createTopic("orders", 2)
 		}
 		c.World.Failed = func(h *world.Host, what string) { t.Errorf("%s panicked: %s", h.Name, what) }

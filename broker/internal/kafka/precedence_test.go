@@ -79,6 +79,7 @@ func TestNoBatchOvertakesOneThatWentToAFollowerOfANewTopic(t *testing.T) {
 func TestFullTableOfProducers(t *testing.T) {
 	const others, atOnce = partition.MaxProducers, 500
 	k := newTestCluster(t).createTopic("orders", 1)
+	k.cluster.StopOracle("it would save the whole table after each batch, which takes minutes")
 	k.expectOffsets([]api.Sequence{0}, 0)
 	write := func(id api.ProducerID, s api.Sequence) *kmsg.ProduceRequest {
 		return produceRecord(0, batch.Producer{ID: id, Sequence: s}, batch.Record{})

@@ -91,7 +91,6 @@ var plan = map[string]int{
 	"broker/server/eventlog": 7,
 	"sim/oracle":             7,
 	"sim/recording":          7,
-	"sim/testcluster":        7,
 
 	"broker/internal/kafkaserver": 7,
 
@@ -101,6 +100,7 @@ var plan = map[string]int{
 	"broker/client":      8,
 	"broker/rpc/tlstest": 8,
 	"broker/server":      8,
+	"sim/testcluster":    8,
 	"cmd/cli":            8,
 	"cmd/detvet/rules":   8,
 	"sim/planted":        8,
