@@ -39,7 +39,10 @@ func TestTraceInWords(t *testing.T) {
 // With --partition, trace also shows when a member of a consumer group begins to read this
 // partition.
 func TestTraceOfMembers(t *testing.T) {
-	members := filepath.Join(filepath.Dir(kept), "revoked-lost-and-back.plan.json")
+	members := filepath.Join(t.TempDir(), "plan.yaml")
+	if err := os.WriteFile(members, []byte("{workload: {kind: group, partitions: 2}, length: 5s}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	code, stdout, stderr := call("trace", members, "--partition", "log/1")
 	if code != 0 || !strings.Contains(stdout, "begins to read log/1 at offset") {
 		t.Errorf("exit %d, %s\n%.2000s", code, stderr, stdout)

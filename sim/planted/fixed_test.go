@@ -19,14 +19,14 @@ func TestFoundBugsHaveReverseEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for row := range strings.Lines(string(page)) {
-		if !strings.HasPrefix(row, "| broker |") && !strings.HasPrefix(row, "| client |") || strings.Contains(row, "the code is gone") {
-			continue
-		}
+		needed := (strings.HasPrefix(row, "| broker |") || strings.HasPrefix(row, "| client |")) && !strings.Contains(row, "the code is gone")
 		at := slices.IndexFunc(fixed, func(b Bug) bool {
 			return strings.Contains(row, "[`"+b.Test.Name+"`](."+b.Test.Package+"/") || strings.Contains(row, "/"+path.Base(b.Test.Name)+".plan.json)")
 		})
 		if at < 0 {
-			t.Errorf("%s has no edit with the test of the row %s", Fixed, row)
+			if needed {
+				t.Errorf("%s has no edit with the test of the row %s", Fixed, row)
+			}
 			continue
 		}
 		if _, err := fixed[at].Apply(root); err != nil {
