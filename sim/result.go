@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/clients"
+	"github.com/reprise-mq/reprise/sim/internal/backups"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -215,6 +217,9 @@ func (r *run) logs() *checker.Facts {
 	}
 	f := &checker.Facts{Logs: r.former.logs}
 	for _, t := range r.Oracle.Topics()[r.former.topics:] {
+		if strings.HasPrefix(t.Name, backups.TopicPrefix) {
+			continue
+		}
 		var logs [][]histories.Record
 		for _, group := range t.Groups {
 			var records []histories.Record

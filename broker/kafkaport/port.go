@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/reprise-mq/reprise/broker/access"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/internal/kafka"
@@ -25,6 +26,8 @@ type Port struct {
 	env.Clock
 	// Level returns the cluster level as the node knows it. Set it with Process.
 	Level func() api.Level
+	// ServesACLs: the gateway works as on a node with --auth, at which every client is a superuser.
+	ServesACLs bool
 
 	network env.Network
 	random  *prng.Stream
@@ -62,7 +65,8 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 
 // Accept serves a new connection. The node knows it by the name, which no other endpoint may have.
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
-	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(kafka.Config{Host: string(name), Level: p.Level, Random: prng.New(p.random.Uint64())})}
+	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, Random: prng.New(p.random.Uint64())}
+	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(config)}
 	c.timer.Do = func() {
 		c.gateway.Wake(p.Now())
 		c.advance()
@@ -150,6 +154,9 @@ func (c *Conn) advance() {
 		c.socket.Write(bytes.Join(out.Writes, nil))
 	}
 	for _, q := range out.Requests {
+		if r := q.GetAlterCredential(); r != nil {
+			r.Decoy = make([]byte, access.KeyBytes) // a real session adds a secret
+		}
 		m := &api.Message{Body: &api.Message_Request{Request: q}}
 		c.socket.Show(m)
 		c.port.Receive(c.name, m)

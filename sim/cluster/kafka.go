@@ -12,7 +12,7 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	port := kafkaport.New(p.Clock, p.Network, p.Random.Split("kafka"))
 	p.Clock, p.Network = port, port
 	port.Process = n.startBroker(p)
-	port.Level = n.broker.Level
+	port.Level, port.ServesACLs = n.broker.Level, n.run.Plan.HasKafkaAdmin()
 	n.Host.Listen(func(s *world.Stream) world.Receiver {
 		n.run.Recording.SpeaksKafka(s.Name)
 		return port.Accept(s.Name, socket{s, n})

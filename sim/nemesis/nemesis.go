@@ -18,8 +18,10 @@ import (
 	"github.com/reprise-mq/reprise/sim/clients"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/internal/backups"
 	"github.com/reprise-mq/reprise/sim/internal/disaster"
 	"github.com/reprise-mq/reprise/sim/internal/faultkind"
+	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/operator"
 	"github.com/reprise-mq/reprise/sim/internal/racks"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -36,15 +38,16 @@ type Nemesis struct {
 	clients   *clients.Clients
 	adversary *adversary.Adversary
 
-	targets  targets
-	moments  moments
-	aims     aims
-	damage   damage
-	network  network
-	admin    administration
-	operator *operator.Operator
-	racks    *racks.Judge
-	seconds  secondClusters
+	targets     targets
+	moments     moments
+	aims        aims
+	damage      damage
+	network     network
+	admin       administration
+	operator    *operator.Operator
+	racks       *racks.Judge
+	seconds     secondClusters
+	kafkaAdmins []*kafkaclient.Admin
 	// unplanned counts the calls of Inject.
 	unplanned int
 	// latest has the latest attempt at each fault, by its index in the plan.
@@ -140,6 +143,8 @@ func (n *Nemesis) injectKind(i *injection) bool {
 		return n.admin.reassign(f)
 	case plan.Permit:
 		return n.operator.Permit(f)
+	case plan.KafkaAdmin, plan.Restore, plan.PauseCommits:
+		return n.startTool(f)
 	case plan.SetOffsets:
 		return n.operator.SetOffsets(f)
 	case plan.AbortTransactions, plan.DeleteGroup:
@@ -184,6 +189,20 @@ func (n *Nemesis) injectKind(i *injection) bool {
 	}
 }
 
+func (n *Nemesis) startTool(f *plan.Fault) bool {
+	switch f.Kind {
+	case plan.Restore:
+		return backups.Restore(n.run, n.clients.Admin, f)
+	case plan.PauseCommits:
+		return backups.PauseCommits(n.run, n.cluster, n.clients.Admin, f)
+	}
+	a := kafkaclient.StartAdmin(n.run, n.cluster, f)
+	if a != nil {
+		n.kafkaAdmins = append(n.kafkaAdmins, a)
+	}
+	return a != nil
+}
+
 func (n *Nemesis) sendMalformed(i *injection) bool {
 	if i.node == nil || !i.node.Host.Up() {
 		return false
@@ -197,7 +216,12 @@ const AccessLost = operator.AccessLost
 
 // CheckPermissions fails the run if users, ACLs, or the offsets that an operator has set differ from
 // the acknowledged changes.
-func (n *Nemesis) CheckPermissions() { n.operator.CheckEnd() }
+func (n *Nemesis) CheckPermissions() {
+	n.operator.CheckEnd()
+	for _, a := range n.kafkaAdmins {
+		a.CheckEnd()
+	}
+}
 
 // Traced is called with each trace event of a node.
 func (n *Nemesis) Traced(node *cluster.Node, e trace.Event) {

@@ -77,6 +77,7 @@ func (g *generator) drawFaults() {
 	g.addClockFaults()
 	g.addLoadFaults()
 	g.addInnerFaults()
+	g.addTools()
 	g.addAddressFaults()
 	g.addScenarios()
 	g.addCoordinatorFaults()

@@ -116,6 +116,8 @@ var Inside = map[string]Meaning{
 	"access-lost":        {"users or ACLs are not as they were acknowledged", "how the meta group applies the request, and whether its saved state has the result"},
 	"wrong-permission":   {"a request is allowed or denied against the ACLs", "what the request needs, and which ACLs the index takes into account"},
 	"wrong-offsets":      {"a group without members, or its offsets, are not as they were acknowledged", "how the shard applies a commit, a reset or a deletion, and reads that no quorum has confirmed"},
+	"wrong-restore":      {"a restored partition differs from the ranges that were acknowledged", "how the partition applies a range that is repeated or early, and reads across gaps"},
+	"broken-pause":       {"a commit reached a partition while a backup had paused all shards", "which markers a shard sends during a pause, and what it answers after an election"},
 	"damage-left":        {"a file is still damaged some time after the heal", "the scrub, and which replica has a good copy"},
 	"own-damage":         {"a node finds damage on a disk that no fault has touched", "what the node wrote to that file, and what it synced before a crash"},
 	"not-restored":       {"a node says that it has repaired a file, and has not", "how the node verifies a file after its repair"},

@@ -123,6 +123,7 @@ var plan = map[string]int{
 	"sim/convergence":       11,
 	"sim/internal/disaster": 11,
 	"sim/internal/racks":    11,
+	"sim/internal/backups":  11,
 	"sim/internal/operator": 11,
 
 	"sim/internal/takeover":     12,

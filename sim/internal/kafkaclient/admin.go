@@ -1,0 +1,167 @@
+package kafkaclient
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
+	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+// Admin carries out a plan.KafkaAdmin. It changes a topic, a user and an ACL of its own, each time
+// through any node. A change whose outcome is unknown is its last, because it could undo later ones.
+type Admin struct {
+	*process
+	// name is that of the topic, of the user and of the ACL's resource.
+	name string
+	left int64
+	// states has the state after each acknowledged change. doubt is that after an unanswered one, or nil.
+	states []adminState
+	doubt  *adminState
+}
+
+// adminState is what the cluster has of an Admin. A zero value means that the thing does not exist.
+type adminState struct {
+	partitions int32
+	configs    adminConfigs
+	iterations int32
+	acl        bool
+}
+
+type adminConfigs struct {
+	retention         string
+	compacts, deletes bool
+}
+
+var defaultConfigs = adminConfigs{retention: "-1", deletes: true}
+
+func (c *adminConfigs) set(name, value string) {
+	switch name {
+	case testbed.RetentionTime:
+		c.retention = value
+	case cleanupPolicy:
+		c.compacts, c.deletes = strings.Contains(value, "compact"), strings.Contains(value, "delete")
+	}
+}
+
+const cleanupPolicy = "cleanup.policy"
+
+// adminErrors are those after which an admin client tries again. 41 is NOT_CONTROLLER.
+var adminErrors = []code{networkException, requestTimedOut, 41}
+
+// StartAdmin starts an admin client on a machine of its own. It returns nil if the cluster's level is too low.
+func StartAdmin(run *testbed.Run, c Cluster, f *plan.Fault) *Admin {
+	if !isServed(run) {
+		return nil
+	}
+	a := &Admin{name: fmt.Sprint("admin", f.Number), left: f.Strength, states: []adminState{{}}}
+	host := run.ClientHost(a.name)
+	host.Start(func(place world.Place) env.Process {
+		a.process = newProcess(Config{Run: run, Cluster: c, Host: host}, place)
+		return a.process
+	})
+	a.timeout = testbed.AdminTimeout
+	run.LogFault(f, a.name, histories.Point)
+	a.next()
+	return a
+}
+
+func (a *Admin) now() adminState { return a.states[len(a.states)-1] }
+
+// next reads at some node after a pause. If that node answers, it gets the next change.
+func (a *Admin) next() {
+	if a.left--; a.left < 0 {
+		return
+	}
+	a.Run.BeforeHeal(env.Millisecond<<a.random.Between(0, 8), func() {
+		a.Host.Do(func(env.Process) {
+			nodes := a.Cluster.Bootstrap()
+			c := a.connTo(nodes[a.random.Below(int64(len(nodes)))], kmsg.Metadata)
+			a.read(c, func() {
+				// While the log differs, no further change may cure that. CheckEnd then tells a late log from a wrong one.
+				if c.isOpen() && a.doubt == nil && a.committed() == a.now() && !a.Run.Healed() {
+					a.change(c)
+				} else {
+					a.next()
+				}
+			})
+		})
+	})
+}
+
+func (a *Admin) change(c *conn) {
+	after := a.now()
+	q := a.drawChange(&after)
+	a.doubt = &after
+	ask(c, q, func(r kmsg.Response) {
+		if a.succeeded(q, r, invalidReplicationFactor) {
+			a.states, a.doubt = append(a.states, after), nil
+		}
+		a.next()
+	})
+}
+
+// invalidReplicationFactor is a fair answer while nodes leave.
+const invalidReplicationFactor code = 38
+
+// succeeded reports whether an answer has no error. It fails the run for one that is neither transient nor fair.
+func (a *Admin) succeeded(q kmsg.Request, r kmsg.Response, fair ...code) bool {
+	first := firstError(reflect.ValueOf(r))
+	if first != none {
+		a.expect(kmsg.Key(q.Key()), first, slices.Concat(adminErrors, fair))
+	}
+	return r != nil && first == none
+}
+
+// firstError returns the first error at any depth of an answer.
+func firstError(v reflect.Value) (first code) {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Slice:
+		for i := range v.Len() {
+			first = cmp.Or(first, firstError(v.Index(i)))
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if first = cmp.Or(first, firstError(value)); field.Name == "ErrorCode" {
+				first = cmp.Or(first, code(value.Int()))
+			}
+		}
+	}
+	return first
+}
+
+// committed returns the state by the meta group's log.
+func (a *Admin) committed() (s adminState) {
+	m := a.Run.Oracle.Meta()
+	if t := m.TopicByName(a.name); t != nil {
+		s.partitions, s.configs = int32(len(t.Partitions)), defaultConfigs
+		for _, c := range m.Configs(t) {
+			s.configs.set(c.Name, c.Value)
+		}
+	}
+	for _, u := range m.Access().Users {
+		if u.Name == a.name {
+			s.iterations = int32(u.Iterations)
+		}
+	}
+	s.acl = slices.ContainsFunc(m.Access().Rules, func(r access.Rule) bool { return r.Name == a.name })
+	return s
+}
+
+// CheckEnd compares the meta group's log with what was acknowledged. The cluster must be at rest.
+func (a *Admin) CheckEnd() {
+	if have := a.committed(); have != a.now() && (a.doubt == nil || have != *a.doubt) {
+		a.fail(oracle.ConfigLost, oracle.About(oracle.Clients), "its last acknowledged change led from %+v to %+v, but the cluster has %+v",
+			a.states[max(len(a.states)-2, 0)], a.now(), have)
+	}
+}
