@@ -144,6 +144,11 @@ func (o *logOpener) beginRepair() {
 func (o *logOpener) repair(image *journal.Image, err error) {
 	o.beginRepair()
 	repairLog(o.cfg, image, o.open, func() {
+		if errors.Is(err, env.ErrIO) {
+			// The scan has read what Open could not, so the error says nothing about the files.
+			o.cfg.Copier.RetryLater(1, o.reopen)
+			return
+		}
 		if o.attemptsLeft--; o.attemptsLeft > 0 {
 			o.open()
 			return
@@ -154,6 +159,12 @@ func (o *logOpener) repair(image *journal.Image, err error) {
 		}
 		o.reportLost(1)
 	})
+}
+
+func (o *logOpener) reopen() {
+	if !o.cancelled() {
+		o.open()
+	}
 }
 
 // run starts raft for a replica whose state machine has applied its whole log. Every applied entry

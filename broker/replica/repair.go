@@ -189,10 +189,10 @@ func (s *segmentRepair) retryLater() {
 }
 
 // retry continues the repair after a failed attempt. Sometimes it first checks the file on this
-// disk again: when s.attempt is 1, 2, 4, 8 and so on. The file may be intact after all, because a
+// disk again: at failure 1, 2, 4, 8, 12 and so on. The file may be intact after all, because a
 // disk may return wrong data on one read and the right data on the next.
 func (s *segmentRepair) retry() {
-	if len(s.queue) == 0 || s.cancelled() || s.attempt&(s.attempt-1) != 0 {
+	if len(s.queue) == 0 || s.cancelled() || s.failures > 2 && s.failures%4 != 0 {
 		s.repairNext()
 		return
 	}

@@ -1,10 +1,12 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
 )
 
 // Replayer receives the contents of a log while the log is read. An error from it ends the reading.
@@ -55,7 +57,7 @@ type Torn struct {
 // Before the next Append, call Full and, if it returns true, Roll. The last segment may be full
 // already, because a crash can undo the creation of its successor.
 //
-// Any error other than ErrDamaged comes from the Replayer.
+// If a load has failed, the error is env.ErrIO, too. Any error other than ErrDamaged comes from the Replayer.
 func Open(log Log, synced Position, replayer Replayer, done func(*Store, Torn, error)) {
 	newRecovery(log, synced, replayer, done).start()
 }
@@ -74,6 +76,7 @@ type recovery struct {
 	foundSyncedEnd bool
 	replayer       Replayer
 	replayError    error // the error of replayer
+	readError      error // why the last frame could not be read, or nil
 	torn           Torn
 	done           func(*Store, Torn, error)
 }
@@ -122,7 +125,7 @@ func (r *recovery) readHeader() {
 	name := r.name()
 	r.s.f.Load(name, 0, headerBytes, func(data []byte, err error) {
 		h, bad := decodeHeader(r.s.group, data)
-		switch {
+		switch r.readError = err; {
 		case err != nil || bad != nil || !r.continuesLog(&h):
 			r.badStateFrame()
 		case r.found[r.at].Segment >= r.readWholeFrom || r.at > 0 && h.frame.Term > r.s.lastTerm():
@@ -155,7 +158,7 @@ func (r *recovery) readStateFrame(h header) {
 	name := r.name()
 	r.s.f.Load(name, headerBytes, h.data, func(data []byte, err error) {
 		fr, bad := h.withData(data)
-		if err != nil || bad != nil {
+		if r.readError = err; err != nil || bad != nil {
 			r.badStateFrame()
 			return
 		}
@@ -216,7 +219,10 @@ func (r *recovery) readEntries(state *Frame) {
 		f: r.s.f, group: r.s.group, name: g.name, at: g.edge, end: r.found[r.at].Length, term: state.Term,
 		load:  r.s.limits.MaxLoadBytes,
 		visit: r.addFrames,
-		done:  func(error) { r.segmentRead() },
+		done: func(err error) {
+			r.readError = err
+			r.segmentRead()
+		},
 	}
 	w.loadNext(0)
 }
@@ -335,5 +341,9 @@ func (r *recovery) cutTail(from int) {
 func (r *recovery) name() string { return fileName(r.s.folder, r.found[r.at].Segment) }
 
 func (r *recovery) failAsDamaged(format string, args ...any) {
-	r.done(nil, Torn{}, fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...)))
+	err := fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
+	if r.readError != nil && !errors.Is(r.readError, ErrFrame) {
+		err = fmt.Errorf("%w: %w: %w", err, env.ErrIO, r.readError)
+	}
+	r.done(nil, Torn{}, err)
 }

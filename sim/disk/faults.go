@@ -18,7 +18,7 @@ type faults struct {
 	//   - misdirected: writes to segments that will go to a wrong place;
 	//   - stale: reads of segments that will miss an earlier write.
 	failWrite, failSync, misdirected, stale int
-	// failReads is the percentage of loads and listings that fail.
+	// failReads is the percentage of the loads of segments that fail.
 	failReads int64
 	// failed: a call has failed since the process started, other than the load of a segment.
 	failed bool
@@ -124,16 +124,20 @@ func (x *faults) Misdirect() {
 // Later reads are right again.
 func (x *faults) ReadStale() { x.stale, x.hadBadRead = x.stale+1, true }
 
-// FailReads makes a percentage of the loads and listings fail from now on, as a bad cable or a network
-// volume does. The files stay intact.
+// FailReads makes a percentage of the loads of segments fail from now on, as a bad cable or a network
+// volume does. Other loads and listings fail a fiftieth as often. The files stay intact.
 func (x *faults) FailReads(percent int64) { x.failReads = percent }
 
 // failsRead reports whether the current load or listing must fail.
 func (d *Disk) failsRead(name string) bool {
-	if d.failReads == 0 || prng.Scale(prng.Hash(d.seed, d.operations, drawFailure), 100) >= d.failReads {
+	ofSegment, among := strings.HasSuffix(name, segments), int64(100)
+	if !ofSegment {
+		among *= 50 // or a node would never get past its journal
+	}
+	if d.failReads == 0 || prng.Scale(prng.Hash(d.seed, d.operations, drawFailure), among) >= d.failReads {
 		return false
 	}
-	d.hadBadRead, d.failed = true, d.failed || !strings.HasSuffix(name, segments)
+	d.hadBadRead, d.failed = true, d.failed || !ofSegment
 	return true
 }
 

@@ -28,9 +28,9 @@ func deleteTopics(x *exchange, q *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopi
 	if !slices.ContainsFunc(topics, func(t topicToDelete) bool { return !t.named }) {
 		names = mapped(topics, func(t topicToDelete) string { return t.name })
 	}
-	x.latest(names, func(v *view) {
+	x.confirmed(names, func(v *view, stale *api.Error) {
 		for i, t := range topics {
-			x.deleteTopic(v, t, refusals[i], &out.Topics[i])
+			x.deleteTopic(v, t, cmp.Or(refusals[i], stale), &out.Topics[i])
 		}
 	})
 }

@@ -34,14 +34,14 @@ func (x *exchange) changeConfigs(changes []configChange, validateOnly bool) []km
 	resource := func(c configChange) configResource { return c.configResource }
 	changes, refusals := onceEach(changes, resource)
 	out := defaults[kmsg.IncrementalAlterConfigsResponseResource](len(changes))
-	x.latest(topicsAmong(mapped(changes, resource)), func(v *view) {
+	x.confirmed(topicsAmong(mapped(changes, resource)), func(v *view, stale *api.Error) {
 		for i, c := range changes {
 			done := func(e *api.Error) {
 				out[i].ResourceType, out[i].ResourceName, out[i].ErrorCode, out[i].ErrorMessage = c.kind, c.name, errorCode(e), errorMessage(e)
 			}
 			x.checkConfigAccess(api.Acl_ALTER_CONFIGS, c.configResource, func(denied *api.Error) {
 				q, e := c.alteration(v)
-				if e = cmp.Or(denied, refusals[i], e); e != nil || len(q.GetSet())+len(q.GetUnset()) == 0 {
+				if e = cmp.Or(denied, refusals[i], stale, e); e != nil || len(q.GetSet())+len(q.GetUnset()) == 0 {
 					done(e)
 					return
 				}

@@ -65,13 +65,23 @@ func (x *exchange) changeUnless(refusal *api.Error, body api.RequestBody, done f
 // latest is topics, or allTopics for nil, with the changes that other nodes have acknowledged. While
 // the meta group has no leader, the view has what this node knows.
 func (x *exchange) latest(names []string, done func(*view)) {
-	x.ask(&api.MetadataRequest{OnlyNamed: true, Linearizable: true}, func(*api.Response) {
-		if names == nil {
-			x.allTopics(done)
-		} else {
-			x.topics(names, done)
-		}
+	x.ask(&api.MetadataRequest{OnlyNamed: true, Linearizable: true}, func(*api.Response) { x.topicsOrAll(names, done) })
+}
+
+// confirmed is latest for a change that is computed from the view. If the view may be old, done also
+// gets the error with which to refuse the change.
+func (x *exchange) confirmed(names []string, done func(*view, *api.Error)) {
+	x.retry(&api.MetadataRequest{OnlyNamed: true, Linearizable: true}, func(r *api.Response) {
+		x.topicsOrAll(names, func(v *view) { done(v, r.GetError()) })
 	})
+}
+
+func (x *exchange) topicsOrAll(names []string, done func(*view)) {
+	if names == nil {
+		x.allTopics(done)
+	} else {
+		x.topics(names, done)
+	}
 }
 
 // leaderDeadline is when a request with a timeout stops waiting for leaders. It uses half of the

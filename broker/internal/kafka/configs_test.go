@@ -56,6 +56,17 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	}
 }
 
+// A node that is behind must not append to the policy that it knows, which would bring "delete" back.
+func TestEditNeedsTheLatestConfigs(t *testing.T) {
+	c := newTestCluster(t)
+	c.createTopic("orders", 1)
+	current, behind := c.connect(1, Config{}), c.connect(3, Config{})
+	c.Hosts[addressOf(3)].Disk.Stall(c.World.Agenda.Now() + 4*env.Second)
+	wantText(t, "set", current.editConfigs(ordersConfigs, setting("cleanup.policy", "compact")), "0")
+	wantText(t, "append", behind.editConfigs(ordersConfigs, configEdit{Name: "cleanup.policy", Op: kmsg.IncrementalAlterConfigOpAppend, Value: new("compact")}), "0")
+	wantText(t, "configs", current.ownConfigs(), "[cleanup.policy=compact]")
+}
+
 // Tools that copy a topic set everything that they were told, the defaults too.
 func TestDescribedConfigsCanBeSetAndReplaced(t *testing.T) {
 	k := newTestCluster(t).createTopic("orders", 1)
