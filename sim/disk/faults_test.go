@@ -292,3 +292,26 @@ func TestShortFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestFailReads(t *testing.T) {
+	s := newSick(t)
+	s.handle.Create("g.seg", sector)
+	failures := func() (n int) {
+		for range 200 {
+			s.last++
+			s.handle.Load(s.last, "g.seg", 0, sector)
+			if s.run(); s.heard.loaded[s.last] == nil {
+				n++
+			}
+		}
+		return n
+	}
+	s.FailReads(25)
+	if n := failures(); n < 25 || n > 75 || !s.Impaired() || s.Failed() || s.HadDamage() {
+		t.Errorf("%d of 200 loads fail; impaired %t, failed %t, damaged %t", n, s.Impaired(), s.Failed(), s.HadDamage())
+	}
+	s.CancelFaults()
+	if n := failures(); n > 0 {
+		t.Errorf("%d loads fail after the fault", n)
+	}
+}

@@ -74,7 +74,7 @@ var exclusions = []struct {
 		why: "the workload has no consumer group on its main topic"},
 	{kinds: []Kind{SetOffsets}, only: []string{workloads.Group, workloads.Mixed, workloads.Transactions, workloads.Compaction},
 		why: "the workload needs no coordinator"},
-	{kinds: []Kind{AbortTransactions, DeleteGroup, LateRequests}, only: []string{workloads.Transactions, workloads.Compaction},
+	{kinds: []Kind{AbortTransactions, DeleteGroup, LateRequests, PauseCommits}, only: []string{workloads.Transactions, workloads.Compaction},
 		why: "the workload has no transactions"},
 	{kinds: []Kind{RetainTime, RetainBytes, CleanupPolicy}, only: []string{workloads.Retention, workloads.Mixed, workloads.Compaction},
 		why: "the workload's judges expect every record that no client has deleted"},
