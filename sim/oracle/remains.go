@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/journal"
@@ -115,7 +116,9 @@ func (r *Remains) replay(g *group, h *host) {
 		if m.partition() == nil || did.count == 0 {
 			continue
 		}
-		if data, _ := partition.Batch(f.Data); did.marker {
+		if data, restored := batchesOf(f.Data); restored {
+			log.addRestored(data)
+		} else if did.marker {
 			log.Ended[did.transaction], markers = did.commit, append(markers, Batch{base, data, did.transaction})
 		} else {
 			log.Batches = append(log.Batches, Batch{base, data, did.transaction})
@@ -129,6 +132,14 @@ func (r *Remains) replay(g *group, h *host) {
 	}
 	if log.Shard != nil {
 		r.noteCommits(log.Shard)
+	}
+}
+
+func (log *Remnant) addRestored(batches []byte) {
+	for data, rest, err := batch.Next(batches); err == nil; data, rest, err = batch.Next(rest) {
+		if base, _ := batch.Position(data); !batch.IsControl(data) {
+			log.Batches = append(log.Batches, Batch{Base: base, Data: data})
+		}
 	}
 }
 

@@ -188,14 +188,16 @@ func (r *restore) checkRecords(from, next api.Offset, batches []byte) {
 	var got []api.Offset
 	for data, rest, err := batch.Next(batches); err == nil; data, rest, err = batch.Next(rest) {
 		_ = batch.Visit(data, batch.NewCodecs(), func(offset api.Offset, record batch.Record) { // the records of a bad batch are missed
-			if offset >= from && bytes.Equal(record.Value, valueAt(offset)) {
+			if !bytes.Equal(record.Value, valueAt(offset)) {
+				r.fail("offset %d has the value %x instead of %x", offset, record.Value, valueAt(offset))
+			} else if offset >= from {
 				got = append(got, offset)
 			}
 		})
 	}
 	want := slices.DeleteFunc(slices.Clone(r.offsets), func(offset api.Offset) bool { return offset < from || offset >= next })
 	if !slices.Equal(got, want) {
-		r.fail("a fetch of the offsets from %d to %d has the right records at %v instead of %v", from, next, got, want)
+		r.fail("a fetch of the offsets from %d to %d has records at %v instead of %v", from, next, got, want)
 	}
 }
 

@@ -33,10 +33,9 @@ func (d *Disaster) expectationOf(p *meta.Partition) *expectation {
 	for _, b := range log.Batches {
 		commit, ended := log.Ended[b.Transaction]
 		if b.Transaction == (oracle.Transaction{}) || commit || !ended && d.commits[b.Transaction] {
-			records, _ := batch.Records(b.Data, d.run.Oracle.Codecs) // a leader has checked the batch
-			for i, r := range records {
-				e.expect(b.Base+api.Offset(i), r)
-			}
+			data := slices.Clone(b.Data)
+			batch.SetBaseOffset(data, b.Base)
+			_ = batch.Visit(data, d.run.Oracle.Codecs, e.expect) // a leader has checked the batch
 		}
 	}
 	return e
@@ -85,9 +84,11 @@ func (v *verifier) checkRecords(e *expectation, from api.Offset, r core.Result) 
 	for _, record := range r.Records {
 		read[record.Offset] = workloads.ParseRecord(record.Offset, record.Record)
 	}
-	for at := from; at < r.Next; at++ {
+	// A restored log may have gaps of billions of offsets.
+	for _, at := range slices.Concat(slices.Sorted(maps.Keys(e.records)), slices.Sorted(maps.Keys(read))) {
 		want, due := e.records[at]
 		switch got, found := read[at]; {
+		case at < from || at >= r.Next:
 		case due && found && got != want:
 			v.fail(NotRecovered, e.Group, "offset %d of %s has value %d, and had value %d before", at, e, got.Value, want.Value)
 		case due && !found && at >= v.run.Oracle.LogStart(e.Group) && !v.run.Oracle.Cleaned(e.Group, at):
