@@ -30,7 +30,7 @@ func (a administration) changeReplicas(f *plan.Fault) bool {
 	return true
 }
 
-// reassign gives a partition as many replicas as it has on random nodes, or cancels that.
+// reassign gives a partition replicas on random nodes, or cancels that.
 func (a administration) reassign(f *plan.Fault) bool {
 	p := a.run.Partition(f.Target)
 	if p == nil {
@@ -40,7 +40,7 @@ func (a administration) reassign(f *plan.Fault) bool {
 	if f.Strength == 0 {
 		target = &api.Assignment{}
 		nodes := slices.Clone(a.run.Oracle.Meta().Nodes())
-		for i := range uint64(len(p.Wanted())) {
+		for i := range uint64(min(cmp.Or(f.Replicas, len(p.Wanted())), len(nodes))) {
 			at := int(draw(a.run, f, drawPeer+i, int64(len(nodes))))
 			target.Nodes = append(target.Nodes, uint64(nodes[at].ID))
 			nodes = slices.Delete(nodes, at, at+1)

@@ -219,6 +219,9 @@ func (l *logs) PendingCompaction(id api.GroupID) string {
 func (l *logs) overdue(g *group) string {
 	p := g.machine.partition()
 	want, end := p.Settings().Compaction, g.committedEnd(p.LogStart())
+	if want.MinLag == unlimited && g.clean.point < end {
+		return "" // a pass may wait for the records that the last one has left, and these stay too young
+	}
 	exceeds := func(age int64, limit api.Milliseconds) bool { return (api.Milliseconds(age)-ageSlack)/2 > limit }
 	for offset, r := range g.clean.between(p.LogStart(), min(g.clean.point, end-1)) {
 		if r.isTombstone() && exceeds(millis(l.world.Now()-r.passed), want.DeleteRetention) {

@@ -108,6 +108,8 @@ func (f *Fault) Check() error {
 		return fmt.Errorf("there is no role %q; the roles are %v", f.Target.Role, roles)
 	case f.At < 0 || f.Length < 0 || f.Length > maxTime-f.At || f.Strength < 0 || f.Delay < 0 || f.Client < 0:
 		return errors.New("times, delays, strengths and clients are not negative, and a fault ends within a day")
+	case f.Replicas < 0 || f.Replicas > maxReplicas:
+		return fmt.Errorf("%d replicas; from 1 to %d are possible", f.Replicas, maxReplicas)
 	case f.Target.Node < 0 || f.Target.Nth < 0 || f.Target.Partition < 0:
 		return errors.New("the numbers of nodes, followers and partitions are not negative")
 	case (f.Kind == BitFlip || f.Kind == BadSector) && f.Target.Node == 0:

@@ -15,7 +15,7 @@ const (
 	CancelMove Kind = "cancel-move"
 	// SetReplicas: Strength becomes a topic's replication factor.
 	SetReplicas Kind = "set-replicas"
-	// Reassign: a partition gets a new list of as many replicas, on any nodes. With a Strength above 0,
+	// Reassign: a partition gets a new list of replicas, on any nodes. With a Strength above 0,
 	// the reassignment that is under way is cancelled instead.
 	Reassign Kind = "reassign"
 )
@@ -29,16 +29,15 @@ func (g *generator) addCommands() {
 	g.maybeAddScenario("reassignments", f.Membership, play.reassignments)
 }
 
-// command draws a command that changes the replicas of the target partition. A plan that damages
-// disks gets no command that would make it fragile, unless it is fragile already.
+// command draws a command that changes the replicas of the target partition.
 func (g script) command(s *prng.Stream, at Milliseconds, target Target) Fault {
-	kinds, fewest := []Kind{AddReplica, SetReplicas}, int64(SturdyVoters)
-	if !g.plan.Families.Disk || g.plan.Fragile() {
-		kinds, fewest = append(kinds, SetReplicas, DropReplica, DropReplica, RenewReplica), 1
+	kinds := []Kind{AddReplica, SetReplicas}
+	if g.fewestReplicas() == 1 {
+		kinds = append(kinds, SetReplicas, DropReplica, DropReplica, RenewReplica)
 	}
 	f := Fault{Kind: kinds[s.Below(int64(len(kinds)))], At: at, Target: target}
 	if f.Kind == SetReplicas {
-		f.Strength = s.Between(fewest, max(fewest, min(5, int64(g.plan.Nodes)+1)))
+		f.Strength = g.drawReplicas(s)
 	}
 	return f
 }
@@ -63,6 +62,9 @@ func (g script) reassignments(s *prng.Stream, at Milliseconds) {
 	g.joinNode()
 	f := Fault{Kind: Reassign, At: max(at, g.scaled(12_000)), Target: g.partition(s)}
 	for range s.Between(1, 5) {
+		if f.Replicas = 0; f.Strength == 0 && s.Chance(1, 2) {
+			f.Replicas = int(g.drawReplicas(s))
+		}
 		g.schedule(f)
 		f.At, f.Strength = f.At+between(s, 50, 900), s.Below(2)
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
@@ -56,7 +57,7 @@ func drawPolicy(s *prng.Stream) int64      { return []int64{0, 1, 1, 1, 2, 2}[s.
 func deleteRetention(s *prng.Stream) int64 { return logBetween(s, 256, 8_000) }
 func minLag(s *prng.Stream) int64          { return logBetween(s, 16, 500) }
 func maxLag(s *prng.Stream) int64          { return logBetween(s, 500, 4_000) }
-func dirtyRatio(s *prng.Stream) int64      { return s.Between(1, 70) }
+func dirtyRatio(s *prng.Stream) int64      { return orExtreme(s, s.Between(1, 70), 1, 100) }
 
 // addCompactionFaults changes the configs of the compacted topic, and disturbs its passes.
 func (g *generator) addCompactionFaults() {
@@ -66,9 +67,11 @@ func (g *generator) addCompactionFaults() {
 		g.maybeAddFaults(kind, 1, 8, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = topic, strength(s) })
 	}
 	change(CleanupPolicy, drawPolicy)
-	change(DeleteRetention, orNone(deleteRetention))
-	change(MinLag, orNone(minLag))
-	change(MaxLag, orNone(func(s *prng.Stream) int64 { return max(maxLag(s), int64(l.Compaction.MinLag)) }))
+	change(DeleteRetention, func(s *prng.Stream) int64 { return orExtreme(s, orNone(deleteRetention)(s), 1, math.MaxInt64) })
+	change(MinLag, func(s *prng.Stream) int64 { return orExtreme(s, orNone(minLag)(s), 1, math.MaxInt64) })
+	change(MaxLag, orNone(func(s *prng.Stream) int64 {
+		return orExtreme(s, max(maxLag(s), int64(l.Compaction.MinLag)), 1, math.MaxInt64)
+	}))
 	change(DirtyRatio, orNone(dirtyRatio))
 	g.setOtherConfigs(topic)
 	if s.Chance(1, 3) {

@@ -350,6 +350,8 @@ type Fault struct {
 	Lose int64 `json:"lose,omitempty"`
 	Mix  int64 `json:"mix,omitempty"`
 	Tear int64 `json:"tear,omitempty"`
+	// Replicas is the number of replicas after a Reassign; 0 keeps it.
+	Replicas int `json:"replicas,omitempty"`
 	// Rack is the node's new rack in a fault of kind SetRack, "" for none.
 	Rack string `json:"rack,omitempty"`
 	// Name and Value are the topic config that a SetConfig sets. An empty Value restores the default.

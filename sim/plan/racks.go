@@ -66,7 +66,7 @@ func (g *generator) addRacks() {
 		})
 	}
 	if g.plan.Families.Membership {
-		g.addFaults(s, Rebalance, s.Between(1, 2), func(s *prng.Stream, f *Fault) { f.Strength = s.Between(1, 4) })
+		g.addFaults(s, Rebalance, s.Between(1, 2), func(s *prng.Stream, f *Fault) { f.Strength = orExtreme(s, s.Between(1, 4), 100) })
 	}
 }
 

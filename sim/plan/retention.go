@@ -1,13 +1,15 @@
 package plan
 
 import (
+	"math"
+
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// Bounds of a topic's retention time, in milliseconds. They are below Plan.Liveness, the time
+// Bounds of a topic's usual retention time, in milliseconds. They are below Plan.Liveness, the time
 // allowed for recovery, so that a run can wait for records to expire and check that they go.
 const (
-	shortestRetention = 10_000
+	shortestRetention = 1_024
 	longestRetention  = 16_000
 )
 
@@ -63,8 +65,13 @@ func orNone(draw func(*prng.Stream) int64) func(*prng.Stream) int64 {
 	}
 }
 
-func retentionTime(s *prng.Stream) int64  { return s.Between(shortestRetention, longestRetention) }
-func retentionBytes(s *prng.Stream) int64 { return s.Between(8, 96) * kibi }
-func segmentBytes(s *prng.Stream) int64   { return s.Between(4, 64) * kibi }
-func messageBytes(s *prng.Stream) int64   { return s.Between(1, 24) * kibi }
-func morePartitions(s *prng.Stream) int64 { return s.Between(1, 2) }
+func retentionTime(s *prng.Stream) int64 {
+	return orExtreme(s, logBetween(s, shortestRetention, longestRetention), 1, math.MaxInt64)
+}
+
+func retentionBytes(s *prng.Stream) int64 {
+	return orExtreme(s, logBetween(s, 4, 96)*kibi, 1, math.MaxInt64)
+}
+func segmentBytes(s *prng.Stream) int64   { return orExtreme(s, s.Between(4, 64)*kibi, 4*kibi, 1<<30) }
+func messageBytes(s *prng.Stream) int64   { return orExtreme(s, s.Between(1, 24)*kibi, kibi, 10<<20) }
+func morePartitions(s *prng.Stream) int64 { return orExtreme(s, 1, 2, 3, 9) }

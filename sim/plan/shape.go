@@ -19,7 +19,7 @@ func (p *Plan) ReplicationFactor() int { return min(cmp.Or(p.Replicas, SturdyVot
 // lose power, but its disks must stay whole, and its nodes must come back.
 func (p *Plan) Fragile() bool {
 	return p.Least(SetReplicas, int64(p.ReplicationFactor())) < SturdyVoters || slices.ContainsFunc(p.Faults, func(f Fault) bool {
-		return f.Kind == DropReplica || f.Kind == RenewReplica
+		return f.Kind == DropReplica || f.Kind == RenewReplica || f.Replicas > 0 && f.Replicas < SturdyVoters
 	})
 }
 

@@ -135,7 +135,7 @@ var table = []Row{
 		Effect: "the topic is to have # replicas"},
 	{Name: "set-offsets", Family: groups, Strength: number(20, 1, 100), Limits: looped,
 		Effect: "an operator commits and resets the offsets of this idle group, and deletes it"},
-	{Name: "reassign", Family: membership, Hits: Partition, Strength: number(0, 0, 1), Traits: Moves,
+	{Name: "reassign", Family: membership, Hits: Partition, Fields: "replicas", Strength: number(0, 0, 1), Traits: Moves,
 		Effect: "an operator cancels its reassignment", Variants: variants{0: "an operator names new nodes for its replicas"}},
 	{Name: "cleanup-policy", Family: topics, Hits: Topic, Strength: number(1, 0, 2), Config: "cleanup.policy",
 		Effect: "the topic's policy becomes compact,delete", Variants: variants{0: "back to the default", 1: "the topic's policy becomes compact"}},

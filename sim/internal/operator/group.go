@@ -2,7 +2,9 @@ package operator
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
@@ -39,7 +41,7 @@ func (o offset) String() string {
 	if isGroup(o) {
 		return "the group itself"
 	}
-	return fmt.Sprintf("offset %d %q in partition %d", o.offset, o.metadata, o.partition)
+	return fmt.Sprintf("offset %d %.40q in partition %d", o.offset, o.metadata, o.partition)
 }
 
 // SetOffsets carries out a fault of that kind.
@@ -83,6 +85,9 @@ func (g *group) change(c *core.Client, done func(over bool)) {
 	g.ledger.apply(c, ch, done)
 }
 
+// longestMetadata is Kafka's offset.metadata.max.bytes.
+const longestMetadata = 4096
+
 // drawOffsets draws offsets for one or more partitions. The offset -1 removes a committed one.
 func (g *group) drawOffsets(name string, least int64) (ch change[offset], list []*api.GroupOffset) {
 	s, partitions := g.random, int64(g.run.Plan.Workload.Partitions)
@@ -90,6 +95,9 @@ func (g *group) drawOffsets(name string, least int64) (ch change[offset], list [
 	last := min(first+s.Below(3), partitions-1)
 	for p := first; p <= last; p++ {
 		o := offset{int32(p), pick(s, least, s.Below(1<<40)), pick(s, "", fmt.Sprint("note ", s.Below(100)))}
+		if s.Chance(1, 8) {
+			o.offset, o.metadata = pick[int64](s, 0, math.MaxInt64), pick(s, "", strings.Repeat("n", longestMetadata))
+		}
 		if o.offset >= 0 {
 			ch.add = append(ch.add, o)
 		}
