@@ -179,6 +179,8 @@ func (r *run) countAdminOperations() {
 // ones, whose faults may damage a majority of the nodes, and those that have lost their majority.
 func (r *run) options() checker.Options {
 	var o checker.Options
+	// Retention does not wait for readers, and an unrestricted run has no logs that stand in for them.
+	o.Thresholds.AllowUnjudged = r.Plan.Unrestricted && len(r.Plan.RetainingTopics()) > 0
 	if r.Plan.Small || r.Plan.Unrestricted || r.Former != nil {
 		return o
 	}

@@ -33,7 +33,7 @@ func (g *generator) fewestReplicas() int64 {
 // others keep their long logs.
 func (g *generator) stretchDeletions() {
 	s := g.seed.Split("deletions")
-	if !s.Chance(1, 4) {
+	if !s.Chance(1, 4) || g.plan.Unrestricted { // only what clients have read is judged then
 		return
 	}
 	for i := range g.plan.Operations {

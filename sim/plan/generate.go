@@ -106,6 +106,9 @@ func (g *generator) finish() {
 			w.Added += int(f.Strength)
 		}
 	}
+	if len(p.Thresholds) == 0 {
+		p.Thresholds = nil // as in a plan that was read from a file
+	}
 	w.Ops, w.Length = p.Scale(w.Ops), histories.Time(p.Safety)*histories.Time(millisecond)
 	p.Operations = workloads.Generate(p.Seed, *w)
 }

@@ -90,7 +90,7 @@ type schedule struct {
 	edit func(*generator)
 }
 
-// maxDrafts bounds the search for a plan with a needed kind. The rarest is in one draft of about 30.
+// maxDrafts bounds the search for a plan with a needed kind.
 const maxDrafts = 500
 
 // generate makes a plan from three inputs: a workload, a fault schedule and settings. If the workload

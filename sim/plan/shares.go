@@ -38,12 +38,12 @@ type share struct {
 }
 
 var shares = []share{
-	{budget{42, 100}, denseSchedules("")},
-	{budget{22, 250}, briefScenarios()},
-	{budget{7, 400}, []schedule{lostMajority}},
-	{budget{3, 400}, []schedule{lostPartitions}},
-	{budget{18, 300}, []schedule{swarm(shortLength)}},
-	{budget{8, 800}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
+	{budget{48, 280}, denseSchedules("")},
+	{budget{22, 400}, briefScenarios()},
+	{budget{7, 600}, []schedule{lostMajority}},
+	{budget{2, 450}, []schedule{lostPartitions}},
+	{budget{15, 570}, []schedule{swarm(shortLength)}},
+	{budget{6, 1700}, []schedule{swarm(FullLength / 2), swarm(FullLength)}},
 }
 
 // spread maps seeds to points by multiples of the golden ratio. Unlike with a hash, any few hundred

@@ -189,9 +189,6 @@ func (g *generator) drawThresholds() {
 	if s := all.Split("few shards"); p.Workload.Grouped() && s.Chance(5, 6) {
 		p.Thresholds[groupShards] = s.Between(1, 2) // idle shards only cost time
 	}
-	if len(p.Thresholds) == 0 {
-		p.Thresholds = nil // as in a plan that was read from a file
-	}
 	for i := range p.Faults {
 		if t := &p.Faults[i].Target; t.Topic == api.GroupsTopic && !p.Pipeline.Used() {
 			t.Partition = p.Coordinator().Partition

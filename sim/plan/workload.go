@@ -15,15 +15,15 @@ type workload struct {
 }
 
 var allWorkloads = []workload{
-	{"log", budget{8, 100}, (*generator).ordinary, nil},
-	{"idle", budget{4, 250}, (*generator).idle, func(g *generator) { g.plan.Config.Quiesce = true }},
-	{"direct", budget{4, 100}, func(g *generator) { g.needsProcessFaults = true }, (*generator).writeDirectly},
-	{workloads.Retention, budget{10, 130}, (*generator).ordinary, nil},
-	{workloads.Group, budget{17, 180}, (*generator).ordinary, nil},
-	{workloads.Membership, budget{9, 160}, (*generator).ordinary, nil},
-	{workloads.Mixed, budget{8, 300}, (*generator).ordinary, nil},
-	{workloads.Transactions, budget{24, 180}, (*generator).transactions, (*generator).tuneTransactions},
-	{workloads.Compaction, budget{16, 150}, (*generator).compaction, (*generator).tuneCompaction},
+	{"log", budget{7, 320}, (*generator).ordinary, nil},
+	{"idle", budget{4, 600}, (*generator).idle, func(g *generator) { g.plan.Config.Quiesce = true }},
+	{"direct", budget{4, 320}, func(g *generator) { g.needsProcessFaults = true }, (*generator).writeDirectly},
+	{workloads.Retention, budget{10, 290}, (*generator).ordinary, nil},
+	{workloads.Group, budget{19, 470}, (*generator).ordinary, nil},
+	{workloads.Membership, budget{10, 450}, (*generator).ordinary, nil},
+	{workloads.Mixed, budget{7, 550}, (*generator).ordinary, nil},
+	{workloads.Transactions, budget{24, 350}, (*generator).transactions, (*generator).tuneTransactions},
+	{workloads.Compaction, budget{15, 250}, (*generator).compaction, (*generator).tuneCompaction},
 }
 
 // Workloads returns the names that a Recipe takes.
