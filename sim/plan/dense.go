@@ -133,6 +133,9 @@ func (g *generator) repeat(s *prng.Stream, samples []Fault) {
 		if f.Moment.Aimed() && s.Chance(1, 2) { // most events are rare
 			f.Moment, f.Event, f.Nth, f.Delay = AtOnce, "", 0, 0
 		}
+		if f.Kind == RenewReplica && s.Chance(1, 2) {
+			g.stallBefore(s, f)
+		}
 		if f.Kind == CancelMove {
 			g.schedule(Fault{Kind: Move, At: at, Target: f.Target})
 		}

@@ -82,6 +82,7 @@ func (g *generator) drawFaults() {
 	g.addScenarios()
 	g.addCoordinatorFaults()
 	g.addCommands()
+	g.addRenewals()
 	g.addPairs()
 	g.addAimedFaults()
 	script{g}.addOutage()
