@@ -36,12 +36,13 @@ The seeds are run. For each kind of fault, and everything else in a plan that go
 wrong, the report says how often it was planned and how often it fired. Then plans
 are run again without one of that kind: it was effective if what nodes and clients
 received is not the same. Last come the marks, which the broker sets on rare paths;
-for them each scenario is played too.
+for them each scenario is played too. The report ends with the pairs of features that
+no standard plan has, and the reasons.
 
-A kind that was never planned, fired or effective, a mark never hit, and a scenario
-that does not pass, fail the audit.
+These fail the audit: a kind that was never planned, fired or effective, a mark never
+hit, a scenario that never passes, a pair without a reason, and any run that fails.
 
-With --quick the audit ends as soon as each scenario was played, each kind has shown
+With --quick the audit ends as soon as each scenario has passed, each kind has shown
 an effect and each mark was hit. --seeds and --staged are then only upper bounds.`,
 		Example: "  reprise-sim audit --seeds 1..100 --budget 20m",
 		Args:    cli.NoArguments,
@@ -89,6 +90,7 @@ func (f *auditFlags) run(cmd *cobra.Command, first, last uint64) error {
 	if err != nil {
 		return err
 	}
+	a.ledger.unmet = unmetPairs(first, maxPairPlans)
 	fmt.Fprint(cmd.OutOrStdout(), a.ledger.report())
 	if len(a.ledger.zeros()) > 0 {
 		return cli.ErrSilent
@@ -111,23 +113,23 @@ func (a *auditor) runAll(ctx context.Context, f *auditFlags, first, last uint64)
 	if err := a.runSeeds(ctx, first, last, began.Add(f.budget/2)); err != nil {
 		return err
 	}
-	if err := a.stage(ctx, first, uint64(f.staged), began.Add(f.budget)); err != nil {
+	if err := a.stage(ctx, scenarioNames(), first, uint64(f.staged), began.Add(f.budget)); err != nil {
 		return err
 	}
 	return a.tryWithoutFaults(ctx, f.samples, began.Add(f.budget))
 }
 
 // seedsPerRound is how many seeds a round of runQuickly runs.
-const seedsPerRound = 8
+const seedsPerRound = 64
 
 // runQuickly works in rounds, until the ledger has seen everything or nothing is left to run. A
-// round runs the next seeds, plays each scenario once more while a mark is missing, and tries the
+// round runs the next seeds, plays each scenario that has not passed yet, and tries the
 // kinds of fault that have shown no effect yet.
 func (a *auditor) runQuickly(ctx context.Context, f *auditFlags, first, last uint64) error {
-	end := time.Now().Add(f.budget)
+	end, due := time.Now().Add(f.budget), scenarioNames()
 	for round := uint64(0); !a.ledger.hasSeenAll() && time.Now().Before(end) && ctx.Err() == nil; round++ {
 		seeds := round <= (last-first)/seedsPerRound
-		scenarios := round < uint64(f.staged) && (round == 0 || len(a.ledger.missingMarks()) > 0)
+		scenarios := round < uint64(f.staged) && len(due) > 0
 		if !seeds && !scenarios {
 			break
 		}
@@ -136,7 +138,8 @@ func (a *auditor) runQuickly(ctx context.Context, f *auditFlags, first, last uin
 			err = a.runSeeds(ctx, from, from+min(seedsPerRound-1, last-from), end)
 		}
 		if err == nil && scenarios {
-			err = a.stage(ctx, first+round, 1, end)
+			err = a.stage(ctx, due, first+round, 1, end)
+			due = a.ledger.inconclusive()
 		}
 		if err == nil {
 			err = a.tryWithoutFaults(ctx, 1, end)
@@ -171,13 +174,19 @@ func (a *auditor) runSeeds(ctx context.Context, first, last uint64, end time.Tim
 	})
 }
 
-// stage runs every scenario with a number of seeds.
-func (a *auditor) stage(ctx context.Context, first, seeds uint64, end time.Time) error {
-	all := plan.Scenarios()
-	tasks := make(chan task, len(all)*int(seeds))
+func scenarioNames() (names []string) {
+	for _, s := range plan.Scenarios() {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// stage runs scenarios with a number of seeds each.
+func (a *auditor) stage(ctx context.Context, scenarios []string, first, seeds uint64, end time.Time) error {
+	tasks := make(chan task, len(scenarios)*int(seeds))
 	for i := range seeds {
-		for _, s := range all {
-			tasks <- task{Seed: first + i, Scenario: s.Name}
+		for _, name := range scenarios {
+			tasks <- task{Seed: first + i, Scenario: name}
 		}
 	}
 	close(tasks)

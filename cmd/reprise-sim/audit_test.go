@@ -42,6 +42,7 @@ func TestKnobs(t *testing.T) {
 func audited() *ledger {
 	l := *good()
 	l.seeds, l.marks, l.entries = maps.Clone(l.seeds), maps.Clone(l.marks), slices.Clone(l.entries)
+	l.passed = maps.Clone(l.passed)
 	for i, e := range l.entries {
 		own := *e
 		l.entries[i] = &own
@@ -86,7 +87,9 @@ func TestZeros(t *testing.T) {
 		"crash was never tried":     func(l *ledger) { l.entries[0].tried = 0 },
 		"crash has no effect, in 3": func(l *ledger) { l.entries[0].effective = 0 },
 		"was never hit":             func(l *ledger) { l.marks[marks()[0]] = 0 },
-		"1 of 101 seeds failed":     func(l *ledger) { l.add(plan.Generate(101), &outcome{Seed: 101, Verdict: checker.Fail}) },
+		"run --seed 9999":           func(l *ledger) { l.add(plan.Generate(9999), &outcome{Seed: 9999, Verdict: checker.Fail}) },
+		"no run of the scenario x":  func(l *ledger) { l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Weak}) },
+		"racks and moves never":     func(l *ledger) { l.unmet = []featurePair{{"racks", "moves"}} },
 		"seed 1 fails without one":  func(l *ledger) { l.countTrial(trial{l.entries[0], nil}, &outcome{Seed: 1, Verdict: checker.Fail}) },
 	} {
 		l := audited()

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,14 +15,15 @@ import (
 // effect and that the runs reach every rare code path.
 type ledger struct {
 	seeds   map[uint64]*outcome
-	failed  int // number of failed seeds, which are useless as a baseline for reruns
 	entries []*entry
 	marks   map[string]int
 	trials  int
 	stages  int // scenarios run
-	// finds has a line for each scenario that did not pass, and for each plan that failed with a
-	// fault removed.
+	// finds has a line for each run that failed.
 	finds []string
+	// passed says of each scenario that was played whether a run of it has passed.
+	passed map[string]bool
+	unmet  []featurePair
 }
 
 // entry counts how often one kind of fault, operation or setting was planned, occurred, and had an
@@ -44,7 +46,7 @@ type trial struct {
 }
 
 func newLedger() *ledger {
-	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int)}
+	l := &ledger{seeds: make(map[uint64]*outcome), marks: make(map[string]int), passed: make(map[string]bool)}
 	for _, k := range knobs() {
 		l.entries = append(l.entries, &entry{knob: k})
 	}
@@ -54,8 +56,8 @@ func newLedger() *ledger {
 // add counts the outcome of a seed.
 func (l *ledger) add(p *plan.Plan, o *outcome) {
 	l.seeds[o.Seed] = o
-	if !isComparable(o) {
-		l.failed++
+	if p.Scenario != nil && o.Verdict == checker.Pass {
+		l.passed[p.Scenario.Name] = true
 	}
 	for _, a := range l.entries {
 		planned := a.count(p)
@@ -69,22 +71,29 @@ func (l *ledger) add(p *plan.Plan, o *outcome) {
 			a.seeds = append(a.seeds, o.Seed)
 		}
 	}
-	l.mark(o)
+	l.count(task{Seed: o.Seed}, o)
 }
 
-func (l *ledger) mark(o *outcome) {
+// count notes a run's marks, and its failure.
+func (l *ledger) count(t task, o *outcome) {
 	for name, n := range o.Marks {
 		l.marks[name] += n
+	}
+	if o.Verdict == checker.Fail {
+		l.finds = append(l.finds, fmt.Sprintf("%s: %s", commandToRepeat(t), strings.Join(o.Anomalies, ", ")))
 	}
 }
 
 // countScenario counts the outcome of a scenario.
 func (l *ledger) countScenario(t task, o *outcome) {
 	l.stages++
-	l.mark(o)
-	if o.Verdict != checker.Pass {
-		l.finds = append(l.finds, fmt.Sprintf("%s: %s %s", commandToRepeat(t), o.Verdict, strings.Join(o.Anomalies, ", ")))
-	}
+	l.count(t, o)
+	l.passed[t.Scenario] = l.passed[t.Scenario] || o.Verdict == checker.Pass
+}
+
+// inconclusive returns the scenarios that were played, but have not passed yet.
+func (l *ledger) inconclusive() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.passed)), func(name string) bool { return l.passed[name] })
 }
 
 // trial returns a seed's plan with one occurrence of the entry's fault, operation or setting
@@ -116,9 +125,10 @@ func (l *ledger) countTrial(t trial, o *outcome) {
 	}
 }
 
-// hasSeenAll reports whether every kind of fault has shown an effect, and every mark was hit.
+// hasSeenAll reports whether every kind of fault has shown an effect, every mark was hit, and every
+// scenario has passed.
 func (l *ledger) hasSeenAll() bool {
-	return len(l.missingMarks()) == 0 && !slices.ContainsFunc(l.entries, func(a *entry) bool { return a.effective == 0 })
+	return len(l.missingMarks())+len(l.inconclusive()) == 0 && !slices.ContainsFunc(l.entries, func(a *entry) bool { return a.effective == 0 })
 }
 
 func (l *ledger) missingMarks() []string {
@@ -143,11 +153,15 @@ func (l *ledger) zeros() (found []string) {
 	for _, m := range l.missingMarks() {
 		found = append(found, fmt.Sprintf("mark %q was never hit", m))
 	}
-	found = append(found, l.finds...)
-	if l.failed > 0 {
-		found = append(found, fmt.Sprintf("%d of %d seeds failed, and were not used", l.failed, len(l.seeds)))
+	for _, name := range l.inconclusive() {
+		found = append(found, fmt.Sprintf("no run of the scenario %s has passed", name))
 	}
-	return found
+	for _, pair := range l.unmet {
+		if pair.lacksReason() {
+			found = append(found, fmt.Sprintf("%s and %s never meet, and have no reason", pair[0], pair[1]))
+		}
+	}
+	return append(found, l.finds...)
 }
 
 // report formats all counts as a table, followed by the verdict of 'reprise-sim audit'.
@@ -162,6 +176,7 @@ func (l *ledger) report() string {
 	for _, m := range marks() {
 		fmt.Fprintf(&b, "%9d  %s\n", l.marks[m], m)
 	}
+	b.WriteString("features that never meet\n" + describeApart(l.unmet))
 	zeros := l.zeros()
 	for _, z := range zeros {
 		fmt.Fprintf(&b, "FAIL: %s\n", z)

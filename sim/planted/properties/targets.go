@@ -22,7 +22,10 @@ type target struct {
 // TestAgainstModel. Other properties get 1.
 const modelShare = 10
 
-// findTargets reads the tests of a module. Properties count only in the broker, where the search is for bugs
+// rules is the one package outside the broker whose property tests drive the broker's state machines.
+const rules = "sim/internal/effects"
+
+// findTargets reads the tests of a module. Properties count only for the broker, where the search is for bugs
 // that users can meet.
 func findTargets(module fs.FS) (properties, fuzzers []target, err error) {
 	err = fs.WalkDir(module, ".", func(dir string, entry fs.DirEntry, err error) error {
@@ -37,8 +40,8 @@ func findTargets(module fs.FS) (properties, fuzzers []target, err error) {
 			switch t := (target{"./" + dir, name, 1}); {
 			case strings.HasPrefix(name, "Fuzz"):
 				fuzzers = append(fuzzers, t)
-			case strings.HasPrefix(name, "Test") && strings.HasPrefix(dir, "broker") && calls.reaches(name, "rapid.Check", "rapid.MakeCheck"):
-				if calls.reaches(name, "t.Repeat") || strings.Contains(name, "Against") {
+			case strings.HasPrefix(name, "Test") && (strings.HasPrefix(dir, "broker") || dir == rules) && calls.reaches(name, "rapid.Check", "rapid.MakeCheck"):
+				if calls.reaches(name, "t.Repeat") || strings.Contains(name, "Against") || dir == rules {
 					t.share = modelShare
 				}
 				properties = append(properties, t)
