@@ -62,6 +62,7 @@ func (g *generator) condense(theme Kind) {
 		}
 	}
 	g.repeat(s, samples)
+	g.addBackground()
 }
 
 // hurry makes the clients busy, the disks fast and the files small.

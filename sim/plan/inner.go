@@ -4,7 +4,7 @@ import "github.com/reprise-mq/reprise/broker/prng"
 
 // Faults of a node's inner calls. Strength is the percentage of the calls that fail.
 const (
-	// FailReads: loads and listings of the disk fail, although the files are intact.
+	// FailReads: loads of segments fail, and rarely other reads, although the files are intact.
 	FailReads Kind = "fail-reads"
 	// FailCalls: barriers, proposals, lookups and requests to other nodes fail, before or after their effect.
 	FailCalls Kind = "fail-calls"
@@ -21,5 +21,26 @@ func (g *generator) addInnerFaults() {
 	}
 	if g.plan.Families.Disk {
 		g.maybeAddFaults(FailReads, 2, 8, draw)
+	}
+}
+
+// addBackground gives some dense plans the faults that stop no work: inner calls that fail on all nodes
+// and all the time, and one round of malformed requests.
+func (g *generator) addBackground() {
+	p, s := g.plan, g.seed.Split("background")
+	everywhere := func(kind Kind) {
+		percent := logBetween(s, 4, 30)
+		for node := range p.Nodes {
+			g.schedule(Fault{Kind: kind, At: denseStart, Length: p.Safety, Target: Target{Node: node + 1}, Strength: percent})
+		}
+	}
+	if p.Families.Load && s.Chance(1, 3) {
+		everywhere(FailCalls)
+	}
+	if p.Families.Disk && s.Chance(1, 4) {
+		everywhere(FailReads)
+	}
+	if p.Families.Load && s.Chance(1, 2) {
+		g.schedule(Fault{Kind: Malformed, At: between(s, denseStart, int64(p.Safety)), Target: g.target(s), Strength: 250})
 	}
 }
