@@ -1,6 +1,8 @@
 package oracle
 
 import (
+	"math"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -41,4 +43,19 @@ func (g *group) locate(command []byte, at located) {
 		at.count = int32(batch.End(at.batch) - at.base)
 		g.records = append(g.records, at)
 	}
+}
+
+// CommitMarkers counts the commit markers of transactions that partitions have ever got.
+func (l *logs) CommitMarkers() (n int) {
+	for _, id := range l.Groups() {
+		if g := l.groups[id]; g.machine.partition() != nil {
+			for _, at := range g.records {
+				// The highest producer id is that of the markers which fill the gaps of a restore.
+				if m, ok := batch.ParseMarker(at.batch); ok && m.Commit && m.Producer != math.MaxInt64 {
+					n++
+				}
+			}
+		}
+	}
+	return n
 }

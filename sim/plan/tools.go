@@ -28,7 +28,7 @@ func (g *generator) addTools() {
 			g.addFaults(s, kind, 1, func(s *prng.Stream, f *Fault) { f.At, f.Strength = (quiet+f.At)/2, s.Between(low, high) })
 		}
 	}
-	add(KafkaAdmin, 30, 100)
+	add(KafkaAdmin, 50, 250)
 	add(Restore, 10, 60)
 	if g.plan.Pipeline.Used() {
 		add(PauseCommits, 5, 20)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/reprise-mq/reprise/broker/api"
-	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
@@ -45,8 +44,10 @@ func (k *cut) pause(c *core.Client) {
 	}
 	clear(k.pauses)
 	k.askAll(c, func(paused bool) {
-		if before := k.commits(); paused {
-			k.soon(func(c *core.Client) { k.resume(c, k.commits()-before) })
+		if before := k.run.Oracle.CommitMarkers(); paused {
+			k.soon(func(c *core.Client) { k.resume(c, k.run.Oracle.CommitMarkers()-before) })
+		} else {
+			k.soon(k.pause)
 		}
 	})
 }
@@ -73,21 +74,4 @@ func (k *cut) askAll(c *core.Client, done func(all bool)) {
 			}
 		})
 	}
-}
-
-// commits counts the commit markers that the pipeline's partitions have ever got.
-func (k *cut) commits() (n int) {
-	for _, t := range k.run.Oracle.Topics() {
-		if !slices.Contains(k.run.Plan.Pipeline.Topics(), t.Name) {
-			continue
-		}
-		for _, group := range t.Groups {
-			k.run.Oracle.Batches(group, func(_ api.Offset, data []byte) {
-				if m, ok := batch.ParseMarker(data); ok && m.Commit {
-					n++
-				}
-			})
-		}
-	}
-	return n
 }

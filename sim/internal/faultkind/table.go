@@ -163,7 +163,7 @@ var table = []Row{
 	{Name: "fail-calls", Family: load, Hits: Node, Fields: "for", Strength: number(20, 1, 100), Limits: Range{0, 100}, Traits: Slows,
 		Effect: "# percent of its barriers, proposals, lookups and requests to other nodes fail"},
 	{Name: "set-config", Family: topics, Hits: Topic, Fields: "name value"},
-	{Name: "kafka-admin", Family: topics, Strength: number(50, 1, 100), Limits: looped,
+	{Name: "kafka-admin", Family: topics, Strength: number(100, 1, 1000), Limits: repeated,
 		Effect: "this Kafka client changes and describes a topic, a user and an ACL of its name"},
 	{Name: "restore", Family: topics, Strength: number(30, 1, 100), Limits: looped,
 		Effect: "an operator restores # ranges of a backup into this new topic"},

@@ -70,7 +70,6 @@ func StartAdmin(run *testbed.Run, c Cluster, f *plan.Fault) *Admin {
 		a.process = newProcess(Config{Run: run, Cluster: c, Host: host}, place)
 		return a.process
 	})
-	a.timeout = testbed.AdminTimeout
 	run.LogFault(f, a.name, histories.Point)
 	a.next()
 	return a
@@ -78,13 +77,17 @@ func StartAdmin(run *testbed.Run, c Cluster, f *plan.Fault) *Admin {
 
 func (a *Admin) now() adminState { return a.states[len(a.states)-1] }
 
+// readTimeout is short, so that the client spends its time at nodes that work.
+const readTimeout = 100 * env.Millisecond
+
 // next reads at some node after a pause. If that node answers, it gets the next change.
 func (a *Admin) next() {
 	if a.left--; a.left < 0 {
 		return
 	}
-	a.Run.BeforeHeal(env.Millisecond<<a.random.Between(0, 8), func() {
+	a.Run.BeforeHeal(env.Millisecond<<a.random.Between(0, 5), func() {
 		a.Host.Do(func(env.Process) {
+			a.timeout = readTimeout
 			nodes := a.Cluster.Bootstrap()
 			c := a.connTo(nodes[a.random.Below(int64(len(nodes)))], kmsg.Metadata)
 			a.read(c, func() {
@@ -102,7 +105,7 @@ func (a *Admin) next() {
 func (a *Admin) change(c *conn) {
 	after := a.now()
 	q := a.drawChange(&after)
-	a.doubt = &after
+	a.doubt, a.timeout = &after, testbed.AdminTimeout
 	ask(c, q, func(r kmsg.Response) {
 		if a.succeeded(q, r, invalidReplicationFactor) {
 			a.states, a.doubt = append(a.states, after), nil

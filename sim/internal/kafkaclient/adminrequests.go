@@ -28,7 +28,7 @@ func (a *Admin) changeTopic(s *adminState, validateOnly bool) kmsg.Request {
 	switch draw := a.random.Below(8); {
 	case s.partitions == 0:
 		s.partitions, s.configs = 1, adminConfigs{retention: retention, deletes: true}
-		return &kmsg.CreateTopicsRequest{TimeoutMillis: 500, ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{{
+		return &kmsg.CreateTopicsRequest{TimeoutMillis: 100, ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{{
 			Topic: a.name, NumPartitions: -1, ReplicationFactor: int16(a.Run.Plan.ReplicationFactor()),
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: testbed.RetentionTime, Value: &retention}},
 		}}}
@@ -113,7 +113,7 @@ func (a *Admin) reads() []adminRead {
 		{&kmsg.DescribeLogDirsRequest{}, nil},
 		{&kmsg.ListPartitionReassignmentsRequest{}, nil},
 		{&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{0}}}}, leaderErrors},
-		{&kmsg.ElectLeadersRequest{TimeoutMillis: 100}, []code{preferredNotAvailable, electionNotNeeded}},
+		{&kmsg.ElectLeadersRequest{TimeoutMillis: 20}, []code{preferredNotAvailable, electionNotNeeded}},
 	}
 	if a.Run.Partition(a.Run.Plan.Coordinator()) == nil {
 		return list // the other requests would create shards, which only cost time
