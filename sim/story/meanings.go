@@ -125,7 +125,7 @@ var Inside = map[string]Meaning{
 	"node-failed":        {"a node ended, and no fault explains it", "the code that makes the node's last error, and what wrote the data that the error names"},
 	"leaderless":         {"a group with a healthy majority did not replace its leader within the bound", "what starts an election, what wakes a quiescent group, and who refuses a vote"},
 	"unavailable":        {"a client that reached a healthy majority got no answer within the bound", "a leader that should hand over, and where the client sends its attempts"},
-	"wrong-kafka-answer": {"a Kafka client got an answer that is out of order or malformed, or an error for which it gave no cause", "when the gateway writes an answer, and how it translates the node's errors for this request"},
+	"wrong-kafka-answer": {"a Kafka client got an answer that is false, out of order or malformed, or an error for which it gave no cause", "when the gateway writes an answer, and how it translates the node's errors for this request"},
 	"producer-forgotten": {"a partition refused a Kafka producer's next batch, so the client sends it under a new epoch, perhaps twice", "the table of producers after a restart, a snapshot or retention, and the order in which a connection's batches are proposed"},
 	"false-fence":        {"a producer was fenced, although nobody else has asked for its transactional id", "an answer with the wrong producer id or epoch, such as after the last epoch or a timeout"},
 	"false-reset":        {"a Kafka consumer was told that an offset within the log is out of range", "a leader that refuses an offset before a quorum has confirmed it, or before it has caught up"},

@@ -19,7 +19,7 @@ import (
 
 // Names of violations.
 const (
-	// WrongAnswer: an answer is out of order or malformed, or has an error without a cause.
+	// WrongAnswer: an answer is false, out of order or malformed, or has an error without a cause.
 	WrongAnswer oracle.Name = "wrong-kafka-answer"
 	// ProducerForgotten: a partition refused the batch that follows an acknowledged one.
 	ProducerForgotten oracle.Name = "producer-forgotten"
