@@ -104,12 +104,23 @@ func (r *reconciler) reconcile(g *group) {
 	r.adoptLevel(g)
 	g.resolve(p)
 	g.machine.tick(r)
-	if (r.clock.ticks/reconcileEvery)%announceEvery == 0 || g.syncChanged() {
+	if (r.clock.ticks/reconcileEvery)%r.announceRounds(p) == 0 || g.syncChanged() {
 		r.outbox.announceLeader(g)
 	}
 	if r.reconcileReplicas(g, p) {
 		r.transferToPreferred(g)
 	}
+}
+
+// announceRounds returns the number of rounds between two announcements of a partition's leader. A node
+// without a replica has no other source. If it has missed one, Kafka's clients that ask this node wait for
+// the next. So they come often, as far as the number of groups allows.
+func (r *reconciler) announceRounds(p *meta.Partition) uint64 {
+	const fewest, groupsPerRound = 4, 256
+	if len(p.Replicas) >= len(r.meta.state.Nodes()) && !p.Changing() {
+		return announceEvery
+	}
+	return uint64(min(max(fewest, len(r.local.order)/groupsPerRound), announceEvery))
 }
 
 // reconcileReplicas moves the membership of raft group g one step towards the replicas listed in
@@ -267,7 +278,7 @@ const (
 	// reconcileEvery is the number of ticks between two comparisons of a group with the state of
 	// the meta group. It must be a multiple of tickEvery, and so must campaignEvery.
 	reconcileEvery = 4
-	// announceEvery is the number of reconcile rounds after which a leader again tells all nodes
+	// announceEvery is the highest number of reconcile rounds after which a leader again tells all nodes
 	// that it leads. Nodes without a replica of the group may have missed the last announcement.
 	announceEvery = 25
 	// The first of a new group's initial replicas calls an election every campaignEvery ticks until
