@@ -49,7 +49,7 @@ func (g *generator) maybeAddScenario(name string, possible bool, play func(*prng
 
 // schedule adds one fault.
 func (g *generator) schedule(f Fault) {
-	f.Length = min(f.Length, g.plan.Safety-f.At)
+	f.Length = min(f.Length, max(0, g.plan.Safety-f.At))
 	g.plan.Faults = append(g.plan.Faults, f)
 }
 
