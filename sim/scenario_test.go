@@ -63,7 +63,7 @@ func plainScenario(t *testing.T, name string, seed uint64) *plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Thresholds, p.Kafka = nil, plan.Kafka{}
+	p.Thresholds, p.Kafka, p.Habits = nil, plan.Kafka{}, plan.Habits{}
 	p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return !slices.Contains(p.Scenario.Kinds, f.Kind) })
 	return p
 }

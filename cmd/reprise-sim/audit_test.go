@@ -18,7 +18,7 @@ import (
 func TestKnobs(t *testing.T) {
 	for _, k := range knobs() {
 		found := false
-		for seed := uint64(1); seed <= 100 && !found; seed++ {
+		for seed := uint64(1); seed <= 600 && !found; seed++ {
 			p := plan.Generate(seed)
 			n := k.count(p)
 			if n == 0 {
@@ -52,7 +52,7 @@ func audited() *ledger {
 
 var good = sync.OnceValue(func() *ledger {
 	l := newLedger()
-	for seed := uint64(1); seed <= 100; seed++ {
+	for seed := uint64(1); seed <= 600; seed++ {
 		p := plan.Generate(seed)
 		o := &outcome{Seed: seed, Verdict: checker.Pass, Received: "base", Faults: map[string]int{}, Marks: map[string]int{}}
 		for _, e := range l.entries {
