@@ -157,7 +157,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
-	if t.isDurable(g, index, 0) {
+	if t.isDurable(g, index, 0) || t.committedWithPromotion(g, index) {
 		return
 	}
 	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
@@ -177,6 +177,22 @@ func (t *ackTracker) isDurable(g *group, index api.Index, except api.ReplicaID) 
 	for i := g.last(); i >= max(g.first.Index, index-1); i-- {
 		if (i == g.last() || g.conf(i) != g.conf(i+1)) && t.durableUnder(g, index, g.conf(i), except) {
 			return true
+		}
+	}
+	return false
+}
+
+// mostInFlight is above the number of entries that simulated clients have under way in one group.
+const mostInFlight = 32
+
+// committedWithPromotion reports whether an entry closely follows the promotion of one voter, and is
+// durable on a majority of the voters before it. raft counts a new voter only once it has applied the
+// change. That is safe, because such a majority overlaps every majority of the new voters.
+func (t *ackTracker) committedWithPromotion(g *group, index api.Index) bool {
+	now := g.conf(index)
+	for i := index; i > g.first.Index && index-i < mostInFlight; i-- {
+		if before := g.conf(i - 1); before != now {
+			return len(before.GetVoters())+1 == len(now.GetVoters()) && t.durableUnder(g, index, before, 0)
 		}
 	}
 	return false
