@@ -41,8 +41,8 @@ func (r *run) endFaults() {
 	r.LogEvent("", recording.Healed)
 }
 
-// untilRecovered waits for the plan's time for recovery, plus what the rate limit makes the rounds of
-// compaction passes cost. That ends, because only uncleaned records need rounds.
+// untilRecovered waits for the plan's time for recovery, plus what the rounds of compaction passes
+// cost. That ends, because only uncleaned records need rounds.
 func (r *run) untilRecovered(done func() bool) bool {
 	began := r.World.Agenda.Now()
 	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -161,16 +162,17 @@ func (c *Check) Unbalanced() testbed.Unmet {
 	return testbed.Unmet{}
 }
 
-// TimeForRounds returns how much longer the compaction passes since a time take with the plan's key map
-// and rate limit, than with a map that holds all their keys.
+// stepTime bounds one step of the cleaner on a good disk: a read, and a turn of the node's loop.
+const stepTime = 2 * env.Millisecond
+
+// TimeForRounds returns how much longer the compaction passes since a time take with the plan's key map,
+// than with one that holds all their keys.
 func (c *Check) TimeForRounds(since env.Time) env.Time {
-	keys, rate := c.run.Plan.Thresholds["node.CleanKeys"], c.run.Plan.Thresholds["node.CleanRate"]
-	if keys == 0 || rate == 0 {
-		return 0
-	}
-	var work int64
+	p, limits, work := c.run.Plan, c.run.NodeLimits(), int64(0)
 	for _, id := range c.wantedGroups() {
-		work += c.run.Oracle.WorkOfRounds(id, int(keys), since)
+		work += c.run.Oracle.WorkOfRounds(id, limits.CleanKeys, since)
 	}
-	return env.Time(work/rate) * env.Second
+	rate := cmp.Or(p.Thresholds["node.CleanRate"], broker.DefaultConfig().CleanRate)
+	steps := work / int64(limits.CleanStepBytes)
+	return env.Time(work/rate)*env.Second + env.Time(steps*max(p.Config.DiskFactor, 1))*stepTime
 }
