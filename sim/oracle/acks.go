@@ -185,14 +185,15 @@ func (t *ackTracker) isDurable(g *group, index api.Index, except api.ReplicaID) 
 // mostInFlight is above the number of entries that simulated clients have under way in one group.
 const mostInFlight = 32
 
-// committedWithPromotion reports whether an entry closely follows the promotion of one voter, and is
-// durable on a majority of the voters before it. raft counts a new voter only once it has applied the
-// change. That is safe, because such a majority overlaps every majority of the new voters.
+// committedWithPromotion reports whether an entry closely follows the promotion of one voter, or the start
+// of a joint configuration, and is durable on a majority of the voters before it. raft counts new voters only
+// once it has applied the change. That is safe, because such a majority overlaps every quorum after it.
 func (t *ackTracker) committedWithPromotion(g *group, index api.Index) bool {
 	now := g.conf(index)
 	for i := index; i > g.first.Index && index-i < mostInFlight; i-- {
 		if before := g.conf(i - 1); before != now {
-			return len(before.GetVoters())+1 == len(now.GetVoters()) && t.durableUnder(g, index, before, 0)
+			promotes := len(now.GetVotersOutgoing()) > 0 || len(before.GetVoters())+1 == len(now.GetVoters())
+			return promotes && t.durableUnder(g, index, before, 0)
 		}
 	}
 	return false
