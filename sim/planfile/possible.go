@@ -77,7 +77,7 @@ func (f planned) lacks() string {
 		return `3 replicas throughout the run, or "unrestricted: true"`
 	case (f.Kind == plan.RogueMember || f.Moment == plan.Beginning) && !p.Workload.Grouped():
 		return `"workload: group" or mixed`
-	case (f.Kind == plan.AbortTransactions || f.Kind == plan.DeleteGroup || f.Kind == plan.LateRequests) && !p.Pipeline.Used():
+	case slices.Contains([]plan.Kind{plan.AbortTransactions, plan.DeleteGroup, plan.LateRequests, plan.PauseCommits}, f.Kind) && !p.Pipeline.Used():
 		return `"workload: transactions"`
 	case (f.Alias() == plan.RetainTime || f.Alias() == plan.RetainBytes) && !p.Workload.Retains() && !p.Pipeline.IsCompacted(f.Target.Topic):
 		return `"workload: retention" or mixed`
