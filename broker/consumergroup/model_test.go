@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/logclock"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // machine is the model for a property test of one consumer group. It applies each command to two

@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/segment"
-	"github.com/reprise-mq/reprise/internal/statediff"
 	"github.com/reprise-mq/reprise/sim/disk/disktest"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // modelRecord is one offset of the log.

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/logclock"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // model is a simple model of a partition. It remembers every batch of every producer. Its sequence

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/logclock"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata answer into them")

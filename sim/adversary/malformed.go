@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/encoding/prototext" //detvet:allow world only its parser is used
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/transaction"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // machine is the oracle's own copy of a group's state machine. The replicas are compared with it.

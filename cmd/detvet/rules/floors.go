@@ -25,7 +25,7 @@ var plan = map[string]int{
 	"broker/prng":        0,
 	"histories/edn":      0,
 	"histories/textfile": 0,
-	"internal/statediff": 0,
+	"sim/statediff":      0,
 
 	"broker/internal/bufferpool": 0,
 

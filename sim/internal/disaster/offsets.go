@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/internal/statediff"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // readOffsets reads and judges the offsets of all consumer groups that the survivors had.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 func pick[T any](t *rapid.T, from ...T) T { return from[rapid.IntRange(0, len(from)-1).Draw(t, "")] }

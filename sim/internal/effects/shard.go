@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/logclock"
 	"github.com/reprise-mq/reprise/broker/transaction"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // offsetRetention is how long a group without members keeps its offsets.

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/transaction"
-	"github.com/reprise-mq/reprise/internal/statediff"
+	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
 // checkTransaction judges a command for a transactional id, by the rules of docs/design/transactions.md.

@@ -1,4 +1,5 @@
-// Package statediff compares two states in memory field by field, unexported fields and derived indexes
+// Not a stable API:
+// package statediff compares two states in memory field by field, unexported fields and derived indexes
 // included. It serves the simulator and tests, which hold a state machine against its restored copy.
 // Comparing saved bytes cannot do that, because both sides lack what Save leaves out.
 //
