@@ -97,9 +97,10 @@ func (c *conn) writeQueued() {
 	c.queued = nil
 }
 
-// version returns the client's version of a request. The first call draws one that the node serves.
+// version returns the client's version of a request. The first call draws one that the node serves. So does
+// a later call if the client has come to need a newer one, because the encoding silently drops newer fields.
 func (c *conn) version(key kmsg.Key) int16 {
-	if v, drawn := c.versions[key]; drawn {
+	if v, drawn := c.versions[key]; drawn && v >= c.floors[key] {
 		return v
 	}
 	for _, k := range c.served {
