@@ -44,7 +44,7 @@ hit, a scenario that never passes, a pair without a reason, and any run that fai
 
 With --quick the audit ends as soon as each scenario has passed, each kind has shown
 an effect and each mark was hit. --seeds and --staged are then only upper bounds.`,
-		Example: "  reprise-sim audit --seeds 1..100 --budget 20m",
+		Example: "  reprise-sim audit --quick --seeds 1..4000",
 		Args:    cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			first, last, err := parseSeeds(f.seeds)
