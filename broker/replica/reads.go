@@ -46,6 +46,10 @@ type readRound struct {
 // call. done gets ErrReadLost if that cannot be confirmed, and ErrReadsFull if too many reads wait
 // already. On a follower, Read asks the leader.
 func (r *reads) Read(done func(error)) {
+	if r.closed {
+		done(ErrReadLost)
+		return
+	}
 	if r.waiting >= r.cfg.Limits.Reads {
 		done(ErrReadsFull)
 		return

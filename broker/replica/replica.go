@@ -165,8 +165,6 @@ type Replica struct {
 	rollDue bool
 	// The next checkpoint may remove the segments that lie wholly below this offset.
 	dropBefore api.Offset
-	// closed is set by Close. Disk results and peers' responses that arrive later are ignored.
-	closed bool
 }
 
 // state is what the parts of a Replica (followers, reads) share.
@@ -187,6 +185,8 @@ type state struct {
 	appliedTerm api.Term
 	// role is the role that the host was last told.
 	role Role
+	// closed is set by Close. Disk results and peers' responses that arrive later are ignored.
+	closed bool
 
 	// dirty: the host was told that there is work for Pump.
 	dirty bool
@@ -212,13 +212,13 @@ func (r *state) Role() Role { return r.role }
 
 // Leads reports whether the replica believes that it leads.
 func (r *state) Leads() bool {
-	return r.raft.BasicStatus().RaftState == raft.StateLeader
+	return !r.closed && r.raft.BasicStatus().RaftState == raft.StateLeader
 }
 
 // Serves reports whether the replica leads and has applied an entry of its own term. Then its state
 // holds everything that was acknowledged before its election.
 func (r *state) Serves() bool {
-	return r.role.State == raft.StateLeader && r.appliedTerm == r.role.Term
+	return !r.closed && r.role.State == raft.StateLeader && r.appliedTerm == r.role.Term
 }
 
 // Applied is the index of the last applied entry. It is 0 before a new replica gets its first
@@ -285,6 +285,9 @@ func (r *Replica) pumpIfReady() {
 // Propose appends data to the log if the replica leads. An error means that the data is not in the
 // log, and will never be.
 func (r *Replica) Propose(data []byte) error {
+	if r.closed {
+		return raft.ErrProposalDropped
+	}
 	r.NeedPump()
 	return r.raft.Propose(data)
 }
@@ -328,7 +331,8 @@ func (r *Replica) keep(from api.Offset) segment.Keep {
 	return segment.Keep{Offset: from, Index: r.cfg.OldestEntry()}
 }
 
-// Close stops the replica. Its part of the journal and its files stay.
+// Close stops the replica. Its part of the journal and its files stay. Timers and callbacks may still
+// hold the replica, so from now on it does not lead, and refuses proposals and reads.
 func (r *Replica) Close() {
 	r.closed = true
 	r.reads.FailReads()
