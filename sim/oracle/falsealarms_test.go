@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/partition"
+	"github.com/reprise-mq/reprise/broker/segment"
 )
 
 // A sole voter may have applied an entry that the oracle has not read yet.
@@ -43,6 +44,45 @@ func TestDirtyRatioCountsAPartlyDeletedPiece(t *testing.T) {
 		g.clean = cleanLog{point: 2, pieces: []livePiece{{end: 2, bytes: pieceBytes}}}
 		if why := New(stoppedWorld{}).overdue(g); (why != "") != (pieceBytes < size) {
 			t.Errorf("with a piece of %d bytes, the oracle says %q", pieceBytes, why)
+		}
+	}
+}
+
+// raft counts new voters only once it has applied their promotion. Until then a majority of the old ones commits.
+func TestEntryCommittedWithAPromotion(t *testing.T) {
+	type ids = []uint64
+	for _, c := range []struct {
+		name                             string
+		before, voters, outgoing, synced ids
+		distance                         int // of the batch from the change, in entries
+		durable                          bool
+	}{
+		{"on the sole old voter", ids{1}, ids{1, 2}, nil, ids{1}, 2, true},
+		{"on an old majority", ids{1, 2, 3}, ids{1, 2, 3, 4}, nil, ids{1, 2}, 2, true},
+		{"on an outgoing majority", ids{1, 2, 3}, ids{1, 4, 5}, ids{1, 2, 3}, ids{1, 2}, 2, true},
+		{"on no disk", ids{1}, ids{1, 2}, nil, nil, 2, false},
+		{"on the new voter only", ids{1}, ids{1, 2}, nil, ids{2}, 2, false},
+		{"on an old minority", ids{1, 2, 3}, ids{1, 2, 3, 4}, nil, ids{1, 4}, 2, false},
+		{"on an outgoing minority", ids{1, 2, 3}, ids{1, 4, 5}, ids{1, 2, 3}, ids{1, 4, 5}, 2, false},
+		{"long after the promotion", ids{1}, ids{1, 2}, nil, ids{1}, mostInFlight, false},
+		{"after a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, 2, false},
+	} {
+		o, sent := New(stoppedWorld{}), []byte("batch")
+		g := o.group(1)
+		g.machine.reference, g.machine.firstConf = partitionReference{partition.New(0, 0)}, &raftpb.ConfState{Voters: c.before}
+		after := &raftpb.ConfState{Voters: c.voters, VotersOutgoing: c.outgoing}
+		for range c.distance + 1 {
+			g.entries = append(g.entries, entry{frame: segment.Frame{Term: 1}, conf: after})
+		}
+		g.at(g.last()).frame.Data = partition.EncodeProduce(partition.Tag{}, 0, 0, sent)
+		g.records = []located{{count: 1, index: g.last()}}
+		for _, id := range c.synced {
+			images := map[api.GroupID]*image{g.id: {replica: api.ReplicaID(id), first: g.last(), terms: []api.Term{1}}}
+			o.hosts.order = append(o.hosts.order, &host{durable: view{images: images}})
+		}
+		o.acks.checkAck(&ack{group: g.id, batch: sent})
+		if v := o.Violation(); (v == nil) != c.durable || v != nil && v.Name != AckNotDurable {
+			t.Errorf("an entry %s: the oracle finds %v, want durable = %t", c.name, v, c.durable)
 		}
 	}
 }
