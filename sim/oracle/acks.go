@@ -157,7 +157,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
-	if t.isDurable(g, index, 0) || t.committedWithPromotion(g, index) {
+	if t.isDurable(g, index, 0) || t.committedWithChange(g, index) {
 		return
 	}
 	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
@@ -185,15 +185,14 @@ func (t *ackTracker) isDurable(g *group, index api.Index, except api.ReplicaID) 
 // mostInFlight is above the number of entries that simulated clients have under way in one group.
 const mostInFlight = 32
 
-// committedWithPromotion reports whether an entry closely follows the promotion of one voter, or the start
-// of a joint configuration, and is durable on a majority of the voters before it. raft counts new voters only
-// once it has applied the change. That is safe, because such a majority overlaps every quorum after it.
-func (t *ackTracker) committedWithPromotion(g *group, index api.Index) bool {
+// committedWithChange reports whether an entry closely follows a change of the voters, and is durable on a
+// majority of those before it. raft counts the new voters only once it has applied the change. That is safe,
+// because the quorums of two successive configurations overlap.
+func (t *ackTracker) committedWithChange(g *group, index api.Index) bool {
 	now := g.conf(index)
 	for i := index; i > g.first.Index && index-i < mostInFlight; i-- {
 		if before := g.conf(i - 1); before != now {
-			promotes := len(now.GetVotersOutgoing()) > 0 || len(before.GetVoters())+1 == len(now.GetVoters())
-			return promotes && t.durableUnder(g, index, before, 0)
+			return t.durableUnder(g, index, before, 0)
 		}
 	}
 	return false

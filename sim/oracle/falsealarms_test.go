@@ -48,8 +48,8 @@ func TestDirtyRatioCountsAPartlyDeletedPiece(t *testing.T) {
 	}
 }
 
-// raft counts new voters only once it has applied their promotion. Until then a majority of the old ones commits.
-func TestEntryCommittedWithAPromotion(t *testing.T) {
+// raft counts new voters only once it has applied the change. Until then a majority of the old ones commits.
+func TestEntryCommittedWithAChange(t *testing.T) {
 	type ids = []uint64
 	for _, c := range []struct {
 		name                             string
@@ -65,7 +65,8 @@ func TestEntryCommittedWithAPromotion(t *testing.T) {
 		{"on an old minority", ids{1, 2, 3}, ids{1, 2, 3, 4}, nil, ids{1, 4}, 2, false},
 		{"on an outgoing minority", ids{1, 2, 3}, ids{1, 4, 5}, ids{1, 2, 3}, ids{1, 4, 5}, 2, false},
 		{"long after the promotion", ids{1}, ids{1, 2}, nil, ids{1}, mostInFlight, false},
-		{"after a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, 2, false},
+		{"with a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, 2, true},
+		{"long after a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, mostInFlight, false},
 	} {
 		o, sent := New(stoppedWorld{}), []byte("batch")
 		g := o.group(1)
