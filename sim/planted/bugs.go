@@ -90,8 +90,8 @@ func (b *Bug) String() string {
 	if b.Loses {
 		lines = append(lines, "loses")
 	}
-	if b.Plans != nil {
-		lines = append(lines, strings.TrimPrefix(strings.Join(b.Plans, " "), "--"))
+	for flag := range slices.Chunk(b.Plans, 2) {
+		lines = append(lines, strings.TrimPrefix(strings.Join(flag, " "), "--"))
 	}
 	if b.Verdicts != nil {
 		lines = append(lines, "verdicts "+strings.Join(b.Verdicts, " "))
@@ -150,10 +150,10 @@ func (r *reader) readLine() error {
 	case "loses":
 		b.Loses = true
 	case "workload", "scenario":
-		if b.Plans != nil {
-			return fmt.Errorf("%s has plans already", b.Name)
+		if slices.Contains(b.Plans, "--"+word) {
+			return fmt.Errorf("%s has a %s already", b.Name, word)
 		}
-		b.Plans = []string{"--" + word, rest}
+		b.Plans = append(b.Plans, "--"+word, rest)
 	case "verdicts":
 		b.Verdicts = strings.Fields(rest)
 	case "test":

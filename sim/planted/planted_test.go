@@ -71,7 +71,7 @@ func TestListIsRead(t *testing.T) {
 		t.Error(all, err)
 	}
 	for _, bad := range []string{
-		strings.Replace(good, "workload group\n", "workload group\nscenario leave\n", 1),
+		strings.Replace(good, "workload group\n", "workload group\nworkload log\n", 1),
 		"class 3\n", strings.TrimSuffix(good, ">>>\n"), good + "nonsense\n", strings.Replace(good, "class 3", "class x", 1),
 		strings.Replace(good, "-- f.go\n", "", 1), strings.Replace(good, "f.go", "../f.go", 1), "==\n",
 	} {

@@ -79,14 +79,12 @@ func check(root string, b *planted.Bug) error {
 			errs = append(errs, fmt.Errorf("%s: there is no verdict %q; docs/verdicts.md lists them", b.Name, name))
 		}
 	}
-	if b.Plans != nil {
-		generate := plan.GenerateWorkload
-		if b.Plans[0] == "--scenario" {
-			generate = plan.GenerateScenario
-		}
-		if _, err := generate(b.Plans[1], 1); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", b.Name, err))
-		}
+	hint := make(map[string]string)
+	for flag := range slices.Chunk(b.Plans, 2) {
+		hint[flag[0]] = flag[1]
+	}
+	if _, err := (plan.Recipe{Workload: hint["--workload"], Scenario: hint["--scenario"]}).Plan(1); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", b.Name, err))
 	}
 	_, err := b.Apply(root)
 	return errors.Join(append(errs, err)...)
