@@ -32,6 +32,8 @@ type flaky struct {
 	random  *prng.Stream
 	// limits are those that the broker reads, and usual those of the plan.
 	limits, usual limits.Node
+	// lookupFailed: the latest lookup has failed.
+	lookupFailed bool
 }
 
 func newFlaky(n *Node, p world.Place) *flaky {
@@ -41,10 +43,16 @@ func newFlaky(n *Node, p world.Place) *flaky {
 
 func (f *flaky) fails() bool { return f.node.FailsCalls() && f.random.Chance(f.node.failing, 100) }
 
+// failsLookup fails lookups in runs, because the gateway answers a single failure by asking again.
+func (f *flaky) failsLookup() bool {
+	f.lookupFailed = f.fails() || f.lookupFailed && f.node.FailsCalls() && f.random.Chance(1, 2)
+	return f.lookupFailed
+}
+
 // Receive implements env.Process.
 func (f *flaky) Receive(from env.Endpoint, m *api.Message) {
 	f.fillQueues()
-	if q := m.GetRequest(); len(q.GetMetadata().GetTopics()) > 0 && f.fails() {
+	if q := m.GetRequest(); len(q.GetMetadata().GetTopics()) > 0 && f.failsLookup() {
 		f.network.Send(from, failure(q.GetId(), api.Code_META_UNAVAILABLE))
 		return
 	}

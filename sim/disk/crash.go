@@ -3,12 +3,18 @@ package disk
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
 // sector is the unit of atomic writes, in bytes: a sector is written whole or not at all.
 const sector = 512
+
+// IsLongWrite reports whether the operation writes more than a sector to a file that is no segment.
+func (op Operation) IsLongWrite() bool {
+	return len(op.Data) > sector && !strings.HasSuffix(op.Name, segments)
+}
 
 // Crash says what happens to unsynced changes when the power fails. The outcome is chosen at random
 // for each file: all its changes are lost, some are, or none. So a later write to one file can

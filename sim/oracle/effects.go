@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/broker/segment"
 	"github.com/reprise-mq/reprise/broker/transaction"
 	"github.com/reprise-mq/reprise/sim/internal/effects"
@@ -14,6 +15,9 @@ import (
 
 // WrongEffect: a command has not done what it asks for, or has done more. All replicas agree on that.
 const WrongEffect Name = "wrong-effect"
+
+// firstRehearsal is the first entry of the meta group that a rehearsal follows. So does each later power of two.
+const firstRehearsal = 16
 
 // checkEffect judges a group's newest entry by rules that do not use Apply. It must precede checkRestored,
 // because it takes the restored copy for the state before the entry.
@@ -28,6 +32,9 @@ func (l *logs) checkEffect(g *group, f *segment.Frame, e effect) {
 		about, err = about.With(Replicas), g.metaRules.Check(before.State, g.machine.meta(), f.Data, e.response)
 		if q, _ := before.RequestOf(f.Data); e.response.GetError() == nil {
 			l.commands.applied[commandText(q)] = true
+		}
+		if err == nil && f.Index >= firstRehearsal && f.Index&(f.Index-1) == 0 {
+			err = g.metaRules.Rehearse(g.machine.meta(), prng.New(prng.HashString(string(f.Data))))
 		}
 	case shardReference:
 		if g.shardRules == nil {

@@ -34,7 +34,10 @@ func (g *generator) condense(theme Kind) {
 	p, s := g.plan, g.seed.Split(denseName)
 	drawn, before := p.Faults, p.Safety
 	g.setLength(between(s, 2, 4) * 1_000)
-	p.Faults, p.Config.Older, p.Config.OlderLevel = []Fault{}, false, 0
+	p.Faults = []Fault{}
+	if p.Pipeline.Used() || s.Split("older").Chance(1, 3) { // a pipeline would only wait for the upgrade
+		p.Config.Older, p.Config.OlderLevel = false, 0
+	}
 	g.hurry(s)
 
 	second := oneOf(s, disturbances...)
@@ -52,6 +55,9 @@ func (g *generator) condense(theme Kind) {
 		switch family := f.Kind.Family(); {
 		case f.Kind == theme:
 			samples = append(samples, f)
+		case f.Kind == Upgrade && p.Config.Older:
+			f.Length = f.Length * p.Safety / before
+			g.schedule(f)
 		case family == "topics" || family == "groups" || family == "membership" && p.Workload.Moves() && s.Chance(1, 3):
 			g.schedule(f)
 		case f.Moment.Aimed() && second != Elect && (!second.HitsClient() || f.Moment == Sending) && s.Chance(aims, 4):
@@ -91,6 +97,8 @@ func (g *generator) disturbAllTheTime(s *prng.Stream, kind Kind) {
 		case kind.HitsClient():
 			f.Target, f.Client = Target{}, int(s.Below(int64(len(p.Clients()))))
 		case at <= denseStart:
+		case (kind == Crash || kind == CrashAll) && s.Chance(1, 2):
+			tearBatch(s, &f)
 		case len(shards) > 0 && s.Chance(1, 2):
 			f.Target = oneOf(s, shards...)
 			f.Target.Role = Leader

@@ -67,7 +67,7 @@ func (g *generator) loseMajority() {
 	}
 	// A survivor's replica may be the last, so its disk must be whole.
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return slices.Contains(damaging, f.Kind) || f.Kind == FullDisk })
-	if p.Nodes = max(p.Nodes, SturdyVoters); s.Chance(1, 4) {
+	if p.Nodes = max(p.Nodes, SturdyVoters); s.Chance(1, 2) {
 		p.Nodes = 5
 	}
 	p.Small, p.Families.Process, p.Families.Network, p.Families.Disk = true, true, true, true
@@ -88,8 +88,12 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 		f.Moment, f.Delay = Syncing, s.Below(5_000)
 	}
 	g.schedule(f)
+	diverges := f.Strength > 1 && s.Chance(2, 3)
+	if diverges {
+		g.diverge(s, f)
+	}
 	for i := range f.Strength {
-		if away := between(s, 1, 4_000); s.Chance(2, 3) {
+		if away := between(s, 1, 4_000); !diverges && s.Chance(2, 3) {
 			kind := []Kind{Isolate, Isolate, Isolate, Kill}[s.Below(4)]
 			g.schedule(Fault{Kind: kind, At: at - away, Length: away + between(s, 0, 2_500), Target: Target{Node: int((first+i)%nodes) + 1}})
 		}
@@ -108,6 +112,20 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 	if !g.plan.Fragile() && s.Chance(1, 2) { // it strikes only if the replicas have grown back
 		kind := []Kind{BitFlip, LostSegment, LostDisk}[s.Below(3)]
 		g.schedule(Fault{Kind: kind, At: at + between(s, 3_500, 5_000), Length: between(s, 10, 1_000), Target: f.Target, Strength: s.Between(1, 8)})
+	}
+}
+
+// diverge leaves the first survivor of a disaster alone with the clients. Where it leads, its log gets
+// longer than that of the next survivor, which has a newer term.
+func (g script) diverge(s *prng.Stream, disaster Fault) {
+	g.plan.Replicas = min(g.plan.Nodes, 5) // so that the survivors have partitions in common
+	away := between(s, 1_200, 2_500)
+	for node := range g.plan.Nodes {
+		cut := Fault{Kind: CutClients, At: disaster.At - away, Length: away, Target: Target{Node: node + 1}}
+		if cut.Target == disaster.Target {
+			cut.Kind, cut.Length = Isolate, away+quiet
+		}
+		g.schedule(cut)
 	}
 }
 

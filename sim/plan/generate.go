@@ -210,6 +210,12 @@ func drawCrash(s *prng.Stream, f *Fault) {
 	f.Length = between(s, 50, 5_000)
 }
 
+// tearBatch aims a power failure between the write of a long batch and the end of its sync.
+func tearBatch(s *prng.Stream, f *Fault) {
+	f.Target, f.Moment, f.Event, f.Nth, f.Delay = Target{}, Calling, LongWrite, int(s.Between(1, 3)), s.Below(150)
+	f.Lose, f.Mix, f.Tear = 0, 100, 100
+}
+
 func (g *generator) addProcessFaults() {
 	if !g.plan.Families.Process {
 		return
@@ -236,6 +242,8 @@ func (g *generator) addProcessFaults() {
 		f.Target = g.target(s)
 		if s.Chance(1, 2) {
 			f.Moment, f.Delay = Syncing, s.Below(1000)
+		} else if s.Chance(1, 2) {
+			tearBatch(s, f)
 		}
 	})
 	g.maybeAddFaults(CrashAll, 1, 3, drawCrash)

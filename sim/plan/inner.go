@@ -34,7 +34,7 @@ func (g *generator) addBackground() {
 			g.schedule(Fault{Kind: kind, At: denseStart, Length: p.Safety, Target: Target{Node: node + 1}, Strength: percent})
 		}
 	}
-	if p.Families.Load && s.Chance(1, 3) {
+	if p.Families.Load && s.Chance(1, 2) {
 		everywhere(FailCalls)
 	}
 	if p.Families.Disk && s.Chance(1, 4) {

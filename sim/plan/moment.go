@@ -61,6 +61,10 @@ const (
 	Recovering Moment = "recovering"
 )
 
+// LongWrite is the event of Calling at which a power failure can tear a batch of the journal: a write of
+// more than one sector to a file that is no segment.
+const LongWrite = "long-write"
+
 // Aimed reports whether a fault never strikes without the moment's event.
 func (m Moment) Aimed() bool { return slices.Contains(aimed, m) }
 
@@ -72,7 +76,7 @@ func (m Moment) Events() []string {
 	case Tracing:
 		return trace.Names()
 	case Calling:
-		return []string{"create", "write", "truncate", "remove", "sync"}
+		return []string{"create", "write", "truncate", "remove", "sync", LongWrite}
 	case Sending:
 		events := api.RequestKinds()
 		for _, t := range peerMessages {

@@ -183,6 +183,9 @@ func (g *generator) drawThresholds() {
 			p.Thresholds[t.name] = logBetween(s, t.low, t.high)
 		}
 	}
+	if s := all.Split("newer codec"); c.Older && s.Chance(2, 3) {
+		p.Thresholds[WithGzip] = s.Between(2, 3) // the first release reads neither
+	}
 	if p.Workload.Scanners > 0 || p.Workload.Members > 0 || p.Pipeline.Used() {
 		delete(p.Thresholds, waiting) // a reader needs an operation for each of its partitions
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/meta"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/statediff"
 )
 
@@ -69,6 +70,9 @@ func TestMetaKeepsTheRules(t *testing.T) {
 			if !reflect.DeepEqual(catalogOf(before), catalogOf(s)) && NewMeta().Check(before, s, data, &api.Response{Error: &api.Error{}}) == nil {
 				t.Fatalf("%v may have an effect although it is refused", body)
 			}
+		}
+		if err := rules.Rehearse(s, prng.New(rapid.Uint64().Draw(t, "burst"))); err != nil {
+			t.Fatal(err)
 		}
 	})
 }

@@ -37,6 +37,8 @@ type Shard struct {
 	staged  []stagedOffset
 	ended   map[api.ProducerID]uint64
 	members map[consumergroup.MemberID]*member
+	// rehearsed has the kinds of entries that rehearseExpiry has judged.
+	rehearsed [256]bool
 }
 
 type stagedOffset struct {
@@ -64,6 +66,8 @@ type shardStep struct {
 	// was and is have the members of the command's group.
 	was, is consumergroup.Description
 	want    offsets
+	// renewed is a group that the entry has given an offset, or "".
+	renewed string
 	// leavers must be gone after the command, and no others. It may free the partitions in released.
 	leavers  []consumergroup.MemberID
 	released []consumergroup.Partition
@@ -98,6 +102,7 @@ func (m *Shard) Check(before, after *consumergroup.State, data []byte, out *cons
 	}
 	s.checkStaged()
 	s.checkMembers()
+	s.rehearseExpiry(head.Now)
 	if s.err != nil && s.group != "" {
 		return fmt.Errorf("in consumer group %q, %w", s.group, s.err)
 	}
@@ -174,7 +179,7 @@ func (s *shardStep) changeOffsets(r fields) {
 
 func (s *shardStep) set(group string, list ...consumergroup.Offset) {
 	for _, o := range list {
-		s.want[offsetKey{group, o.Partition}], s.used[group] = o, s.clock.Elapsed()
+		s.want[offsetKey{group, o.Partition}], s.used[group], s.renewed = o, s.clock.Elapsed(), group
 	}
 }
 

@@ -32,15 +32,17 @@ func (d *drill) shuffled(steps ...func()) []func() {
 func (d *drill) do(change func()) func() { return func() { change(); d.next() } }
 
 // withClassicMembers returns the steps of two members with one protocol in common. One of them restarts, which
-// must fence its former id, and cause no rebalance (KIP-345).
+// must fence its former id, and cause no rebalance (KIP-345). Both may also restart before their first sync.
 func (d *drill) withClassicMembers() []func() {
 	a := &puppet{instance: "a", protocols: []string{"first", "common"}, topics: d.topics[:1]}
 	b := &puppet{instance: "b", protocols: []string{"second", "common"}, topics: d.topics[len(d.topics)-1:]}
 	both, former := []*puppet{a, b}, &puppet{}
 	restarted := pick(d.random, both)
 	return slices.Concat(
+		[]func(){d.do(d.setDeadline), d.joinTogether(both)},
+		pick(d.random, [][]func(){nil, {d.do(func() { a.id, b.id = "", "" }), d.joinTogether(both)}}),
 		[]func(){
-			d.do(d.setDeadline), d.joinTogether(both), d.syncAll(both),
+			d.syncAll(both),
 			d.do(func() { *former, restarted.id = *restarted, "" }), d.rejoin(restarted), d.syncAll([]*puppet{restarted}),
 		},
 		d.shuffled(

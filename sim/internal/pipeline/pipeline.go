@@ -115,9 +115,13 @@ func (p *Pipeline) newKeylessBatch(s *prng.Stream, topic string, count int) (cal
 	if topic == p.run.Plan.SideTopic() {
 		call.Partition %= plan.SidePartitions
 	}
-	for range count {
+	for i := range count {
+		size := s.Below(300)
+		if i == 0 && !p.run.Plan.Pipeline.Compacts() && s.Chance(1, 2) {
+			size *= 5 // so that many transactions cross the end of a segment
+		}
 		p.last++
-		call.Values, records = append(call.Values, p.last), append(records, batch.Record{Value: histories.Payload(p.last, int(s.Below(300)))})
+		call.Values, records = append(call.Values, p.last), append(records, batch.Record{Value: histories.Payload(p.last, int(size))})
 	}
 	return call, records
 }

@@ -47,6 +47,24 @@ func (r *reader) read(at histories.GroupOffset) {
 	}
 }
 
+// backwardReads is the most pages that a reader goes back at a time.
+const backwardReads = 12
+
+// readBackwards pages towards the start, as a topic browser does. That fills the leader's caches in the
+// opposite order.
+func (r *reader) readBackwards(at histories.GroupOffset, pages int, done func()) {
+	at.Offset -= api.Offset(r.random.Between(1, 16))
+	if pages == 0 || r.run.Healed() || at.Offset < r.run.Oracle.LogStart(r.groupOf(at.Topic, at.Partition)) {
+		done()
+		return
+	}
+	ended := r.history.fetch(at, r.kafka)
+	r.library.Fetch(at, 0, func(f Fetched, o Outcome) {
+		ended(f, o)
+		r.readBackwards(at, pages-1, done)
+	})
+}
+
 func (r *reader) readOn(at histories.GroupOffset, next api.Offset, o Outcome) {
 	compacted := r.run.Plan.Pipeline.IsCompacted(at.Topic)
 	switch {
@@ -55,6 +73,9 @@ func (r *reader) readOn(at histories.GroupOffset, next api.Offset, o Outcome) {
 	case o.Code == api.Code_OFFSET_OUT_OF_RANGE && at.Topic == r.lastTopic():
 		at.Offset = r.deleted[at.Partition]
 	case !o.OK():
+	case r.random.Chance(1, 16):
+		r.readBackwards(at, backwardReads, func() { r.read(at) })
+		return
 	case r.random.Chance(1, 8):
 		at.Offset = max(0, next-api.Offset(r.random.Below(40)))
 	default:
