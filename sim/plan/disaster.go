@@ -115,17 +115,32 @@ func (g script) disaster(s *prng.Stream, at Milliseconds) {
 	}
 }
 
-// diverge leaves the first survivor of a disaster alone with the clients. Where it leads, its log gets
+// diverge leaves the first survivor of a disaster alone with busy clients. Where it leads, its log gets
 // longer than that of the next survivor, which has a newer term.
 func (g script) diverge(s *prng.Stream, disaster Fault) {
 	g.plan.Replicas = min(g.plan.Nodes, 5) // so that the survivors have partitions in common
 	away := between(s, 1_200, 2_500)
+	g.burst = disaster.At - away
 	for node := range g.plan.Nodes {
-		cut := Fault{Kind: CutClients, At: disaster.At - away, Length: away, Target: Target{Node: node + 1}}
+		cut := Fault{Kind: CutClients, At: g.burst + burstLength, Length: away - burstLength, Target: Target{Node: node + 1}}
 		if cut.Target == disaster.Target {
-			cut.Kind, cut.Length = Isolate, away+quiet
+			cut.Kind, cut.At, cut.Length = Isolate, g.burst, away+quiet
 		}
 		g.schedule(cut)
+	}
+}
+
+// A burst has the operations of burstFactor times its length.
+const burstLength, burstFactor = 300, 10
+
+// gatherBurst brings operations forward into the plan's burst, if it has one. They keep their order.
+func (g *generator) gatherBurst() {
+	const unit = histories.Time(millisecond)
+	from := histories.Time(g.burst) * unit
+	for i, o := range g.plan.Operations {
+		if from > 0 && from < o.At && o.At < from+burstLength*burstFactor*unit {
+			g.plan.Operations[i].At = from + (o.At-from)/burstFactor
+		}
 	}
 }
 

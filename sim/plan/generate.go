@@ -49,6 +49,8 @@ type generator struct {
 	shards int64
 	// span is the length to which times are scaled. It is Plan.Safety, once that is known.
 	span Milliseconds
+	// burst is a time at which all clients are busy, or 0.
+	burst Milliseconds
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.

@@ -42,7 +42,9 @@ func (g *generator) drawHabits() {
 	p, s := g.plan, g.seed.Split("habits")
 	h, grouped := &p.Habits, p.Workload.Grouped() || p.Kafka.Members > 0
 	h.Headers, h.Varied, h.Console = s.Chance(1, 2), s.Chance(3, 4), s.Chance(1, 3)
-	h.SeveralTopics = s.Chance(1, 2) && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
+	h.Console = h.Console || p.Families.Load && s.Split("console").Chance(1, 2) // it knows best what failing calls may answer
+	several := s.Chance(1, 2) || h.Console && p.Families.Load                   // so that a request can fail in part
+	h.SeveralTopics = several && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
 	if h.Console && !grouped && !p.Pipeline.Used() { // idle shards would only cost time
 		p.Thresholds = p.Thresholds.with(groupShards, s.Between(1, 2))
 	}

@@ -109,6 +109,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.fitFaultsToShape()
 	g.allowForBacklog()
 	g.finish()
+	g.gatherBurst()
 	g.enlargeRecords()
 	g.stretchDeletions()
 	return g.plan

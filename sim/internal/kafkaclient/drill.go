@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/oracle"
+	"github.com/reprise-mq/reprise/sim/plan"
 )
 
 // DrillCompleted is the mark that a run counts each time a drill has taken all its steps.
@@ -61,6 +62,8 @@ func (d *drill) next() {
 		d.end()
 	case !d.Run.Healed() && d.random.Chance(1, 12):
 		d.after(d.drawMillis(0, 1_000), d.checkOffsets)
+	case !d.Run.Healed() && len(d.offsets) > 0 && d.Run.Counts.Faults[string(plan.FailCalls)] > 0 && d.random.Chance(3, 4):
+		d.after(0, d.checkOffsets) // the next change may well end the drill, but a read can be repeated
 	default:
 		d.after(0, d.steps[0])
 		d.steps = d.steps[1:]
