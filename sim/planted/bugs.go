@@ -96,6 +96,9 @@ func (b *Bug) String() string {
 	if b.Verdicts != nil {
 		lines = append(lines, "verdicts "+strings.Join(b.Verdicts, " "))
 	}
+	if b.Rare {
+		lines = append(lines, "rare")
+	}
 	if b.Missed != "" {
 		lines = append(lines, "missed "+b.Missed)
 	}
@@ -160,6 +163,8 @@ func (r *reader) readLine() error {
 		if b.Test.Package, b.Test.Name, _ = strings.Cut(rest, " "); !strings.HasPrefix(rest, "./") || b.Test.Name == "" {
 			return fmt.Errorf("test %.80q: give a package and a name, as in \"test ./broker TestProduce\"", rest)
 		}
+	case "rare":
+		b.Rare = true
 	case "missed":
 		b.Missed = rest
 	case "why":

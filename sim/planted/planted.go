@@ -28,6 +28,8 @@ type Bug struct {
 	// Plans is a hint: arguments of reprise-sim run that choose the plans, in case standard seeds do not
 	// find the bug.
 	Plans []string
+	// Rare: a short search with fresh seeds may miss the bug by chance.
+	Rare bool
 	// Missed says why seeds do not find the bug; "" if they do.
 	Missed string
 	// Verdicts are the names of the verdicts that show the bug. A run must fail with one of them.

@@ -19,9 +19,9 @@ import (
 // choice holds the flags that choose the bugs.
 type choice struct{ list, only, since string }
 
-// sample returns so many of the bugs that are not listed as missed, drawn by a seed.
+// sample returns so many of the bugs that are not listed as rare or missed, drawn by a seed.
 func sample(bugs []planted.Bug, count int, seed uint64) []planted.Bug {
-	bugs = slices.DeleteFunc(slices.Clone(bugs), func(b planted.Bug) bool { return b.Missed != "" })
+	bugs = slices.DeleteFunc(slices.Clone(bugs), func(b planted.Bug) bool { return b.Rare || b.Missed != "" })
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(bugs), func(i, j int) { bugs[i], bugs[j] = bugs[j], bugs[i] })
 	return bugs[:min(count, len(bugs))]
 }

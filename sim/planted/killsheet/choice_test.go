@@ -62,7 +62,7 @@ func TestChoice(t *testing.T) {
 }
 
 func TestSampleRotates(t *testing.T) {
-	bugs, drawn := []planted.Bug{{Name: "a"}, {Name: "b", Missed: "so"}, {Name: "c"}, {Name: "d"}}, make(map[string]bool)
+	bugs, drawn := []planted.Bug{{Name: "a"}, {Name: "b", Missed: "so"}, {Name: "c"}, {Name: "d"}, {Name: "e", Rare: true}}, make(map[string]bool)
 	for seed := range uint64(50) {
 		got := sample(bugs, 1, seed)
 		if drawn[got[0].Name] = true; len(got) != 1 || sample(bugs, 9, seed)[0].Name != got[0].Name {
@@ -70,6 +70,6 @@ func TestSampleRotates(t *testing.T) {
 		}
 	}
 	if len(drawn) != 3 || drawn["b"] {
-		t.Errorf("drawn: %v, want all but the miss", drawn)
+		t.Errorf("drawn: %v, want a, c and d", drawn)
 	}
 }

@@ -54,7 +54,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&seeds, "seeds", "1..2000", "look for each bug in the seeds `A..B`, both included")
 	flags.Uint32Var(&budget, "budget", 0, "begin no further seed for a bug after so many CPU `seconds`; 0 for no limit")
 	flags.Uint32Var(&hintAfter, "hint-after", 20, "use a bug's hint if standard seeds have not found it in so many CPU `seconds`")
-	flags.Uint16Var(&s.sample, "sample", 0, "plant only this `number` of bugs, drawn by the first seed, and none that is listed as missed")
+	flags.Uint16Var(&s.sample, "sample", 0, "plant only this `number` of bugs, drawn by the first seed, and none that is listed as rare or missed")
 	flags.IntVar(&s.jobs, "jobs", 1, "how many bugs to look for at the same time")
 	flags.DurationVar(&s.shrink, "shrink", 0, "also shrink the plan that found each bug, for at most this `time`")
 	flags.StringVar(&s.keep, "keep", "", "with --shrink: keep the run of each small plan in this `folder`, for 'reprise-sim inspect'")
