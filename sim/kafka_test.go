@@ -80,3 +80,13 @@ func TestKafkaTransactions(t *testing.T) {
 		}
 	}
 }
+
+// A member that has to find the leaders of many idle partitions does not queue a long poll for each.
+func TestKafkaMemberWithManyIdlePartitions(t *testing.T) {
+	p := plan.New(1)
+	p.Nodes, p.Safety, p.Liveness, p.Kafka = 1, 8_000, 10_000, plan.Kafka{Members: 1}
+	p.Workload = workloads.Config{Clients: 1, Ops: 10, Length: 8e9, Topic: "log", Partitions: 60}
+	p.Operations = workloads.Generate(p.Seed, p.Workload)
+	p.Faults = []plan.Fault{{Kind: plan.CrashAll, At: 6_000, Length: 500}}
+	report(t, Run(p, Options{}))
+}

@@ -23,6 +23,8 @@ type member struct {
 	consumer *consumer
 	recorder *histories.Member
 	owned    []*ownership
+	// fetching has the nodes with a fetch under way, and "" while one waits to learn its leader.
+	fetching map[env.Endpoint]bool
 	// lastCommit is the last commit that was acknowledged, or nil.
 	lastCommit *kmsg.OffsetCommitRequest
 	// commits is how many of two heartbeats a commit precedes. With 0, only revocations and the heal bring one.
@@ -43,6 +45,7 @@ func newMember(p *router, g *Group) *member {
 	if p.Run.Plan.Pipeline.Used() {
 		m.consumer.isolation = 1 // the history has no members that read aborted records
 	}
+	m.fetching = make(map[env.Endpoint]bool)
 	m.poll()
 	return m
 }
@@ -73,7 +76,8 @@ func (m *member) step() {
 	}
 }
 
-// poll fetches regularly in all partitions that the member reads.
+// poll fetches regularly in all partitions that the member reads. Like real clients it has one fetch at a
+// time with a node, because a second one would wait behind the first.
 func (m *member) poll() {
 	var cursors []*cursor
 	for _, o := range m.owned {
@@ -81,8 +85,9 @@ func (m *member) poll() {
 	}
 	m.random.Shuffle(len(cursors), func(i, j int) { cursors[i], cursors[j] = cursors[j], cursors[i] })
 	for _, at := range cursors {
-		if !at.busy {
-			m.consumer.fetch(at, cursors, 500, func() {})
+		if node := m.consumer.leaders[at.partition].address; !at.busy && !m.fetching[node] {
+			m.fetching[node] = true
+			m.consumer.fetch(at, cursors, 500, func() { m.fetching[node] = false })
 		}
 	}
 	if !m.gone {
