@@ -62,9 +62,12 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		return report
 	}
 	report.Counts = run.counts(len(h.Events))
-	report.Partitions = run.judgePartitions(options.Each)
+	report.Partitions = run.judgePartitions(options)
 	run.checkPipelines()
-	final := run.finalBegan()
+	final := histories.Never
+	if !options.OpenTransactions {
+		final = run.finalBegan()
+	}
 	for _, p := range run.groups {
 		p.judge()
 		p.checkStaged(final)
@@ -88,14 +91,15 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 // judgePartitions judges the partitions independently, possibly in parallel. To avoid shared
 // mutable state, every partition collects its anomalies in its own list; the lists are merged at
 // the end.
-func (r *run) judgePartitions(each histories.Each) []PartitionReport {
+func (r *run) judgePartitions(options Options) []PartitionReport {
+	each := options.Each
 	if each == nil {
 		each = histories.InOrder
 	}
 	reports := make([]PartitionReport, len(r.partitions))
 	each(len(r.partitions), func(i int) {
 		p := r.partitions[i]
-		p.findings = newFindings()
+		p.findings, p.openTransactions = newFindings(), options.OpenTransactions
 		p.judge()
 		reports[i] = p.report
 		if len(r.groups) == 0 && !p.sparse {

@@ -140,6 +140,9 @@ func (p finalCheck) readFinal() finalRead {
 	if f.end == nil && listed != nil && !p.skips(f.next, listed.Answer.Offset) {
 		f.end = listed
 	}
+	if f.end != nil && p.stopsAtStable(f.end) && p.mayBeHeldBack(f.end, p.nextDue(f.next)) {
+		f.end = nil
+	}
 	return f
 }
 

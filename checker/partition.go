@@ -18,6 +18,8 @@ type partition struct {
 	compaction *compaction
 	// sparse: the offsets may have gaps.
 	sparse bool
+	// openTransactions is Options.OpenTransactions.
+	openTransactions bool
 	// jepsen is nil unless the history is Jepsen's.
 	jepsen *histories.Note
 	// deleted: the topic may have been deleted during the run, so the history need not end with a

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -139,7 +140,7 @@ func (p stableCheck) checkStuck(reads []*histories.Operation) {
 			last = later(last, o)
 		}
 	}
-	if last == nil || p.stableSeen(last) < stable {
+	if last == nil || p.stableSeen(last) < stable || p.mayBeHeldBack(last, stable) {
 		return
 	}
 	by := p.endBeyond(stable, last, reads)
@@ -153,6 +154,15 @@ func (p stableCheck) checkStuck(reads []*histories.Operation) {
 		a.Message += fmt.Sprintf("; the record there is of transaction %d", a.Txn)
 	}
 	p.add(a)
+}
+
+// mayBeHeldBack reports whether an open transaction may rightly have kept an operation of the final
+// read from getting past an offset.
+func (p *partition) mayBeHeldBack(read *histories.Operation, offset api.Offset) bool {
+	return p.openTransactions && slices.ContainsFunc(p.sends, func(s send) bool {
+		return s.txn != nil && s.Outcome != histories.Fail && s.txn.endedAt() > read.Invoked &&
+			(s.base == histories.NoOffset || s.base <= offset)
+	})
 }
 
 // tellsStable reports whether a read's answer has the stable offset itself, not just a lower bound.

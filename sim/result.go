@@ -178,9 +178,10 @@ func (r *run) countAdminOperations() {
 // operations, faults and leader changes. Plans marked Small are exempt, and so are Unrestricted
 // ones, whose faults may damage a majority of the nodes, and those that have lost their majority.
 func (r *run) options() checker.Options {
-	var o checker.Options
-	// Retention does not wait for readers, and an unrestricted run has no logs that stand in for them.
-	o.Thresholds.AllowUnjudged = r.Plan.Unrestricted && len(r.Plan.RetainingTopics()) > 0
+	o := checker.Options{OpenTransactions: r.Plan.Unrestricted}
+	// Retention and the deletions in a pipeline do not wait for readers, and an unrestricted run has
+	// no logs that stand in for them.
+	o.Thresholds.AllowUnjudged = r.Plan.Unrestricted && (len(r.Plan.RetainingTopics()) > 0 || r.Plan.Pipeline.Used())
 	if r.Plan.Small || r.Plan.Unrestricted || r.Former != nil {
 		return o
 	}
