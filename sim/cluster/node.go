@@ -168,6 +168,9 @@ func (n *Node) joinAddresses() (addresses []env.Endpoint) {
 			addresses = append(addresses, other.Host.Address)
 		}
 	}
+	if len(addresses) == 0 && n.Number > 1 && n.run.Plan.Unrestricted { // all others are lost, but a new node needs an address
+		return []env.Endpoint{n.cluster.Nodes[0].Host.Address}
+	}
 	return addresses
 }
 
