@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/partition"
 	"github.com/reprise-mq/reprise/broker/segment"
 )
@@ -84,6 +85,19 @@ func TestEntryCommittedWithAChange(t *testing.T) {
 		o.acks.checkAck(&ack{group: g.id, batch: sent})
 		if v := o.Violation(); (v == nil) != c.durable || v != nil && v.Name != AckNotDurable {
 			t.Errorf("an entry %s: the oracle finds %v, want durable = %t", c.name, v, c.durable)
+		}
+	}
+}
+
+// An entry that has waited through an outage for its commit knows nothing of what has expired meanwhile.
+func TestOutageRestartsTheTimeToDelete(t *testing.T) {
+	k, want := retained{batches: []retainedBatch{{}}}, rule{millis: 1, bytes: unlimited}
+	for _, entry := range []struct {
+		calm, now env.Time
+		overdue   bool
+	}{{0, 10, false}, {20, 30, false}, {20, 33, true}} {
+		if got := k.tooLate(want, entry.calm*env.Second, entry.now*env.Second); (got != "") != entry.overdue {
+			t.Errorf("%+v: %q", entry, got)
 		}
 	}
 }

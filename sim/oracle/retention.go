@@ -194,7 +194,7 @@ func (k *retained) tooEarly(b retainedBatch, want rule, now env.Time) string {
 func (k *retained) tooLate(want rule, calm, now env.Time) string {
 	if len(k.batches) == 0 || !expired(millis(now-max(k.batches[0].applied, calm))*slowest/1000, want) {
 		k.late = 0
-	} else if k.late == 0 {
+	} else if k.late <= calm { // a disturbance gives the leader its time again
 		k.late = now
 	} else if now-k.late > catchUp {
 		return fmt.Sprintf("still has records that are %d ms old, although retention.ms is %d", millis(now-k.batches[0].applied), want.millis)
