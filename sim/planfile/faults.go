@@ -48,9 +48,6 @@ func (d *decoder) fillFault(f *plan.Fault, at path) {
 	if f.Kind == plan.Readdress && f.Inward { // a swap takes two
 		fill(d, at.field("strength"), &f.Strength, 2)
 	}
-	if f.Tear > 0 { // only a file that keeps some of its writes can have a torn one
-		fill(d, at.field("mix"), &f.Mix, max(0, 100-f.Lose))
-	}
 	f.OnlyClient = f.Kind.HitsClient() && f.Moment != plan.AtOnce && d.given(at.field("client"))
 	if f.Moment == plan.AtOnce {
 		fill(d, at.field("at"), &f.At, 5_000)

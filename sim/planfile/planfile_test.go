@@ -57,7 +57,7 @@ func TestShorthands(t *testing.T) {
 	for _, pair := range [][2]string{
 		{"kafka: {clients: [c2]}\noperations: [{do: poll, client: c3}]", "kafka: {clients: [1]}\noperations: [{do: poll, client: 2}]"},
 		{"faults: [{kind: cut-client, client: r1}]\nworkload: transactions", "faults: [{kind: cut-client, client: 9}]\nworkload: transactions"},
-		{"faults: [{kind: crash, tear: 80}]", "faults: [{kind: crash, lose: 0, mix: 100, tear: 80}]"},
+		{"faults: [{kind: crash, tear: 80}]", "faults: [{kind: crash, lose: 100, mix: 0, tear: 80}]"},
 		{"faults: [{kind: new-address, inward: true}]", "faults: [{kind: new-address, inward: true, strength: 2}]"},
 	} {
 		if !reflect.DeepEqual(mustRead(t, pair[0]).Plan(1), mustRead(t, pair[1]).Plan(1)) {
@@ -187,7 +187,7 @@ func TestFieldsWithoutEffectGetWarnings(t *testing.T) {
 		{"faults: [{kind: kill, moment: sending, event: fetch, target: {partition: 1}}]", "partition alone has no effect"},
 		{"faults: [{kind: crash-all, moment: mending, target: n2}]", "node has no effect"},
 		{"faults: [{kind: elect, target: any}]", "whole partition"},
-		{"faults: [{kind: crash, lose: 100, tear: 9}]", "tear: it has no effect without mix"},
+		{"faults: [{kind: crash, tear: 9}]", "tear: it has no effect without mix"},
 		{"faults: [{kind: new-address, inward: true, strength: 1}]", "inward: it has no effect"},
 		{"faults: [{kind: weather, worse: {reorder: 5%}}]", "without reorder_limit"},
 	} {
