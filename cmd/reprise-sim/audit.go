@@ -41,6 +41,7 @@ no standard plan has, and the reasons.
 
 These fail the audit: a kind that was never planned, fired or effective, a mark never
 hit, a scenario that never passes, a pair without a reason, and any run that fails.
+Weak runs are listed. Two or more fail the audit if they are at least 1 % of the runs.
 
 With --quick the audit ends as soon as each scenario has passed, each kind has shown
 an effect and each mark was hit. --seeds and --staged are then only upper bounds.`,

@@ -91,6 +91,12 @@ func TestZeros(t *testing.T) {
 		"no run of the scenario x":  func(l *ledger) { l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Weak}) },
 		"racks and moves never":     func(l *ledger) { l.unmet = []featurePair{{"racks", "moves"}} },
 		"seed 1 fails without one":  func(l *ledger) { l.countTrial(trial{l.entries[0], nil}, &outcome{Seed: 1, Verdict: checker.Fail}) },
+		"runs are weak": func(l *ledger) {
+			l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Pass})
+			for range 2 + len(l.seeds)/99 {
+				l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Weak})
+			}
+		},
 	} {
 		l := audited()
 		spoil(l)

@@ -21,6 +21,8 @@ type ledger struct {
 	stages  int // scenarios run
 	// finds has a line for each run that failed.
 	finds []string
+	// weak has a line for each run that neither passed nor failed.
+	weak []string
 	// passed says of each scenario that was played whether a run of it has passed.
 	passed map[string]bool
 	unmet  []featurePair
@@ -74,13 +76,15 @@ func (l *ledger) add(p *plan.Plan, o *outcome) {
 	l.count(task{Seed: o.Seed}, o)
 }
 
-// count notes a run's marks, and its failure.
+// count notes a run's marks, and any verdict but a pass.
 func (l *ledger) count(t task, o *outcome) {
 	for name, n := range o.Marks {
 		l.marks[name] += n
 	}
 	if o.Verdict == checker.Fail {
 		l.finds = append(l.finds, fmt.Sprintf("%s: %s", commandToRepeat(t), strings.Join(o.Anomalies, ", ")))
+	} else if o.Verdict != checker.Pass {
+		l.weak = append(l.weak, fmt.Sprintf("%s: %s: %s\n", o.Verdict, commandToRepeat(t), strings.Join(o.Reasons, "; ")))
 	}
 }
 
@@ -156,6 +160,9 @@ func (l *ledger) zeros() (found []string) {
 	for _, name := range l.inconclusive() {
 		found = append(found, fmt.Sprintf("no run of the scenario %s has passed", name))
 	}
+	if weak, runs := len(l.weak), len(l.seeds)+l.stages; weak > 1 && weak*100 >= runs {
+		found = append(found, fmt.Sprintf("%d of %d runs are weak or unknown", weak, runs))
+	}
 	for _, pair := range l.unmet {
 		if pair.lacksReason() {
 			found = append(found, fmt.Sprintf("%s and %s never meet, and have no reason", pair[0], pair[1]))
@@ -177,6 +184,7 @@ func (l *ledger) report() string {
 		fmt.Fprintf(&b, "%9d  %s\n", l.marks[m], m)
 	}
 	b.WriteString("features that never meet\n" + describeApart(l.unmet))
+	b.WriteString(strings.Join(l.weak, ""))
 	zeros := l.zeros()
 	for _, z := range zeros {
 		fmt.Fprintf(&b, "FAIL: %s\n", z)

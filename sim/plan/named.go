@@ -148,8 +148,8 @@ func (g script) voterInALoop(s *prng.Stream, at Milliseconds) {
 	first.Role = Leader
 	loop, starts := between(s, 1_000, 2_000), int64(g.plan.Config.JournalFiles)+1
 	g.schedule(Fault{Kind: Isolate, At: at, Length: loop + between(s, 900, 1_500), Target: first})
+	g.schedule(Fault{Kind: Pause, At: at + 1, Length: loop + between(s, 1_500, 3_000), Target: first, Moment: Elected})
 	g.schedule(Fault{Kind: CrashLoop, At: at + 1, Length: loop, Target: target, Strength: starts, Lose: 100, Moment: Voting, Delay: s.Below(200)})
-	g.schedule(Fault{Kind: Pause, At: at + 1, Length: loop + between(s, 1_500, 3_000), Target: target, Moment: Elected})
 }
 
 func (g script) loneLeader(s *prng.Stream, at Milliseconds) {

@@ -202,13 +202,16 @@ func (g script) fullLeader(s *prng.Stream, at Milliseconds) {
 //   - The old leader does not know the new term, and asks the restarted node for its vote.
 //
 // If that node has forgotten its first vote, two leaders have the same term.
+//
+// If nobody is elected in time, the pause hits the old leader, because the voter may be down. If nobody
+// votes either, both faults strike at once, so the pause comes first.
 func (g script) voterInTheDark(s *prng.Stream, at Milliseconds) {
 	target := g.partition(s)
 	first := target
 	first.Role = Leader
-	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 900, 1_500), Target: first})
+	g.schedule(Fault{Kind: Isolate, At: at, Length: between(s, 1_200, 1_700), Target: first})
+	g.schedule(Fault{Kind: Pause, At: at + 1, Length: between(s, 800, 1_800), Target: first, Moment: Elected})
 	g.schedule(Fault{Kind: Crash, At: at + 1, Length: between(s, 10, 100), Target: target, Lose: 100, Moment: Voting, Delay: s.Below(200)})
-	g.schedule(Fault{Kind: Pause, At: at + 1, Length: between(s, 800, 1_800), Target: target, Moment: Elected})
 }
 
 // heirBehind gives partitions new leaders whose metadata is stale. It moves replicas while up to

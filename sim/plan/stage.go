@@ -56,6 +56,9 @@ func (g *generator) playBriefly(scenario Scenario) {
 	end := 4 * quiet
 	for _, f := range g.stage(scenario, 2*quiet) {
 		end = max(end, f.At+max(f.Length, quiet)+quiet)
+		if f.Moment != AtOnce { // it may wait two seconds for its moment
+			end = max(end, f.At+2_000+quiet)
+		}
 	}
 	g.setLength(min(end, FullLength))
 	// The files are as much smaller as the plan is shorter, so that a scenario finds as many of them.
