@@ -103,27 +103,49 @@ func (g *group) openTransactions() map[transactionKey]bool {
 // askShards asks all shards about some open transactions, because a participant does not know their
 // coordinators. If all answer, it proposes the markers and calls then.
 func (g *group) askShards(open []*api.WriteMarkerRequest, recoveryTerm uint64, then func()) {
-	shards, all := g.host.meta.state.Shards(), &api.ResolveResponse{}
-	left, failed := len(shards)+1, false
-	answered := func(r *api.Response) {
-		failed = failed || r.GetError() != nil
-		all.Ongoing = append(all.Ongoing, r.GetResolve().GetOngoing()...)
-		all.Committed = append(all.Committed, r.GetResolve().GetCommitted()...)
+	all := &api.ResolveResponse{}
+	ask := func(shard *meta.Partition, done func(ok bool)) {
+		g.host.callLeader(shard.Group, api.NewRequest(&api.ResolveRequest{
+			Shard: uint64(shard.Group), Participant: uint64(g.id), Open: open, RecoveryTerm: recoveryTerm, LogEnd: int64(g.machine.logEnd()),
+		}), func(r *api.Response) {
+			all.Ongoing = append(all.Ongoing, r.GetResolve().GetOngoing()...)
+			all.Committed = append(all.Committed, r.GetResolve().GetCommitted()...)
+			done(r.GetError() == nil)
+		})
+	}
+	g.askEach(g.host.meta.state.Shards(), ask, func() {
+		if recoveryTerm == 0 { // the coordinator sends these markers, and a backup may have paused it
+			all.Ongoing = append(all.Ongoing, all.Committed...)
+		}
+		g.endTransactions(open, all)
+		then()
+	})
+}
+
+// askEach calls then once each shard has answered. While some answer, it asks only the others again,
+// because a busy node may never admit the requests for all its shards at once.
+func (g *group) askEach(shards []*meta.Partition, ask func(*meta.Partition, func(ok bool)), then func()) {
+	var failed []*meta.Partition
+	left := len(shards) + 1
+	ended := func() {
 		left--
-		if g.resolution.busy = left > 0; left == 0 && !failed && g.host.local.groups[g.id] == g && g.replica.Serves() {
-			if recoveryTerm == 0 { // the coordinator sends these markers, and a backup may have paused it
-				all.Ongoing = append(all.Ongoing, all.Committed...)
-			}
-			g.endTransactions(open, all)
+		switch g.resolution.busy = left > 0; {
+		case left > 0 || g.host.local.groups[g.id] != g || !g.replica.Serves():
+		case len(failed) == 0:
 			then()
+		case len(failed) < len(shards):
+			g.askEach(failed, ask, then)
 		}
 	}
 	for _, shard := range shards {
-		g.host.callLeader(shard.Group, api.NewRequest(&api.ResolveRequest{
-			Shard: uint64(shard.Group), Participant: uint64(g.id), Open: open, RecoveryTerm: recoveryTerm, LogEnd: int64(g.machine.logEnd()),
-		}), answered)
+		ask(shard, func(ok bool) {
+			if !ok {
+				failed = append(failed, shard)
+			}
+			ended()
+		})
 	}
-	answered(nil) // there may be no shard
+	ended() // there may be no shard
 }
 
 // endTransactions aborts the transactions that no coordinator knows. That is safe at any time, because a

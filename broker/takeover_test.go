@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/limits"
 )
 
 func recovering(plan *api.RecoveryPlan) func() *api.Request {
@@ -105,6 +106,24 @@ func TestTakeoverWritesTheMissingMarkers(t *testing.T) {
 		}
 		c.expectFine()
 	}
+}
+
+// Each request to a shard takes a read of meta, and the nodes admit fewer reads than they lead shards.
+func TestTakeoverOnBusyNodes(t *testing.T) {
+	c, _ := growing(t, 1, 2, 3)
+	c.newTxWriter("a", three...).write("open")
+	for _, name := range three {
+		c.Hosts[name].Kill()
+	}
+	c.Limits = limits.DefaultNode()
+	c.Limits.Reads = 1
+	for _, name := range three[1:] {
+		c.Start(name, unchanged)
+	}
+	c.Run(5 * env.Second)
+	c.takeOver(three[1:]...)
+	c.fill(1, three[1:]...)
+	c.expectFine()
 }
 
 // While a slow meta group ends the recovery, the survivor starts no further round with the shards. Such a

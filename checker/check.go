@@ -62,10 +62,11 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		return report
 	}
 	report.Counts = run.counts(len(h.Events))
-	report.Partitions = run.judgePartitions(options)
+	open := leavesTransactionsOpen(h)
+	report.Partitions = run.judgePartitions(options.Each, open)
 	run.checkPipelines()
 	final := histories.Never
-	if !options.OpenTransactions {
+	if !open {
 		final = run.finalBegan()
 	}
 	for _, p := range run.groups {
@@ -91,15 +92,14 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 // judgePartitions judges the partitions independently, possibly in parallel. To avoid shared
 // mutable state, every partition collects its anomalies in its own list; the lists are merged at
 // the end.
-func (r *run) judgePartitions(options Options) []PartitionReport {
-	each := options.Each
+func (r *run) judgePartitions(each histories.Each, openTransactions bool) []PartitionReport {
 	if each == nil {
 		each = histories.InOrder
 	}
 	reports := make([]PartitionReport, len(r.partitions))
 	each(len(r.partitions), func(i int) {
 		p := r.partitions[i]
-		p.findings, p.openTransactions = newFindings(), options.OpenTransactions
+		p.findings, p.openTransactions = newFindings(), openTransactions
 		p.judge()
 		reports[i] = p.report
 		if len(r.groups) == 0 && !p.sparse {
@@ -262,6 +262,10 @@ func retainedTopics(h *histories.History) map[string]bool {
 		}
 	}
 	return topics
+}
+
+func leavesTransactionsOpen(h *histories.History) bool {
+	return slices.ContainsFunc(h.Notes(), func(e histories.Event) bool { return e.Op == histories.OpenTransactions })
 }
 
 // markDeleted marks the partitions whose topic may have been deleted by the end of the run.

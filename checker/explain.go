@@ -332,6 +332,8 @@ func note(n *histories.Note) string {
 		return "the broker may compact all topics"
 	case n.Op == histories.Compaction:
 		return "the broker may compact " + n.Topic
+	case n.Op == histories.OpenTransactions:
+		return "transactions may stay open"
 	case n.Op == histories.Assigned:
 		return fmt.Sprintf("member %d of group %q begins to read %s/%d at offset %d", n.Member, n.Group, n.Topic, n.Partition, n.Offset)
 	case n.Op == histories.Processed:

@@ -80,9 +80,6 @@ type Options struct {
 	// Retention says that the broker may delete old records of any topic without a DeleteRecords.
 	// To allow that for only one topic, put a histories.Retention note into the history.
 	Retention bool
-	// OpenTransactions says that the final read did not wait for transactions to end. One without
-	// a known end may then hold back the stable offset, and the offsets that it staged.
-	OpenTransactions bool
 	// Each runs the per-partition checks, for example in parallel. By default the checks run in
 	// sequence. The report is the same either way.
 	Each histories.Each

@@ -18,7 +18,7 @@ type partition struct {
 	compaction *compaction
 	// sparse: the offsets may have gaps.
 	sparse bool
-	// openTransactions is Options.OpenTransactions.
+	// openTransactions: the history has a histories.OpenTransactions note.
 	openTransactions bool
 	// jepsen is nil unless the history is Jepsen's.
 	jepsen *histories.Note

@@ -30,8 +30,11 @@ func TestFinalReadBehindATransaction(t *testing.T) {
 		for i, txn := range c.txns {
 			do(histories.Call{Op: histories.Produce, Txn: txn, Values: []histories.Value{histories.Value(i + 1)}}, i)
 		}
+		if c.open {
+			w.Note(0, histories.Note{Op: histories.OpenTransactions})
+		}
 		do(histories.Call{Op: histories.ListOffsets, Spec: api.OffsetSpec_LATEST, Isolation: api.Isolation_READ_COMMITTED, Final: true}, 0)
-		if r := checker.Check(h, nil, checker.Options{OpenTransactions: c.open}); r.Verdict != c.want {
+		if r := checker.Check(h, nil, checker.Options{}); r.Verdict != c.want {
 			t.Errorf("%+v: %s", c, accountOf(t, h, &r))
 		}
 	}

@@ -93,6 +93,11 @@
 //
 //	{"index":0,"time":0,"process":-1,"kind":"note","op":"retention","topic":"t0"}
 //
+// Open transactions: the final read does not wait for transactions to end. One without a known end may
+// then hold back the stable offset, and the offsets that it staged.
+//
+//	{"index":90,"time":9000,"process":-1,"kind":"note","op":"open_transactions"}
+//
 // Time stamps: a produce has the time stamps of its records, if they are known. A list_offsets with
 // spec "at_time" asks for the first record after the log start whose time stamp is "at" or later.
 // If there is no such record, "found" is left out, and "offset" is the end.

@@ -102,6 +102,8 @@ const (
 	Jepsen
 	// Compaction: from now on the broker may compact a topic.
 	Compaction
+	// OpenTransactions: the final read does not wait for transactions to end.
+	OpenTransactions
 )
 
 func (o Op) isNote() bool { return Fault <= o && o <= Retention || o >= Jepsen }
@@ -111,7 +113,7 @@ var opNames = [...]string{
 	CreateTopic: "create_topic", DeleteTopic: "delete_topic", InitProducer: "init_producer",
 	Commit: "commit", FetchOffset: "fetch_offset",
 	Fault: "fault", Leader: "leader", Assigned: "assigned", Processed: "processed", Revoked: "revoked", Lost: "lost",
-	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction",
+	Retention: "retention", EndTxn: "end_txn", Jepsen: "jepsen", Compaction: "compaction", OpenTransactions: "open_transactions",
 }
 
 // String returns the operation's name as it is written in a history.

@@ -143,7 +143,7 @@ var (
 		Lost:       {noteGroup, noteMember, noteTopic, notePartition},
 		Retention:  {ledTopic},
 		Compaction: {ledTopic, tombstoneTime},
-		Jepsen:     {optional(target)},
+		Jepsen:     {optional(target)}, OpenTransactions: {},
 	}
 	failedFetch   = append([]field{code}, answers[Fetch]...)
 	failedAnother = []field{code}

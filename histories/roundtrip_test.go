@@ -200,6 +200,9 @@ func drawNote(t *rapid.T) histories.Note {
 	if rapid.Bool().Draw(t, "compaction") {
 		return histories.Note{Op: histories.Compaction, Topic: rapid.String().Draw(t, "topic"), DeleteRetention: histories.Time(rapid.Int64Min(0).Draw(t, "time"))}
 	}
+	if rapid.Bool().Draw(t, "open transactions") {
+		return histories.Note{Op: histories.OpenTransactions}
+	}
 	if rapid.Bool().Draw(t, "retention") {
 		return histories.Note{Op: histories.Retention, Topic: rapid.String().Draw(t, "topic")}
 	}

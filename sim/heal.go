@@ -2,6 +2,7 @@ package sim
 
 import (
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/cluster"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -42,14 +43,14 @@ func (r *run) endFaults() {
 }
 
 // untilRecovered waits for the plan's time for recovery, plus what the rounds of compaction passes
-// cost. That ends, because only uncleaned records need rounds.
+// and a pipeline's backlog cost. That ends, because only uncleaned records need rounds.
 func (r *run) untilRecovered(done func() bool) bool {
-	began := r.World.Agenda.Now()
+	began, inHistory := r.World.Agenda.Now(), r.Now()
 	for waited, limit := env.Time(0), r.Liveness(); waited < limit && !r.Over(); {
 		if r.Until(limit-waited, done) {
 			return true
 		}
-		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)
+		waited, limit = limit, r.Liveness()+r.convergence.TimeForRounds(began)+r.clients.Pipeline.TimeForBacklog(inHistory)
 	}
 	return false
 }
@@ -166,6 +167,9 @@ func (r *run) endRetention() {
 // readAll reads every partition from its log start to its end. At the same time, every client looks
 // for the leader of each partition again.
 func (r *run) readAll() {
+	if r.Plan.Unrestricted && r.clients.Pipeline.Missing().Exists() {
+		r.Recorder.Note(r.Now(), histories.Note{Op: histories.OpenTransactions})
+	}
 	reads := r.clients.StartFinalReads()
 	switch done := r.Until(r.Liveness(), reads.Done); {
 	case done:

@@ -178,7 +178,7 @@ func (r *run) countAdminOperations() {
 // operations, faults and leader changes. Plans marked Small are exempt, and so are Unrestricted
 // ones, whose faults may damage a majority of the nodes, and those that have lost their majority.
 func (r *run) options() checker.Options {
-	o := checker.Options{OpenTransactions: r.Plan.Unrestricted}
+	var o checker.Options
 	// Retention and the deletions in a pipeline do not wait for readers, and an unrestricted run has
 	// no logs that stand in for them.
 	o.Thresholds.AllowUnjudged = r.Plan.Unrestricted && (len(r.Plan.RetainingTopics()) > 0 || r.Plan.Pipeline.Used())

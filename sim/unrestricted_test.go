@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/reprise-mq/reprise/checker"
@@ -65,5 +66,35 @@ func TestUnrestrictedIsJudged(t *testing.T) {
 	}
 	if report := checker.Check(r.History, nil, checker.Options{}); report.Verdict != checker.Fail {
 		t.Errorf("a changed record: %s", report.Verdict)
+	}
+}
+
+// A new node refuses to start without an address to join, so it gets that of a lost node.
+func TestJoinAfterAllNodesAreLost(t *testing.T) {
+	p := smallPlan(3, 4)
+	p.Nodes, p.Unrestricted, p.Faults = 3, true, []plan.Fault{{Kind: plan.Join, At: 3_000}}
+	for node := 1; node <= p.Nodes; node++ {
+		p.Faults = append(p.Faults, plan.Fault{Number: node, Kind: plan.LostDisk, At: 2_000, Length: 100, Target: plan.Target{Node: node}})
+	}
+	r := Run(p, Options{})
+	if fired := r.Counts.Faults; r.Verdict == checker.Fail || fired[string(plan.LostDisk)] != 3 || fired[string(plan.Join)] != 1 {
+		t.Errorf("%s, %+v; faults %v", r.Verdict, r.Violation, fired)
+	}
+}
+
+// Transactions may stay open only in a cluster that cannot end them.
+func TestOpenTransactionsAreNoted(t *testing.T) {
+	for _, lost := range []int{0, 2} {
+		p := smallPlan(3, 4)
+		p.Nodes, p.Unrestricted, p.Faults = 3, true, nil
+		p.Pipeline = plan.Pipeline{Partitions: 1, Steps: []plan.Step{{Workers: 1, Quits: 20}}}
+		for i := range lost {
+			p.Faults = append(p.Faults, plan.Fault{Number: i, Kind: plan.LostDisk, At: 3_000, Length: 100, Target: plan.Target{Node: i + 1}})
+		}
+		r := Run(p, Options{})
+		noted := slices.ContainsFunc(r.History.Events, func(e histories.Event) bool { return e.Op == histories.OpenTransactions })
+		if r.Verdict == checker.Fail || noted != (lost > 0) {
+			t.Errorf("%d nodes lost: %s, %+v; noted: %t", lost, r.Verdict, r.Violation, noted)
+		}
 	}
 }

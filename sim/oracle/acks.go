@@ -157,7 +157,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
 	}
-	if t.isDurable(g, index, 0) || t.committedWithChange(g, index) {
+	if t.isDurable(g, index, 0) || t.committedWithChange(g, index, a.from) {
 		return
 	}
 	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
@@ -182,20 +182,38 @@ func (t *ackTracker) isDurable(g *group, index api.Index, except api.ReplicaID) 
 	return false
 }
 
-// mostInFlight is above the number of entries that simulated clients have under way in one group.
-const mostInFlight = 32
-
-// committedWithChange reports whether an entry closely follows a change of the voters, and is durable on a
-// majority of those before it. raft counts the new voters only once it has applied the change. That is safe,
-// because the quorums of two successive configurations overlap.
-func (t *ackTracker) committedWithChange(g *group, index api.Index) bool {
-	now := g.conf(index)
-	for i := index; i > g.first.Index && index-i < mostInFlight; i-- {
-		if before := g.conf(i - 1); before != now {
-			return t.durableUnder(g, index, before, 0)
+// committedWithChange reports whether a leader had an entry before it applied the preceding change of
+// the voters, and the entry is durable on a majority of the former ones. raft counts those until it applies
+// the change. That is safe, because the quorums of two successive configurations overlap.
+func (t *ackTracker) committedWithChange(g *group, index api.Index, leader env.Endpoint) bool {
+	for i := index; i > g.first.Index; i-- {
+		if before := g.conf(i - 1); before != g.conf(index) {
+			end, seen := g.endAtChange[application{leader, i}]
+			hidden := !seen && t.hosts.byName[leader].disk.HadFault()
+			return (index <= end || hidden) && t.durableUnder(g, index, before, 0)
 		}
 	}
 	return false
+}
+
+// application identifies an entry that a host has applied.
+type application struct {
+	host  env.Endpoint
+	index api.Index
+}
+
+// noteChangeApplied notes where a host's log ends. A leader may send entries before it writes them.
+func (g *group) noteChangeApplied(h *host, index api.Index) {
+	end := index
+	if im := h.written.image(g.id); im != nil {
+		end = im.end()
+	}
+	for _, r := range g.leaderships {
+		if r.host == h.name {
+			end = max(end, r.last)
+		}
+	}
+	g.endAtChange[application{h.name, index}] = end
 }
 
 // durableUnder reports whether an entry is durable on a majority of the voters in a configuration.

@@ -55,7 +55,7 @@ func TestEntryCommittedWithAChange(t *testing.T) {
 	for _, c := range []struct {
 		name                             string
 		before, voters, outgoing, synced ids
-		distance                         int // of the batch from the change, in entries
+		distance                         int // of the batch from the change; the leader applies that with two more entries in its log
 		durable                          bool
 	}{
 		{"on the sole old voter", ids{1}, ids{1, 2}, nil, ids{1}, 2, true},
@@ -65,9 +65,9 @@ func TestEntryCommittedWithAChange(t *testing.T) {
 		{"on the new voter only", ids{1}, ids{1, 2}, nil, ids{2}, 2, false},
 		{"on an old minority", ids{1, 2, 3}, ids{1, 2, 3, 4}, nil, ids{1, 4}, 2, false},
 		{"on an outgoing minority", ids{1, 2, 3}, ids{1, 4, 5}, ids{1, 2, 3}, ids{1, 4, 5}, 2, false},
-		{"long after the promotion", ids{1}, ids{1, 2}, nil, ids{1}, mostInFlight, false},
+		{"after an applied promotion", ids{1}, ids{1, 2}, nil, ids{1}, 3, false},
 		{"with a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, 2, true},
-		{"long after a removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, mostInFlight, false},
+		{"after an applied removal", ids{1, 2, 3}, ids{1, 2}, nil, ids{1, 3}, 3, false},
 	} {
 		o, sent := New(stoppedWorld{}), []byte("batch")
 		g := o.group(1)
@@ -82,7 +82,9 @@ func TestEntryCommittedWithAChange(t *testing.T) {
 			images := map[api.GroupID]*image{g.id: {replica: api.ReplicaID(id), first: g.last(), terms: []api.Term{1}}}
 			o.hosts.order = append(o.hosts.order, &host{durable: view{images: images}})
 		}
-		o.acks.checkAck(&ack{group: g.id, batch: sent})
+		written := map[api.GroupID]*image{g.id: {first: firstIndex + 1, terms: []api.Term{1, 1, 1}}}
+		g.noteChangeApplied(&host{name: "leader", written: view{images: written}}, firstIndex+1)
+		o.acks.checkAck(&ack{from: "leader", group: g.id, batch: sent})
 		if v := o.Violation(); (v == nil) != c.durable || v != nil && v.Name != AckNotDurable {
 			t.Errorf("an entry %s: the oracle finds %v, want durable = %t", c.name, v, c.durable)
 		}

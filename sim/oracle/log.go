@@ -74,6 +74,8 @@ type group struct {
 	clean     cleanLog
 	// homes has the host of every replica that the group has had.
 	homes map[api.ReplicaID]env.Endpoint
+	// endAtChange is where a host's log ended when it last applied a change of the configuration.
+	endAtChange map[application]api.Index
 }
 
 // entry is one committed entry, with the state after it.
@@ -121,6 +123,7 @@ func newGroup(id api.GroupID) *group {
 	return &group{
 		id: id, first: segment.Frame{Index: firstIndex, Term: 1}, ballots: make(map[ballot]api.ReplicaID), stateFrames: make(map[api.Index]stateFrame),
 		homes: make(map[api.ReplicaID]env.Endpoint), commits: make(map[transactionID]bool), metaRules: effects.NewMeta(),
+		endAtChange: make(map[application]api.Index),
 	}
 }
 
@@ -257,6 +260,9 @@ func (l *logs) checkFrame(h *host, g *group, f *segment.Frame, live bool) {
 	if f.Kind == segment.KindState {
 		l.checkStateFrame(h, g, f)
 		return
+	}
+	if live && f.Type != raftpb.EntryNormal {
+		g.noteChangeApplied(h, f.Index)
 	}
 	switch last := g.last(); {
 	case last == 0:

@@ -156,7 +156,4 @@ var lostPartitions = schedule{name: "lost-partitions", length: 4_000, draw: func
 	g.schedule(Fault{Kind: Kill, At: between(s, 1_000, 3_000), Length: 500, Target: g.target(s)})
 	p.Scenario = &Staged{Name: "lost-partitions", Kinds: []Kind{Kill}}
 	g.addWorkloadActs()
-}, edit: func(g *generator) {
-	// A recovered partition asks all shards at once, so a node must admit more reads than it leads shards.
-	delete(g.plan.Thresholds, "node.Reads")
 }}

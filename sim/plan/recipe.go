@@ -107,7 +107,6 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 		faults.edit(g)
 	}
 	g.fitFaultsToShape()
-	g.allowForBacklog()
 	g.finish()
 	g.gatherBurst()
 	g.enlargeRecords()

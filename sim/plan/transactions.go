@@ -43,14 +43,6 @@ func (g *generator) tuneTransactions() {
 	p.Liveness += p.Pipeline.ExtraLiveness()
 }
 
-// allowForBacklog lets the time for recovery grow with what the first step may write. Later steps can be
-// slower all along, and must process the rest after the heal. The usual time is twice shortLength.
-func (g *generator) allowForBacklog() {
-	if p := g.plan; len(p.Pipeline.Steps) > 1 {
-		p.Liveness += 2 * max(0, p.Safety*Milliseconds(max(p.Pipeline.Pace, 1))-shortLength)
-	}
-}
-
 // beginPipeline leaves the ordinary clients little to do, because a transaction costs as much as ten produces.
 func (g *generator) beginPipeline() {
 	w := &g.plan.Workload

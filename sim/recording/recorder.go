@@ -261,7 +261,7 @@ func (r *Recorder) Operation(e *histories.Event) {
 	switch e.Op {
 	case histories.Assigned, histories.Processed, histories.Revoked, histories.Lost:
 		kind = Owned
-	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction:
+	case histories.Fault, histories.Leader, histories.Retention, histories.Compaction, histories.OpenTransactions:
 		return
 	}
 	if e.Kind == histories.Invoke {
