@@ -10,6 +10,18 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
+// The console's produces reach the log, and a crash of the console repeats no value.
+func TestConsoleProduces(t *testing.T) {
+	p := plan.New(1)
+	p.Safety, p.Operations, p.Habits.Console = 4_000, nil, true
+	p.Faults = []plan.Fault{{Kind: plan.CrashClient, At: 2_000, Length: 100, Client: p.FirstClient(plan.KafkaConsole)}}
+	r := Run(p, Options{})
+	report(t, r)
+	if produced := r.Report.Counts.Produced; produced < 5 {
+		t.Errorf("%d records are produced", produced)
+	}
+}
+
 // Both ordinary groups read a transactional and a compacted topic, and the console completes drills.
 func TestHabits(t *testing.T) {
 	p := plan.New(1)

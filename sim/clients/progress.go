@@ -16,15 +16,17 @@ func (c *Clients) Answered() bool {
 	return !slices.ContainsFunc(c.All, func(one *Client) bool { return !one.done }) && c.run.Pending() == 0 && !c.Pipeline.Missing().Exists()
 }
 
-// isProducingDone reports whether the workload's clients are done, and the pipeline is drained.
+// isProducingDone reports whether the main topic's producers are done, and the pipeline is drained.
 func (c *Clients) isProducingDone() bool {
-	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.Kind == plan.WorkloadClient && !one.done }) && !c.Pipeline.Missing().Exists()
+	return !slices.ContainsFunc(c.All, func(one *Client) bool { return one.produces() && !one.done }) && !c.Pipeline.Missing().Exists()
 }
+
+func (c *Client) produces() bool { return c.Kind == plan.WorkloadClient || c.Kind == plan.KafkaConsole }
 
 // Missing describes what the clients still have to do, if anything.
 func (c *Clients) Missing() testbed.Unmet {
 	for _, one := range c.All {
-		if !one.done && (one.Kind == plan.WorkloadClient || c.isProducingDone()) {
+		if !one.done && (one.produces() || c.isProducingDone()) {
 			return one.app.Missing()
 		}
 	}

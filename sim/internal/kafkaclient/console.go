@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
+	"github.com/reprise-mq/reprise/workloads"
 )
 
 // ConsoleTimeout is the console's request timeout.
@@ -46,17 +47,19 @@ func (c *Client) IsProbe(op histories.Process) bool {
 
 type console struct {
 	*process
-	// doubts are those of the surveyors of all the client's processes.
+	// doubts has the findings of surveys. The list outlives a crash of the process.
 	doubts *[]func()
+	// probes are the operations that the bound on a failover applies to.
 	probes []histories.Process
-	// routers counts the routers. Each has connections of its own, so that no job waits for another.
-	routers kmsg.Key
-	drills  int
+	// lastPurpose is the purpose of the newest router. It is negative, so it is no request's key.
+	lastPurpose kmsg.Key
+	// drills counts the drills that this process has begun.
+	drills int
 }
 
 func (c *console) step() {
-	const drillers = 2
-	done := countdown(3+drillers, c.Done)
+	const surveyors, drillers, probers = 1, 2, 3
+	done := countdown(surveyors+drillers+probers, c.Done)
 	c.repeat(400, (&surveyor{newConsumer(c.newRouter(c.Run.Plan.Topics()...)), c.doubts}).survey, done)
 	for range drillers {
 		r := c.newRouter(c.Run.Plan.Topics()...)
@@ -71,12 +74,25 @@ func (c *console) step() {
 		reader.list(pick(c.random, r.all()), api.OffsetSpec_LATEST, func(api.Offset) { ended() })
 	}, done)
 	c.probe(func(ended func()) { group.fetchOffsets(r.all()[:1], func([]api.Offset) { ended() }) }, done)
+	c.probeProduces(done)
 }
 
+// probeProduces writes single records as an idempotent producer. It keeps to one partition, so that the
+// other logs may stay idle.
+func (c *console) probeProduces(done func()) {
+	w := &c.Run.Plan.Workload
+	p, partition := newProducer(c.newRouter(w.Topic)), api.Partition(c.random.Below(int64(w.Partitions)))
+	c.probe(func(ended func()) {
+		// The value is unique in the run: the raw client has the number w.Clients, and the history only grows.
+		p.produce(&workloads.Op{Client: w.Clients + 1, Number: int(c.Run.Recorder.Len()), Action: workloads.Produce, Partition: partition, Count: 1}, ended)
+	}, done)
+}
+
+// newRouter returns a router with connections of its own, so that no job waits for another.
 func (c *console) newRouter(topics ...string) *router {
 	r := newRouter(c.process, topics...)
-	c.routers++
-	r.purpose, r.stays = -c.routers, true
+	c.lastPurpose--
+	r.purpose, r.stays = c.lastPurpose, true
 	return r
 }
 
