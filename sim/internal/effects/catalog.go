@@ -92,7 +92,9 @@ func newTopic(id api.TopicID, configs []*api.TopicConfig) *topic {
 	t := &topic{id: id, configs: make(map[string]string)}
 	for _, c := range configs {
 		value := strings.ToLower(strings.ReplaceAll(c.Value, " ", ""))
-		if number, err := strconv.ParseFloat(value, 64); err == nil {
+		if whole, err := strconv.ParseInt(value, 10, 64); err == nil {
+			value = strconv.FormatInt(whole, 10) // a float would round large values
+		} else if number, err := strconv.ParseFloat(value, 64); err == nil {
 			value = strconv.FormatFloat(number, 'f', -1, 64) //detvet:allow floats nothing is computed
 		}
 		if !c.IsDefault {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/reprise-mq/reprise/broker/access"
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/sim/oracle"
@@ -157,7 +158,9 @@ func (a *Admin) committed() (s adminState) {
 			s.iterations = int32(u.Iterations)
 		}
 	}
-	s.acl = slices.ContainsFunc(m.Access().Rules, func(r access.Rule) bool { return r.Name == a.name })
+	s.acl = slices.Contains(m.Access().Rules, access.Rule{
+		Principal: "User:" + a.name, Operation: api.Acl_READ, Resource: api.Acl_TOPIC, Name: a.name, Pattern: api.Acl_LITERAL, Permission: api.Acl_ALLOW,
+	})
 	return s
 }
 

@@ -159,7 +159,7 @@ func (a *Admin) shown(c *conn, r kmsg.Response, s adminState) adminState {
 	case *kmsg.DescribeConfigsResponse:
 		s.configs = adminConfigs{retention: "missing"}
 		for _, config := range only(c, r.Resources).Configs {
-			s.configs.set(config.Name, *config.Value)
+			s.configs.set(config.Name, text(config.Value))
 		}
 	case *kmsg.DescribeUserSCRAMCredentialsResponse:
 		s.iterations = 0
@@ -169,7 +169,10 @@ func (a *Admin) shown(c *conn, r kmsg.Response, s adminState) adminState {
 			}
 		}
 	case *kmsg.DescribeACLsResponse:
-		s.acl = len(r.Resources) > 0
+		if s.acl = len(r.Resources) > 0; s.acl {
+			got := only(c, only(c, r.Resources).ACLs)
+			s.acl = got.Principal == "User:"+a.name && got.Host == "*" && got.Operation == kmsg.ACLOperationRead && got.PermissionType == kmsg.ACLPermissionTypeAllow
+		}
 	}
 	return s
 }

@@ -103,7 +103,8 @@ func (r *consumer) send(c *conn, cursors []*cursor, waitMillis int32, each func(
 					return t.Topic, t.Partitions
 				},
 				func(p kmsg.FetchResponseTopicPartition) int32 { return p.Partition })
-			checkSize(q, readings, entries)
+			checkSize(c, q, entries)
+			checkProgress(readings, entries)
 		}
 		for i, one := range readings {
 			r.answered(one, &entries[i])
@@ -119,25 +120,32 @@ func (r *consumer) drawLimit(usual int32) int32 {
 	return int32(r.random.Below(1 << r.random.Between(6, 11)))
 }
 
-// checkSize checks that only single batches exceed the limits of a fetch, and that no limit keeps a consumer
-// from making progress (KIP-74).
-func checkSize(q *kmsg.FetchRequest, readings []reading, entries []kmsg.FetchResponseTopicPartition) {
-	c, left, empty, behind := readings[0].conn, int(q.MaxBytes), true, -1
-	for i, p := range entries {
-		size, limit := len(p.RecordBatches), int(q.Topics[0].Partitions[0].PartitionMaxBytes)
-		if _, rest, _ := batch.Next(p.RecordBatches); len(rest) > 0 {
-			if size > min(limit, left) {
-				c.reject("answers with %d bytes of %v in several batches; the fetch allows %d, and %d in all", size, readings[i].partition, limit, q.MaxBytes)
-			}
-			left -= size
+// checkSize checks the byte limits of a fetch. Two lone batches may exceed them, because the gateway reads
+// partitions in parallel: the first batch that it asks for, and the first that it gets.
+func checkSize(c *conn, q *kmsg.FetchRequest, entries []kmsg.FetchResponseTopicPartition) {
+	parts := mapped(entries, func(p kmsg.FetchResponseTopicPartition) []byte { return p.RecordBatches })
+	slices.SortStableFunc(parts, func(a, b []byte) int { return len(b) - len(a) })
+	exempt, left, limit := 2, int(q.MaxBytes), int(q.Topics[0].Partitions[0].PartitionMaxBytes)
+	for _, part := range parts {
+		if _, rest, _ := batch.Next(part); len(rest) == 0 && exempt > 0 {
+			exempt--
+		} else if left -= len(part); left < 0 || len(part) > limit {
+			c.reject("answers a fetch with %v bytes; it allows %d for a partition, and %d in all", mapped(parts, func(b []byte) int { return len(b) }), limit, q.MaxBytes)
 		}
-		if empty = empty && size == 0 && p.ErrorCode == 0; int64(readings[i].offset) < p.LastStableOffset {
+	}
+}
+
+// checkProgress checks that no limit of a fetch keeps a consumer from making progress (KIP-74).
+func checkProgress(readings []reading, entries []kmsg.FetchResponseTopicPartition) {
+	empty, behind := true, -1
+	for i, p := range entries {
+		if empty = empty && len(p.RecordBatches) == 0 && p.ErrorCode == 0; int64(readings[i].offset) < p.LastStableOffset {
 			behind = i
 		}
 	}
 	if empty && behind >= 0 {
 		at := readings[behind]
-		c.reject("answers a fetch without any batch, although %v is read at offset %d and stable up to %d", at.partition, at.offset, entries[behind].LastStableOffset)
+		at.conn.reject("answers a fetch without any batch, although %v is read at offset %d and stable up to %d", at.partition, at.offset, entries[behind].LastStableOffset)
 	}
 }
 
