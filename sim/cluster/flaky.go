@@ -16,9 +16,9 @@ func (n *Node) FailCalls(percent int64) { n.failing = percent }
 // FailsCalls reports whether some of the node's inner calls fail.
 func (n *Node) FailsCalls() bool { return n.failing > 0 }
 
-// flaky carries out Node.FailCalls. It stands between a broker and everything else, its Kafka gateway
-// included. Each error has a real cause, but that cause would fail all calls for a while, and so hide
-// what the caller does next.
+// flaky wraps a broker and fails some of its calls, for Node.FailCalls. The Kafka gateway's requests pass
+// through flaky, too. A real node can return each of the errors below. But a real fault fails all calls for
+// a while, and so hides what a caller does after one error.
 //
 //   - A barrier, a proposal or a fetch finds its queue full, as if other clients had filled it.
 //   - A lookup of topics fails, as on a node that has not heard of them and cannot ask.

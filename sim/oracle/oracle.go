@@ -12,7 +12,7 @@
 //   - direct writes: the journal refers only to data that is durable, and that data stays;
 //   - election safety and leader completeness;
 //   - log matching: all replicas write the same entry at the same index, also after restarts;
-//   - replay: a replica's state in memory equals the state of the reference, and that equals its restored copy;
+//   - replay: a replica's state in memory equals the reference, and saving and restoring the reference changes nothing;
 //   - effects: each command does what it asks for, and nothing else;
 //   - moves: a partition never has fewer voters than were asked for, and no command leaves a group
 //     that served without a majority;

@@ -57,8 +57,8 @@ func (c *adminConfigs) set(name, value string) {
 
 const cleanupPolicy = "cleanup.policy"
 
-// adminErrors are those after which an admin client tries again. 41 is NOT_CONTROLLER.
-var adminErrors = []code{networkException, requestTimedOut, 41}
+// adminErrors are those after which an admin client tries again.
+var adminErrors = []code{networkException, requestTimedOut, notController}
 
 // StartAdmin starts an admin client on a machine of its own. It returns nil if the cluster's level is too low.
 func StartAdmin(run *testbed.Run, c Cluster, f *plan.Fault) *Admin {
@@ -89,8 +89,7 @@ func (a *Admin) next() {
 	a.Run.BeforeHeal(env.Millisecond<<a.random.Between(0, 5), func() {
 		a.Host.Do(func(env.Process) {
 			a.timeout = readTimeout
-			nodes := a.Cluster.Bootstrap()
-			c := a.connTo(nodes[a.random.Below(int64(len(nodes)))], kmsg.Metadata)
+			c := a.connTo(pick(a.random, a.Cluster.Bootstrap()), kmsg.Metadata)
 			a.read(c, func() {
 				// While the log differs, no further change may cure that. CheckEnd then tells a late log from a wrong one.
 				if c.isOpen() && a.doubt == nil && a.committed() == a.now() && !a.Run.Healed() {
@@ -108,15 +107,12 @@ func (a *Admin) change(c *conn) {
 	q := a.drawChange(&after)
 	a.doubt, a.timeout = &after, testbed.AdminTimeout
 	ask(c, q, func(r kmsg.Response) {
-		if a.succeeded(q, r, invalidReplicationFactor) {
+		if a.succeeded(q, r, invalidReplicationFactor) { // too few nodes may be left
 			a.states, a.doubt = append(a.states, after), nil
 		}
 		a.next()
 	})
 }
-
-// invalidReplicationFactor is a fair answer while nodes leave.
-const invalidReplicationFactor code = 38
 
 // succeeded reports whether an answer has no error. It fails the run for one that is neither transient nor fair.
 func (a *Admin) succeeded(q kmsg.Request, r kmsg.Response, fair ...code) bool {

@@ -101,7 +101,6 @@ type adminRead struct {
 }
 
 func (a *Admin) reads() []adminRead {
-	const groupNotFound, preferredNotAvailable, electionNotNeeded, transactionalIDNotFound = 69, 80, 84, 105
 	topic := a.Run.Plan.Workload.Topic
 	list := []adminRead{
 		{&kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{{
@@ -118,7 +117,7 @@ func (a *Admin) reads() []adminRead {
 	if a.Run.Partition(a.Run.Plan.Coordinator()) == nil {
 		return list // the other requests would create shards, which only cost time
 	}
-	groups, ofShards := []string{plan.GroupName, plan.KafkaGroupName}, append([]code{groupNotFound, transactionalIDNotFound}, coordinatorErrors...)
+	groups, ofShards := []string{plan.GroupName, plan.KafkaGroupName}, append([]code{groupIDNotFound, transactionalIDNotFound}, coordinatorErrors...)
 	list = append(list, adminRead{&kmsg.ListGroupsRequest{}, coordinatorErrors},
 		adminRead{&kmsg.DescribeGroupsRequest{Groups: groups}, ofShards}, adminRead{&kmsg.ConsumerGroupDescribeRequest{Groups: groups}, ofShards})
 	if a.Run.Plan.Config.Older {
@@ -129,8 +128,7 @@ func (a *Admin) reads() []adminRead {
 }
 
 func (a *Admin) read(c *conn, done func()) {
-	list := a.reads()
-	one := list[a.random.Below(int64(len(list)))]
+	one := pick(a.random, a.reads())
 	ask(c, one.request, func(r kmsg.Response) {
 		if a.succeeded(one.request, r, one.fair...) {
 			a.judgeRead(c, r)

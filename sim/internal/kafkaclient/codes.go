@@ -34,6 +34,8 @@ const (
 	unknownMemberID           code = 25
 	rebalanceInProgress       code = 27
 	invalidTimestamp          code = 32
+	invalidReplicationFactor  code = 38
+	notController             code = 41
 	policyViolation           code = 44
 	outOfOrderSequence        code = 45
 	invalidProducerEpoch      code = 47
@@ -49,10 +51,13 @@ const (
 	unknownLeaderEpoch        code = 75
 	offsetNotAvailable        code = 78
 	memberIDRequired          code = 79
+	preferredNotAvailable     code = 80
 	fencedInstanceID          code = 82
+	electionNotNeeded         code = 84
 	groupSubscribedToTopic    code = 86
 	unstableOffsetCommit      code = 88
 	producerFenced            code = 90
+	transactionalIDNotFound   code = 105
 	fencedMemberEpoch         code = 110
 	unreleasedInstanceID      code = 111
 	staleMemberEpoch          code = 113

@@ -19,11 +19,8 @@ func comparePlaces(a, b place) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 }
 
-func placesOf(topic string, numbers []int32) (list []place) {
-	for _, number := range numbers {
-		list = append(list, placeOf(topic, number))
-	}
-	return list
+func placesOf(topic string, numbers []int32) []place {
+	return mapped(numbers, func(number int32) place { return placeOf(topic, number) })
 }
 
 // nest brings partitions into the form of a request: a list of topics, each with a list of entries.

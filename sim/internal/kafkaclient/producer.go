@@ -44,7 +44,7 @@ type attempt struct {
 
 func newProducer(p *router) *producer {
 	codecs := []batch.Codec{batch.Plain{}, testbed.Codec(batch.Gzip), testbed.Codec(batch.Snappy), testbed.Codec(batch.LZ4)}
-	r := &producer{router: p, codec: codecs[p.random.Below(int64(len(codecs)))], linger: p.drawMillis(0, 5)}
+	r := &producer{router: p, codec: pick(p.random, codecs), linger: p.drawMillis(0, 5)}
 	r.flusher.Do = r.flush
 	p.floors[kmsg.Produce] = max(3, p.floors[kmsg.Produce]) // like Kafka, the gateway advertises older versions than it serves
 	const zstdVersion = 7

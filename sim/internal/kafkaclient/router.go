@@ -107,7 +107,7 @@ func (r *router) learn(t kmsg.MetadataResponseTopic, brokers []kmsg.MetadataResp
 func (r *router) anyNode() *conn {
 	switch nodes := r.Cluster.Bootstrap(); {
 	case !r.stays || r.home == nil:
-		r.home = r.connTo(nodes[r.random.Below(int64(len(nodes)))], r.purpose)
+		r.home = r.connTo(pick(r.random, nodes), r.purpose)
 	case !r.home.isOpen():
 		r.home = r.connTo(nodes[(slices.Index(nodes, r.home.key.address)+1)%len(nodes)], r.purpose)
 	}
