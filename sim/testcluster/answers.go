@@ -39,8 +39,9 @@ func (n network) Send(to env.Endpoint, m *api.Message) {
 		return
 	}
 	a.Response.Id = r.Id
+	life := n.host.Life()
 	c.World.Agenda.After(a.Delay, func() {
-		if n.host.Up() {
+		if n.host.Up() && n.host.Life() == life {
 			n.Network.Send(to, &api.Message{Body: &api.Message_Response{Response: a.Response}})
 		}
 	})
