@@ -31,6 +31,8 @@ type fetcher struct {
 	reads, room int
 	// bytes counts the gathered records.
 	bytes int
+	// oversized is the cursor whose only batch exceeds the limits, or nil.
+	oversized *cursor
 	// last: this round is the last one, because a partition has an error, more records than fit, or a
 	// list of aborted transactions, which that of another read could overlap.
 	last bool
@@ -168,6 +170,9 @@ func (f *fetcher) read(c *cursor, limit int) {
 			c.setBounds(-1, -1, nil)
 			c.out.ErrorCode, c.records, c.bytes, c.aborted = code, nil, 0, nil
 		case len(got.GetBatches()) <= limit || first || f.bytes == 0:
+			if len(got.GetBatches()) > limit {
+				f.exempt(c)
+			}
 			f.keep(c, got.GetBatches())
 			c.aborted = got.Aborted
 		default:
@@ -176,6 +181,15 @@ func (f *fetcher) read(c *cursor, limit int) {
 		f.last = f.last || c.at.Offset != f.endOf(c) || code != codeNone || len(c.aborted) > 0
 		f.readDue()
 	})
+}
+
+// exempt makes a cursor the only one that exceeds the limits. A read that has overtaken the first one gives
+// its batch up, because a partition that is read from disk would otherwise never get its turn.
+func (f *fetcher) exempt(c *cursor) {
+	if other := f.oversized; other != nil {
+		other.records, other.bytes, other.aborted, f.last = nil, 0, nil, true
+	}
+	f.oversized = c
 }
 
 // endOf returns the offset up to which the client may read.

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
 // produceRecord returns a request with one record for the topic "orders".
@@ -102,6 +103,24 @@ func TestOnlyTheFirstBatchExceedsTheLimit(t *testing.T) {
 		if got := fetchedCounts(roundTrip[*kmsg.FetchResponse](k, q)); got != want {
 			t.Errorf("%d bytes: fetched %v records, want %v", q.MaxBytes, got, want)
 		}
+	}
+}
+
+func TestFasterReadAddsNoSecondLargeBatch(t *testing.T) {
+	c := newTestCluster(t)
+	k, q := c.createTopic("orders", 4), fetchFrom(0, 0, 3)
+	for i, size := range []int{2000, 1000} {
+		p := &q.Topics[0].Partitions[i]
+		p.PartitionMaxBytes = 100
+		roundTrip[*kmsg.ProduceResponse](k, produceBytes(p.Partition, size))
+	}
+	c.Intercept = func(a *testcluster.Answer) {
+		if len(a.Response.GetFetch().GetBatches()) > 2000 {
+			a.Delay = 100 * env.Millisecond
+		}
+	}
+	if got := fetchedCounts(roundTrip[*kmsg.FetchResponse](k, q)); got != [2]int{1, 0} {
+		t.Errorf("fetched %v records, want only that of the first partition", got)
 	}
 }
 

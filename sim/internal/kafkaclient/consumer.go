@@ -120,15 +120,14 @@ func (r *consumer) drawLimit(usual int32) int32 {
 	return int32(r.random.Below(1 << r.random.Between(6, 11)))
 }
 
-// checkSize checks the byte limits of a fetch. Two lone batches may exceed them, because the gateway reads
-// partitions in parallel: the first batch that it asks for, and the first that it gets.
+// checkSize checks the byte limits of a fetch. One batch may exceed them, if its partition has no other.
 func checkSize(c *conn, q *kmsg.FetchRequest, entries []kmsg.FetchResponseTopicPartition) {
 	parts := mapped(entries, func(p kmsg.FetchResponseTopicPartition) []byte { return p.RecordBatches })
 	slices.SortStableFunc(parts, func(a, b []byte) int { return len(b) - len(a) })
-	exempt, left, limit := 2, int(q.MaxBytes), int(q.Topics[0].Partitions[0].PartitionMaxBytes)
+	exempt, left, limit := true, int(q.MaxBytes), int(q.Topics[0].Partitions[0].PartitionMaxBytes)
 	for _, part := range parts {
-		if _, rest, _ := batch.Next(part); len(rest) == 0 && exempt > 0 {
-			exempt--
+		if _, rest, _ := batch.Next(part); len(rest) == 0 && exempt {
+			exempt = false
 		} else if left -= len(part); left < 0 || len(part) > limit {
 			c.reject("answers a fetch with %v bytes; it allows %d for a partition, and %d in all", mapped(parts, func(b []byte) int { return len(b) }), limit, q.MaxBytes)
 		}
