@@ -100,7 +100,7 @@ func (c *Clients) newWorker(one *Client) application {
 		return kafkaclient.NewWorker(one.kafkaConfig(), ops)
 	}
 	w := &worker{Client: one, runner: runner.New(runner.Config{
-		Log: c.logOf(one.Host), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: timeout, Done: one.finish,
+		Log: c.logOf(one.Host), Ops: ops, Window: p.Workload.Window(one.Index), There: c.exists, Timeout: c.timeoutOf(one.Index), Done: one.finish,
 		Keyed: p.NeedsKeys(), Headers: p.Habits.Headers,
 	})}
 	c.workers = append(c.workers, w)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/sim/internal/kafkaclient"
 	"github.com/reprise-mq/reprise/sim/internal/pipeline"
 	"github.com/reprise-mq/reprise/sim/internal/promises"
@@ -74,6 +75,15 @@ const (
 )
 
 func attemptOf(client int) env.Time { return [...]env.Time{shortAttempt, longAttempt}[client%2] }
+
+// timeoutOf returns the timeout of a workload client's operations. With Habits.Restless, that of every third client
+// runs out during a failover.
+func (c *Clients) timeoutOf(client int) env.Time {
+	if p := c.run.Plan; p.Habits.Restless && client%3 == 0 {
+		return env.Time(prng.New(p.Seed+uint64(client)).Split("timeout").Between(150, 900)) * env.Millisecond
+	}
+	return timeout
+}
 
 // startCore starts or restarts a client core on h, with the cluster's bootstrap addresses.
 func (c *Clients) startCore(h *world.Host, attempt env.Time) {

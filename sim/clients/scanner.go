@@ -60,7 +60,11 @@ func (s *scanner) open() {
 		r = s.promises.Read(s.host.Host.Name, request)
 	}
 	s.reader = r
-	if age := runner.DrawTime(s.random, maxReaderAge); !request.UntilEnd && age < s.untilHeal() {
+	age := runner.DrawTime(s.random, maxReaderAge)
+	if s.run.Plan.Habits.Restless {
+		age /= 100
+	}
+	if !request.UntilEnd && age < s.untilHeal() {
 		s.client.After(age, func() {
 			if s.reader == r && !s.run.Healed() {
 				s.close()
@@ -95,8 +99,11 @@ func (s *scanner) drawRequest() core.ReadRequest {
 	}
 	switch q.Start.From = core.StartKind(random.Below(int64(core.StartLast) + 1)); q.Start.From {
 	case core.StartOffset:
-		_, end := s.cluster.LogBounds(some)
+		start, end := s.cluster.LogBounds(some)
 		q.Start.Value = random.Below(int64(end) + 10)
+		if s.run.Plan.Habits.Restless && random.Chance(2, 3) { // deleted, or the next to be
+			q.Start.Value = random.Below(int64(start) + 1)
+		}
 	case core.StartTime:
 		q.Start.Value = s.promises.Wall(s.host.Host.Name) + 1_000 - random.Below(20_000)
 	case core.StartLast:

@@ -52,7 +52,15 @@ func (g script) newAddresses(s *prng.Stream, at Milliseconds) {
 // foundsAgain makes a node lose its disk and start a new cluster of its own. The original cluster
 // loses the node for good, so this happens at most once in a plan.
 func (g script) foundsAgain(s *prng.Stream, at Milliseconds) {
-	if !g.hasFault(SecondCluster) {
-		g.schedule(Fault{Kind: SecondCluster, At: at, Length: between(s, 1_000, 8_000), Target: g.target(s), Inward: s.Chance(1, 2)})
+	if g.hasFault(SecondCluster) {
+		return
+	}
+	f := Fault{Kind: SecondCluster, At: at, Length: between(s, 1_000, 8_000), Target: g.target(s), Inward: s.Chance(1, 2)}
+	g.schedule(f)
+	if f.Inward { // one client is on the second cluster's side of the cut
+		g.plan.Families.Network = true
+		for node := range g.plan.Nodes {
+			g.schedule(Fault{Kind: CutClient, At: at, Length: f.Length / 2, Target: Target{Node: node + 1}, Client: g.plan.Workload.Clients - 1})
+		}
 	}
 }

@@ -18,7 +18,8 @@ func denseSchedules(workload string) (all []schedule) {
 		// These three cannot be repeated, and have scenarios of their own.
 		if kind != Upgrade && kind != OldImage && kind != LostMajority && WhyApart(workload, string(kind)) == "" {
 			all = append(all, schedule{
-				name: denseName, length: FullLength / 2, draw: (*generator).swarm, needs: kind, edit: func(g *generator) { g.condense(kind) },
+				name: denseName, length: FullLength / 2, draw: (*generator).swarm, needs: kind,
+				edit: func(g *generator) { g.condense(kind); g.diversifyClients() },
 			})
 		}
 	}
@@ -59,6 +60,8 @@ func (g *generator) condense(theme Kind) {
 			f.Length = f.Length * p.Safety / before
 			g.schedule(f)
 		case family == "topics" || family == "groups" || family == "membership" && p.Workload.Moves() && s.Chance(1, 3):
+			g.schedule(f)
+		case f.Moment == Beginning && second != PauseClient: // a pause could find its client down
 			g.schedule(f)
 		case f.Moment.Aimed() && second != Elect && (!second.HitsClient() || f.Moment == Sending) && s.Chance(aims, 4):
 			aimed := g.sudden(s, []Kind{second})

@@ -51,6 +51,8 @@ type generator struct {
 	span Milliseconds
 	// burst is a time at which all clients are busy, or 0.
 	burst Milliseconds
+	// wave is the period at which all clients are busy, or 0 for an even pace.
+	wave Milliseconds
 }
 
 // newGenerator starts the plan of a seed, without faults and operations.

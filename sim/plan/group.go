@@ -36,7 +36,7 @@ func (g *generator) addGroup() {
 	w.Members = int(g.seed.Split("group").Between(2, 4))
 	w.Failing = g.seed.Split("failing members").Chance(2, 3)
 	w.Churning = g.seed.Split("churning members").Chance(2, 3)
-	w.Latest = g.seed.Split("latest").Chance(1, 3)
+	w.Latest = g.seed.Split("latest").Chance(1, 2)
 	w.Reborn = g.seed.Split("reborn topics").Chance(1, 2)
 	g.maybeAddFaults(SetOffsets, 1, 2, func(s *prng.Stream, f *Fault) { f.Strength = s.Between(10, 60) })
 	s := g.seed.Split(string(RogueMember))

@@ -10,6 +10,9 @@ type Habits struct {
 	// Varied: members draw from more ways to commit. Kafka's clients may use zstd and tiny fetches, stay with
 	// one node for metadata, and restart as static members.
 	Varied bool `json:"varied,omitempty"`
+	// Restless: readers are short-lived, and some clients have short timeouts. Kafka's members join one by one,
+	// and its producers often take a new id.
+	Restless bool `json:"restless,omitempty"`
 	// Console adds a Kafka client that searches logs, administers groups of its own, and times failovers.
 	Console bool `json:"console,omitempty"`
 }
@@ -43,6 +46,7 @@ func (g *generator) drawHabits() {
 	h, grouped := &p.Habits, p.Workload.Grouped() || p.Kafka.Members > 0
 	h.Headers, h.Varied, h.Console = s.Chance(1, 2), s.Chance(3, 4), s.Chance(1, 3)
 	h.Console = h.Console || p.Families.Load && s.Split("console").Chance(1, 2) // it knows best what failing calls may answer
+	h.Console = h.Console || p.Scenario != nil && g.hasFault(Isolate)           // no other Kafka client is timed
 	several := s.Chance(1, 2) || h.Console && p.Families.Load                   // so that a request can fail in part
 	h.SeveralTopics = several && (p.SpeaksKafka() || p.Pipeline.Used()) || grouped && p.Pipeline.Used()
 	if h.Console && !grouped && !p.Pipeline.Used() { // idle shards would only cost time

@@ -109,6 +109,8 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 	g.fitFaultsToShape()
 	g.finish()
 	g.gatherBurst()
+	g.gatherWaves()
+	g.silencePartitions()
 	g.enlargeRecords()
 	g.stretchDeletions()
 	return g.plan
@@ -143,7 +145,7 @@ func (g *generator) drawSettings() {
 		return
 	}
 	g.plan.Workload.Roaming = g.seed.Split("roaming").Chance(1, 4)
-	g.plan.Workload.Scanners = int(max(0, g.seed.Split("scanners").Between(-1, 2)))
+	g.plan.Workload.Scanners = int(g.seed.Split("scanners").Below(3))
 	g.drawThresholds()
 	g.drawKafka()
 }

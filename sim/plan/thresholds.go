@@ -199,6 +199,15 @@ func (g *generator) drawThresholds() {
 	}
 }
 
+// lowerThresholds sets about half of some thresholds close to their lowest values.
+func (g *generator) lowerThresholds(s *prng.Stream, names ...string) {
+	for _, t := range thresholds {
+		if slices.Contains(names, t.name) && s.Chance(1, 2) {
+			g.plan.Thresholds[t.name] = logBetween(s, t.low, min(t.high, 16*t.low))
+		}
+	}
+}
+
 // Coordinator is the function of that name for a plan whose thresholds may set the number of shards.
 func (p *Plan) Coordinator() Target { return p.shardOf(GroupName) }
 

@@ -54,11 +54,7 @@ func (g *generator) beginPipeline() {
 func (g *generator) tunePipeline(s *prng.Stream) {
 	p := g.plan
 	p.Thresholds = p.Thresholds.with(groupShards, g.shards)
-	for _, t := range thresholds {
-		if slices.Contains(transactionThresholds, t.name) && s.Chance(1, 2) {
-			p.Thresholds[t.name] = logBetween(s, t.low, min(t.high, 16*t.low))
-		}
-	}
+	g.lowerThresholds(s, transactionThresholds...)
 }
 
 func drawStep(s *prng.Stream) Step {

@@ -128,7 +128,12 @@ func (a *Admin) reads() []adminRead {
 }
 
 func (a *Admin) read(c *conn, done func()) {
-	one := pick(a.random, a.reads())
+	const judged = 3 // the first reads show what the client changes
+	list := a.reads()
+	if a.random.Chance(1, 2) {
+		list = list[:judged]
+	}
+	one := pick(a.random, list)
 	ask(c, one.request, func(r kmsg.Response) {
 		if a.succeeded(one.request, r, one.fair...) {
 			a.judgeRead(c, r)

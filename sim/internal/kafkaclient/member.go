@@ -58,7 +58,7 @@ func (m *member) step() {
 	switch old := m.lastCommit; {
 	case m.group.isFinished():
 		m.leave(false, func() { m.gone = true; m.Done() })
-	case !isServed(m.Run):
+	case !isServed(m.Run), m.Run.Plan.Habits.Restless && m.id == "" && !m.Run.Healed() && m.random.Chance(1, 2):
 		m.stepLater()
 	case !m.Run.Healed() && m.random.Chance(1, 30):
 		m.leave(false, func() { m.after(m.drawMillis(0, 4_000), m.step) })

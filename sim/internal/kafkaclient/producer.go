@@ -135,6 +135,9 @@ func (r *producer) firstSequence(epoch api.Epoch) api.Sequence {
 	return 1000
 }
 
+// dropID makes the next batch ask for a new producer id. No batch may be under way.
+func (r *producer) dropID() { r.id, r.initializing, r.writers = 0, false, nil }
+
 // repeat sends the last batches of each idle partition again, as if their answers had been lost.
 func (r *producer) repeat(done func()) {
 	each := countdown(len(r.writers)+1, done)

@@ -82,6 +82,9 @@ func (w *worker) begin(op *workloads.Op, done func()) {
 	}
 	switch op.Action {
 	case workloads.Produce, workloads.ProducePlain, workloads.ProduceNone:
+		if w.Run.Plan.Habits.Restless && len(w.running) == 1 && w.random.Chance(1, 8) {
+			w.producer.dropID()
+		}
 		w.producer.produce(op, done)
 	case workloads.Init, workloads.Renew:
 		w.producer.repeat(done)
