@@ -16,6 +16,11 @@ func (op Operation) IsLongWrite() bool {
 	return len(op.Data) > sector && !strings.HasSuffix(op.Name, segments)
 }
 
+// IsSegmentSync reports whether the operation syncs a segment.
+func (op Operation) IsSegmentSync() bool {
+	return op.Kind == Sync && strings.HasSuffix(op.Name, segments)
+}
+
 // Crash says what happens to unsynced changes when the power fails. The outcome is chosen at random
 // for each file: all its changes are lost, some are, or none. So a later write to one file can
 // survive while an earlier write to another is lost. The creations and removals in each folder are

@@ -105,6 +105,9 @@ func (a *aims) started(host env.Endpoint) {
 // called is called with each operation that a host requests from its disk.
 func (a *aims) called(host env.Endpoint, op disk.Operation) {
 	a.occurred(event{plan.Calling, op.Kind.String()}, host, always)
+	if op.IsSegmentSync() {
+		a.occurred(event{plan.Calling, plan.SegmentSync}, host, always)
+	}
 	if op.IsLongWrite() {
 		a.occurred(event{plan.Calling, plan.LongWrite}, host, always)
 	}

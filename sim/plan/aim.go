@@ -128,6 +128,14 @@ func (g *generator) hitRecovery(s *prng.Stream, first Fault, kinds []Kind) {
 	}
 }
 
+// tearStart briefly cuts the power of the next node that starts, before a disk call of its recovery is synced.
+func (g *generator) tearStart(s *prng.Stream, at Milliseconds) {
+	g.schedule(Fault{
+		Kind: Crash, At: at, Length: 10, Mix: 100, Tear: 50,
+		Moment: Starting, Nth: int(logBetween(s, 2, recoveryCalls/3)), Delay: s.Below(300),
+	})
+}
+
 // hitSuccessor hits the next leader of the group whose leader the first fault has hit.
 func (g *generator) hitSuccessor(s *prng.Stream, first Fault, kinds []Kind) {
 	f := g.sudden(s, kinds)

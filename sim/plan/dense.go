@@ -28,7 +28,7 @@ func denseSchedules(workload string) (all []schedule) {
 
 // disturbances are the second kind of a dense plan. They can strike in any cluster. The first four
 // stop no node, so the most work gets done under them.
-var disturbances = []Kind{Elect, Elect, CrashClient, PauseClient, Crash, Crash, Crash, Kill, Pause, Shutdown, CrashAll, Isolate, CutOff, StallDisk}
+var disturbances = []Kind{Elect, Elect, CrashClient, PauseClient, Crash, Crash, Crash, Kill, Pause, Shutdown, CrashAll, Isolate, CutOff, StallDisk, FailSync}
 
 // condense turns a swarm into a dense plan. The workload's own acts stay, and come sooner.
 func (g *generator) condense(theme Kind) {
@@ -36,7 +36,7 @@ func (g *generator) condense(theme Kind) {
 	drawn, before := p.Faults, p.Safety
 	g.setLength(between(s, 2, 4) * 1_000)
 	p.Faults = []Fault{}
-	if p.Pipeline.Used() || s.Split("older").Chance(1, 3) { // a pipeline would only wait for the upgrade
+	if p.Pipeline.Used() { // a pipeline would only wait for the upgrade
 		p.Config.Older, p.Config.OlderLevel = false, 0
 	}
 	g.hurry(s)
@@ -56,6 +56,8 @@ func (g *generator) condense(theme Kind) {
 		switch family := f.Kind.Family(); {
 		case f.Kind == theme:
 			samples = append(samples, f)
+		case f.Kind == BadSector && f.Moment.Aimed(): // under a compaction pass
+			g.schedule(f)
 		case f.Kind == Upgrade && p.Config.Older:
 			f.Length = f.Length * p.Safety / before
 			g.schedule(f)
@@ -72,6 +74,7 @@ func (g *generator) condense(theme Kind) {
 	}
 	g.repeat(s, samples)
 	g.addBackground()
+	g.addWear()
 }
 
 // hurry makes the clients busy, the disks fast and the files small.
@@ -96,12 +99,17 @@ func (g *generator) disturbAllTheTime(s *prng.Stream, kind Kind) {
 		if kind == Elect {
 			f.Length, f.Target = 0, g.partition(s)
 		}
+		if kind == FailSync {
+			f.Length = 1_000 // the node stops, and is down for so long
+		}
 		switch shards := g.coordinators(); {
 		case kind.HitsClient():
 			f.Target, f.Client = Target{}, int(s.Below(int64(len(p.Clients()))))
 		case at <= denseStart:
 		case (kind == Crash || kind == CrashAll) && s.Chance(1, 2):
 			tearBatch(s, &f)
+		case kind == FailSync && s.Chance(1, 2):
+			f.Target, f.Moment, f.Event = Target{}, Calling, SegmentSync
 		case len(shards) > 0 && s.Chance(1, 2):
 			f.Target = oneOf(s, shards...)
 			f.Target.Role = Leader
@@ -109,6 +117,9 @@ func (g *generator) disturbAllTheTime(s *prng.Stream, kind Kind) {
 			f.Moment, f.Delay = oneOf(s, Syncing, Proposing, Proposing, Asking), s.Below(500)
 		}
 		g.schedule(f)
+		if slices.Contains([]Kind{Crash, Kill, Shutdown}, kind) && s.Chance(1, 2) {
+			g.tearStart(s, at)
+		}
 		at += f.Length
 	}
 }

@@ -71,7 +71,7 @@ func newGenerator(seed uint64) *generator {
 func (g *generator) drawFaults() {
 	g.drawConfig()
 	g.drawShape()
-	g.addColdPartitions()
+	g.addColdPartitions(5)
 	g.addProcessFaults()
 	g.addUpgrades()
 	g.addDiskFaults()
@@ -214,9 +214,9 @@ func drawCrash(s *prng.Stream, f *Fault) {
 	f.Length = between(s, 50, 5_000)
 }
 
-// tearBatch aims a power failure between the write of a long batch and the end of its sync.
+// tearBatch aims a power failure between the write of a long batch, or of a segment, and the end of its sync.
 func tearBatch(s *prng.Stream, f *Fault) {
-	f.Target, f.Moment, f.Event, f.Nth, f.Delay = Target{}, Calling, LongWrite, int(s.Between(1, 3)), s.Below(150)
+	f.Target, f.Moment, f.Event, f.Nth, f.Delay = Target{}, Calling, oneOf(s, LongWrite, LongWrite, SegmentSync), int(s.Between(1, 3)), s.Below(150)
 	f.Lose, f.Mix, f.Tear = 0, 100, 100
 }
 
@@ -466,13 +466,7 @@ func (g *generator) addLoadFaults() {
 	g.maybeAddFaults(RogueProducer, 1, 3, func(s *prng.Stream, f *Fault) {
 		f.Target, f.Length, f.Strength = g.sharedPartition(s), between(s, 5_000, 40_000), s.Between(20, 80)
 		if g.plan.Families.Clock && s.Chance(1, 2) {
-			// The wall clock of the partition's leader jumps ahead by one to two days.
-			leader := f.Target
-			leader.Role = Leader
-			g.schedule(Fault{
-				Kind: WallJump, At: min(f.At+f.Length/2, g.plan.Safety-quiet), Length: between(s, 500, 5_000), Target: leader,
-				Strength: s.Between(25*hour, 48*hour),
-			})
+			g.skipDays(s, min(f.At+f.Length/2, g.plan.Safety-quiet), f.Target)
 		}
 	})
 }

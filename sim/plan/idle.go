@@ -5,11 +5,11 @@ import (
 	"github.com/reprise-mq/reprise/workloads"
 )
 
-// addColdPartitions gives the shared topic as many partitions again, in a fifth of the plans. Clients
+// addColdPartitions gives the shared topic as many partitions again, in one of n plans. Clients
 // seldom use these, so their groups quiesce, and a client comes long after a fault has struck. Call it
 // after drawConfig and before faults get their targets.
-func (g *generator) addColdPartitions() {
-	if w := &g.plan.Workload; w.Partitions == workloads.Standard.Partitions && g.seed.Split("cold").Chance(1, 5) {
+func (g *generator) addColdPartitions(n int64) {
+	if w := &g.plan.Workload; w.Partitions == workloads.Standard.Partitions && g.seed.Split("cold").Chance(1, n) {
 		w.Cold, g.plan.Config.Quiesce = w.Partitions, true
 		w.Partitions += w.Cold
 	}

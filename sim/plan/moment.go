@@ -65,6 +65,9 @@ const (
 // more than one sector to a file that is no segment.
 const LongWrite = "long-write"
 
+// SegmentSync is the event of Calling for the sync of a segment. Most other syncs are the journal's.
+const SegmentSync = "segment-sync"
+
 // Aimed reports whether a fault never strikes without the moment's event.
 func (m Moment) Aimed() bool { return slices.Contains(aimed, m) }
 
@@ -76,7 +79,7 @@ func (m Moment) Events() []string {
 	case Tracing:
 		return trace.Names()
 	case Calling:
-		return []string{"create", "write", "truncate", "remove", "sync", LongWrite}
+		return []string{"create", "write", "truncate", "remove", "sync", LongWrite, SegmentSync}
 	case Sending:
 		events := api.RequestKinds()
 		for _, t := range peerMessages {

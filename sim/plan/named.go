@@ -92,6 +92,8 @@ var scenarios = []Scenario{
 		Says: "A replica moves to a new node while the partition's leader is cut off from the others."},
 	{Name: "new-addresses", families: process, play: script.newAddresses,
 		Says: "One node, a majority, or all come back at other addresses, or at each other's."},
+	{Name: "outage", families: Families{Process: true, Disk: true, Network: true}, play: script.outage,
+		Says: "A leader is stopped or cut off, or its disk stalls or fills up, for longer than a failover may take."},
 	{Name: "rack-loss", families: Families{Process: true, Membership: true}, play: script.rackLoss,
 		Says: "A cluster grows to three racks or more. One of them loses power, before and after an operator's rebalance."},
 	{Name: "reassignments", families: Families{Membership: true}, play: script.reassignments,

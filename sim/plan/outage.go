@@ -1,6 +1,10 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/prng"
+)
 
 // An outage outlasts the usual bounds on a failover; see docs/guarantees.md.
 const shortestOutage, longestOutage = 6_000, 9_000
@@ -10,26 +14,11 @@ const shortestOutage, longestOutage = 6_000, 9_000
 // of the outages also push other disturbances aside. A plan with cold partitions always has such an
 // outage, because little else makes a quiescent group elect.
 func (g script) addOutage() {
-	var kinds []Kind
-	f, s := &g.plan.Families, g.seed.Split("outage")
-	if f.Process {
-		kinds = append(kinds, Kill, Pause, Pause)
-	}
-	if f.Network {
-		kinds = append(kinds, Isolate, CutOff, OneWay)
-	}
-	if f.Disk {
-		kinds = append(kinds, StallDisk, StallDisk, FullDisk, FullDisk)
-	}
-	cold := g.plan.Workload.Cold > 0
-	if len(kinds) == 0 || s.Chance(1, 2) && !cold {
+	f, s, cold := g.plan.Families, g.seed.Split("outage"), g.plan.Workload.Cold > 0
+	if !f.Process && !f.Network && !f.Disk || s.Chance(1, 2) && !cold {
 		return
 	}
-	outage := Fault{Kind: kinds[s.Below(int64(len(kinds)))], At: g.longestLull(), Target: g.anyLeader(s), Inward: s.Chance(1, 2)}
-	outage.Length = between(s, shortestOutage, longestOutage)
-	if outage.Kind == FullDisk {
-		outage.Strength = ReserveBytes / kibi * 3 / 4
-	}
+	outage := g.drawOutage(s, g.longestLull(), g.partition(s))
 	if cold {
 		outage.At = quiet + calmBefore // no aimed fault from earlier waits for its event yet
 	}
@@ -37,6 +26,34 @@ func (g script) addOutage() {
 		g.makeLull(outage.At-calmBefore, outage.At+calmAfter)
 	}
 	g.schedule(outage)
+}
+
+// outage has no other fault beside it, so that the whole failover is timed.
+func (g script) outage(s *prng.Stream, at Milliseconds) {
+	g.addColdPartitions(2)
+	f := g.drawOutage(s, at, g.sharedPartition(s))
+	f.Length = shortestOutage
+	g.schedule(f)
+}
+
+// drawOutage draws a fault that keeps a partition's leader from its work.
+func (g script) drawOutage(s *prng.Stream, at Milliseconds, partition Target) Fault {
+	var kinds []Kind
+	if g.plan.Families.Process {
+		kinds = append(kinds, Kill, Pause, Pause)
+	}
+	if g.plan.Families.Network {
+		kinds = append(kinds, Isolate, Isolate, CutOff, OneWay)
+	}
+	if g.plan.Families.Disk {
+		kinds = append(kinds, StallDisk, StallDisk, StallDisk, FullDisk, FullDisk, FullDisk)
+	}
+	partition.Role = Leader
+	f := Fault{Kind: oneOf(s, kinds...), At: at, Length: between(s, shortestOutage, longestOutage), Target: partition, Inward: s.Chance(1, 2)}
+	if f.Kind == FullDisk {
+		f.Strength = ReserveBytes / kibi * 3 / 4
+	}
+	return f
 }
 
 // In calmBefore, idle groups quiesce. calmAfter is above a client's usual bound.

@@ -74,7 +74,7 @@ func (g *generator) addCompactionFaults() {
 	}))
 	change(DirtyRatio, orNone(dirtyRatio))
 	g.setOtherConfigs(topic)
-	if s.Chance(1, 3) {
+	if s.Chance(1, 2) {
 		change(RetainTime, retentionTime)
 		change(RetainBytes, func(s *prng.Stream) int64 { return s.Between(4, 16) * kibi })
 	}

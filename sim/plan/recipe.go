@@ -107,6 +107,7 @@ func generate(seed uint64, name string, faults schedule) *Plan {
 		faults.edit(g)
 	}
 	g.fitFaultsToShape()
+	g.scaleCopyRate()
 	g.finish()
 	g.gatherBurst()
 	g.gatherWaves()

@@ -37,7 +37,7 @@ func (g *generator) setRetention() {
 	act(MessageBytes, orNone(messageBytes))
 	g.setOtherConfigs(target)
 	act(AddPartitions, morePartitions)
-	g.maybeAddFaults(CleanupPolicy, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = target, s.Below(3) })
+	g.maybeAddFaults(CleanupPolicy, 1, 3, func(s *prng.Stream, f *Fault) { f.Target, f.Strength = target, drawPolicy(s) })
 }
 
 // addTopicChanges changes topics in ways that delete no record. A workload with retention has such

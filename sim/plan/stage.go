@@ -40,10 +40,10 @@ func (c Scenario) inFull(seed uint64, workload string) schedule {
 }
 
 // briefScenarios returns the scripted scenarios as standard seeds play them: once, early, and in a plan
-// that ends soon afterwards.
-func briefScenarios() (all []schedule) {
+// that ends soon afterwards. With names, it returns only those.
+func briefScenarios(names ...string) (all []schedule) {
 	for _, c := range scenarios {
-		if c.play != nil {
+		if c.play != nil && (names == nil || slices.Contains(names, c.Name)) {
 			all = append(all, schedule{name: c.Name, length: shortLength, draw: func(g *generator) { g.playBriefly(c) }})
 		}
 	}

@@ -189,6 +189,9 @@ func (g *generator) drawThresholds() {
 	if p.Workload.Scanners > 0 || p.Workload.Members > 0 || p.Pipeline.Used() {
 		delete(p.Thresholds, waiting) // a reader needs an operation for each of its partitions
 	}
+	if s := all.Split("rolls"); p.Workload.Retains() && s.Chance(1, 2) {
+		p.Thresholds["node.RollTicks"] = s.Between(4, 20) // most plans end before the usual period does
+	}
 	if s := all.Split("few shards"); p.Workload.Grouped() && s.Chance(5, 6) {
 		p.Thresholds[groupShards] = s.Between(1, 2) // idle shards only cost time
 	}

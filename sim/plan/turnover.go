@@ -11,7 +11,7 @@ func (g *generator) addTurnover() {
 		return
 	}
 	s := g.seed.Split("turnover")
-	g.plan.Config.CopyRate = s.Between(4, 24) * 64 * kibi
+	g.plan.Config.CopyRate = logBetween(s, 4, 24) * 64 * kibi
 	shortest, longest := int64(1_000), int64(4_000)
 	if w.Grouped() {
 		shortest, longest = 3_000, 8_000
@@ -19,6 +19,12 @@ func (g *generator) addTurnover() {
 	for at := between(s, 1_000, 3_000); at < g.plan.Safety-2*quiet; at += between(s, shortest, longest) {
 		g.addClusterChange(s, at)
 	}
+}
+
+// scaleCopyRate lowers the rate in a short plan, whose logs would otherwise fit into the limiter's first burst.
+func (g *generator) scaleCopyRate() {
+	c := &g.plan.Config
+	c.CopyRate = max(int64(g.plan.Scale(int(c.CopyRate))), c.CopyRate/8)
 }
 
 // addClusterChange adds one change of the cluster. For example, a node joins, or a replica moves.

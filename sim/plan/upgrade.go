@@ -5,11 +5,11 @@ import (
 	"github.com/reprise-mq/reprise/broker/prng"
 )
 
-// addUpgrades starts every fourth cluster with an older release, and upgrades its nodes one by one.
+// addUpgrades starts every third cluster with an older release, and upgrades its nodes one by one.
 // Sometimes the first node goes back to the older release for a while. Sometimes the last node is
 // never upgraded.
 func (g *generator) addUpgrades() {
-	if s := g.seed.Split("upgrades"); g.plan.Families.Process && s.Chance(1, 4) {
+	if s := g.seed.Split("upgrades"); g.plan.Families.Process && s.Chance(1, 3) {
 		script{g}.rollingUpgrade(s, g.betweenScaled(s, 3_000, 15_000))
 	}
 }

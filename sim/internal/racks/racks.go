@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/faultkind"
 	"github.com/reprise-mq/reprise/sim/oracle"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/testbed"
@@ -69,6 +70,9 @@ func New(run *testbed.Run, c *cluster.Cluster, admin cluster.Admin) *Judge {
 
 // Fired is called after each fault that was carried out.
 func (j *Judge) Fired(f *plan.Fault) {
+	if f.Kind.Family() == "groups" || faultkind.Of(f.Kind).Hits == faultkind.Topic && f.Alias() != plan.AddPartitions && f.Alias() != plan.SetReplicas {
+		return // these acts of a workload neither place a replica nor hold a node up
+	}
 	j.faults++
 	j.steered = j.steered || f.Kind == plan.Rebalance || f.Kind == plan.Leave || f.Alias() == plan.SetReplicas
 	switch f.Alias() {
