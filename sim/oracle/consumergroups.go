@@ -36,6 +36,12 @@ func (l *logs) CommittedOffsets(name string) []consumergroup.Offset {
 	return nil
 }
 
+// HasBeginning reports whether that log says which partitions are newer than a consumer group.
+func (l *logs) HasBeginning(name string) bool {
+	g := l.shardOf(name)
+	return g != nil && g.machine.groups().Known(name).Began != 0
+}
+
 // Assignee returns the member that the coordinator has chosen for a partition, or 0. The member
 // need not own the partition yet.
 func (l *logs) Assignee(name string, p consumergroup.Partition) consumergroup.MemberID {

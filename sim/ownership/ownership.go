@@ -126,7 +126,10 @@ func (j *Judge) checkEpoch(member uint64, p core.AssignedPartition) {
 // its first record, even if the group normally starts at the end of the log.
 func (j *Judge) checkStart(member uint64, p core.AssignedPartition) {
 	m := j.run.Oracle.Meta()
-	if j.newestAtStart == 0 && p.Topic == j.run.Plan.Workload.Topic {
+	// A group from the first release has no beginning. It gets one an entry later than its epochs.
+	config := &j.run.Plan.Config
+	upgraded := config.Older && config.OlderLevel == 0
+	if j.newestAtStart == 0 && p.Topic == j.run.Plan.Workload.Topic && (!upgraded || j.run.Oracle.HasBeginning(plan.GroupName)) {
 		j.newestAtStart = m.LastGroup()
 	}
 	t := m.TopicByID(p.ID)
