@@ -85,6 +85,7 @@ func (r *run) awaitBalance() {
 	if !r.Plan.Workload.Moves() || r.Plan.Unrestricted {
 		return
 	}
+	r.Until(testbed.AdminTimeout, func() bool { return !r.nemesis.Commanding() })
 	for restless := true; restless && !r.Over(); {
 		if !r.Until(r.Liveness(), func() bool { return r.convergence.Converged() && !r.convergence.Unbalanced().Exists() }) {
 			r.failUnbalanced()

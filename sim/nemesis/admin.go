@@ -14,13 +14,15 @@ type administration struct {
 	run     *testbed.Run
 	cluster *cluster.Cluster
 	admin   cluster.Admin
+	// pending counts the commands that have no outcome yet.
+	pending int
 }
 
 // maxMore is how many nodes may join a cluster in addition to the initial ones.
 const maxMore = 3
 
 // join makes a new node join.
-func (a administration) join(i *injection) bool {
+func (a *administration) join(i *injection) bool {
 	if a.cluster.Staying() >= a.run.Plan.Nodes+maxMore {
 		return false
 	}
@@ -31,7 +33,7 @@ func (a administration) join(i *injection) bool {
 }
 
 // elect makes a replica the leader of its partition, or cancels such a choice.
-func (a administration) elect(f *plan.Fault) bool {
+func (a *administration) elect(f *plan.Fault) bool {
 	p := a.run.Partition(f.Target)
 	if p == nil {
 		return false
@@ -42,16 +44,22 @@ func (a administration) elect(f *plan.Fault) bool {
 	}
 	a.run.LogFault(f, p.String(), histories.Point)
 	a.admin.Do(func(c *core.Client) {
-		c.ElectLeader(f.Target.Topic, p.Number, node, testbed.AdminTimeout, ignore)
+		c.ElectLeader(f.Target.Topic, p.Number, node, testbed.AdminTimeout, a.track())
 	})
 	return true
 }
 
-// ignore is a callback that does nothing. It is for requests that the cluster may refuse.
-func ignore(core.Result) {}
+// track counts a command, and returns its callback. The cluster may refuse the command.
+func (a *administration) track() func(core.Result) {
+	a.pending++
+	return func(core.Result) { a.pending-- }
+}
+
+// Commanding reports whether an operator still waits for a command, which may yet move a leader.
+func (n *Nemesis) Commanding() bool { return n.admin.pending > 0 }
 
 // changeTopic changes a config of a topic, or adds partitions.
-func (a administration) changeTopic(f *plan.Fault) bool {
+func (a *administration) changeTopic(f *plan.Fault) bool {
 	m := a.run.Oracle.Meta()
 	if m == nil || m.TopicByName(f.Target.Topic) == nil {
 		return false
@@ -59,9 +67,9 @@ func (a administration) changeTopic(f *plan.Fault) bool {
 	a.run.LogFault(f, f.Target.Topic, histories.Point)
 	if f.Kind == plan.AddPartitions {
 		partitions := int32(len(m.TopicByName(f.Target.Topic).Partitions)) + int32(f.Strength)
-		a.admin.Do(func(c *core.Client) { c.AddPartitions(f.Target.Topic, partitions, testbed.AdminTimeout, ignore) })
+		a.admin.Do(func(c *core.Client) { c.AddPartitions(f.Target.Topic, partitions, testbed.AdminTimeout, a.track()) })
 		return true
 	}
-	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, f.Alteration(), testbed.AdminTimeout, ignore) })
+	a.admin.Do(func(c *core.Client) { c.AlterTopic(f.Target.Topic, f.Alteration(), testbed.AdminTimeout, a.track()) })
 	return true
 }

@@ -14,7 +14,7 @@ import (
 
 // changeReplicas gives the command 'cluster move' for a partition, in the form that the fault names.
 // The operator does not look at which nodes are up.
-func (a administration) changeReplicas(f *plan.Fault) bool {
+func (a *administration) changeReplicas(f *plan.Fault) bool {
 	p := a.run.Partition(f.Target)
 	if p == nil {
 		return false
@@ -25,13 +25,13 @@ func (a administration) changeReplicas(f *plan.Fault) bool {
 	}
 	a.run.LogFault(f, p.String(), histories.Point)
 	a.admin.Do(func(c *core.Client) {
-		c.MoveReplica(f.Target.Topic, p.Number, from, to, testbed.AdminTimeout, ignore)
+		c.MoveReplica(f.Target.Topic, p.Number, from, to, testbed.AdminTimeout, a.track())
 	})
 	return true
 }
 
 // reassign gives a partition replicas on random nodes, or cancels that.
-func (a administration) reassign(f *plan.Fault) bool {
+func (a *administration) reassign(f *plan.Fault) bool {
 	p := a.run.Partition(f.Target)
 	if p == nil {
 		return false
@@ -47,12 +47,12 @@ func (a administration) reassign(f *plan.Fault) bool {
 		}
 	}
 	a.run.LogFault(f, p.String(), histories.Point)
-	a.admin.Do(func(c *core.Client) { c.Reassign(f.Target.Topic, p.Number, target, testbed.AdminTimeout, ignore) })
+	a.admin.Do(func(c *core.Client) { c.Reassign(f.Target.Topic, p.Number, target, testbed.AdminTimeout, a.track()) })
 	return true
 }
 
 // chooseNodes returns the node that gives a replica up and the node that gets one; 0 is none.
-func (a administration) chooseNodes(f *plan.Fault, p *meta.Partition) (from, to api.NodeID, possible bool) {
+func (a *administration) chooseNodes(f *plan.Fault, p *meta.Partition) (from, to api.NodeID, possible bool) {
 	from = a.anyReplica(f, p)
 	others := slices.DeleteFunc(slices.Clone(a.run.Oracle.Meta().Nodes()), func(n *meta.Node) bool {
 		_, ok := p.ReplicaOn(n.ID)
@@ -74,13 +74,13 @@ func (a administration) chooseNodes(f *plan.Fault, p *meta.Partition) (from, to 
 	return from, to, to != 0
 }
 
-func (a administration) anyReplica(f *plan.Fault, p *meta.Partition) api.NodeID {
+func (a *administration) anyReplica(f *plan.Fault, p *meta.Partition) api.NodeID {
 	return p.Replicas[draw(a.run, f, drawReplica, int64(len(p.Replicas)))].Node
 }
 
 // chooseCancellation moves the new replica back, or only away. A command that names no node to move
 // to may leave the partition with fewer replicas, so only a fragile plan gets it.
-func (a administration) chooseCancellation(f *plan.Fault, p *meta.Partition) (from, to api.NodeID, possible bool) {
+func (a *administration) chooseCancellation(f *plan.Fault, p *meta.Partition) (from, to api.NodeID, possible bool) {
 	for _, r := range p.Replicas {
 		if r.Removing {
 			to = r.Node
