@@ -52,6 +52,7 @@ func newReports(run *testbed.Run, host *world.Host) *reports {
 
 // restart forgets the copy progress and the alarms that the node reported before it restarted.
 func (r *reports) restart() {
+	r.requested = leakyBucket{at: r.run.World.Agenda.Now()} // a new process does not know what the last one copied
 	r.copied, r.alarms = make(map[api.GroupID]int64), make(map[string]string)
 }
 
