@@ -81,7 +81,7 @@ func New(seed uint64) *Plan {
 type schedule struct {
 	// name is that of its scenario, if it has one.
 	name string
-	// length is that of the fault phase while faults are drawn. With 0, the workload decides.
+	// length is how long the fault phase is while faults are drawn. If it is 0, the workload decides.
 	length Milliseconds
 	// draw adds the cluster and the faults. needs, if set, is a kind that must be among them.
 	draw  func(*generator)
