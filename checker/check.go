@@ -62,7 +62,7 @@ func Check(h *histories.History, facts *Facts, options Options) Report {
 		return report
 	}
 	report.Counts = run.counts(len(h.Events))
-	open := leavesTransactionsOpen(h)
+	open := options.OpenTransactions || leavesTransactionsOpen(h)
 	report.Partitions = run.judgePartitions(options.Each, open)
 	run.checkPipelines()
 	final := histories.Never

@@ -80,6 +80,8 @@ type Options struct {
 	// Retention says that the broker may delete old records of any topic without a DeleteRecords.
 	// To allow that for only one topic, put a histories.Retention note into the history.
 	Retention bool
+	// OpenTransactions has the effect of a histories.OpenTransactions note in the history.
+	OpenTransactions bool
 	// Each runs the per-partition checks, for example in parallel. By default the checks run in
 	// sequence. The report is the same either way.
 	Each histories.Each

@@ -18,7 +18,7 @@ type partition struct {
 	compaction *compaction
 	// sparse: the offsets may have gaps.
 	sparse bool
-	// openTransactions: the history has a histories.OpenTransactions note.
+	// openTransactions: the final read does not wait for transactions to end.
 	openTransactions bool
 	// jepsen is nil unless the history is Jepsen's.
 	jepsen *histories.Note
