@@ -18,7 +18,7 @@ func TestMissingIsExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Nodes, p.Faults, p.Safety = 3, nil, 2000
+	p.Nodes, p.Faults, p.Safety, p.Habits = 3, nil, 2000, plan.Habits{}
 	r := &run{}
 	w := world.New(p.Seed, p.Config.Network, tracehash.New(nil), watcher{r})
 	r.setUp(p, w, Options{})
