@@ -23,7 +23,7 @@ const ConsoleTimeout = 500 * env.Millisecond
 // NewConsole returns a client that has three jobs until the heal. It surveys logs, runs drills on groups of
 // its own, and probes how soon a partition or a coordinator answers.
 func NewConsole(c Config) *Client {
-	notes := &notebook{}
+	var doubts []func()
 	return &Client{config: c, launch: func(p *process) application {
 		p.timeout, p.backoff, p.sharesConns = ConsoleTimeout, 20*env.Millisecond, false
 		p.floors = map[kmsg.Key]int16{
@@ -35,7 +35,7 @@ func NewConsole(c Config) *Client {
 		if !c.Run.Plan.Config.Older {
 			p.floors[kmsg.TxnOffsetCommit] = 5
 		}
-		return &console{process: p, notebook: notes}
+		return &console{process: p, doubts: &doubts}
 	}}
 }
 
@@ -45,17 +45,10 @@ func (c *Client) IsProbe(op histories.Process) bool {
 	return ok && slices.Contains(app.probes, op)
 }
 
-// notebook is what the console keeps across a crash of its process.
-type notebook struct {
-	// doubts has the findings of surveys.
-	doubts []func()
-	// produces counts the probes that write a record.
-	produces int
-}
-
 type console struct {
 	*process
-	*notebook
+	// doubts has the findings of surveys. The list outlives a crash of the process.
+	doubts *[]func()
 	// probes are the operations that the bound on a failover applies to.
 	probes []histories.Process
 	// lastPurpose is the purpose of the newest router. It is negative, so it is no request's key.
@@ -67,7 +60,7 @@ type console struct {
 func (c *console) step() {
 	const surveyors, drillers, probers = 1, 2, 3
 	done := countdown(surveyors+drillers+probers, c.Done)
-	c.repeat(400, (&surveyor{newConsumer(c.newRouter(c.Run.Plan.Topics()...)), &c.doubts}).survey, done)
+	c.repeat(400, (&surveyor{newConsumer(c.newRouter(c.Run.Plan.Topics()...)), c.doubts}).survey, done)
 	for range drillers {
 		r := c.newRouter(c.Run.Plan.Topics()...)
 		c.repeat(1_500, func(ended func()) {
@@ -90,9 +83,9 @@ func (c *console) probeProduces(done func()) {
 	w := &c.Run.Plan.Workload
 	p, partition := newProducer(c.newRouter(w.Topic)), api.Partition(c.random.Below(int64(w.Partitions)))
 	c.probe(func(ended func()) {
-		c.produces++
-		// The value is unique in the run: the raw client has the number w.Clients.
-		p.produce(&workloads.Op{Client: w.Clients + 1, Number: c.produces, Action: workloads.Produce, Partition: partition, Count: 1}, ended)
+		// The value is unique in the run: the raw client has the number w.Clients, and probes are 20 ms apart.
+		number := int(c.Run.World.Agenda.Now() / env.Millisecond)
+		p.produce(&workloads.Op{Client: w.Clients + 1, Number: number, Action: workloads.Produce, Partition: partition, Count: 1}, ended)
 	}, done)
 }
 
@@ -125,7 +118,7 @@ func (c *console) probe(job func(ended func()), done func()) {
 }
 
 func (c *console) check(done func()) {
-	for _, doubt := range c.doubts {
+	for _, doubt := range *c.doubts {
 		doubt()
 	}
 	done()
