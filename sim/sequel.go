@@ -22,7 +22,6 @@ func (r *run) recoverCluster() {
 	if d == nil {
 		return
 	}
-	r.BlackBox = false // no history shows what a recovery must keep
 	struck := r.Now()
 	r.nemesis.Devastate()
 	if r.StopAt > 0 {

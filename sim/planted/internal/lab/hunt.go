@@ -67,7 +67,7 @@ func (l *Lab) Hunt(ctx context.Context, s *Simulator, b *planted.Bug, search Sea
 }
 
 // evidence returns the failure of a run that shows the bug, "" if there is none. For a bug without
-// verdicts any failure counts, unless the seed fails without the bug, too.
+// verdicts, and in a black box, any failure counts, unless the seed fails without the bug, too.
 func (l *Lab) evidence(ctx context.Context, b *planted.Bug, t Trial, o *Outcome) (string, error) {
 	at := slices.IndexFunc(o.Anomalies, func(name string) bool {
 		if t.BlackBox {
@@ -78,7 +78,7 @@ func (l *Lab) evidence(ctx context.Context, b *planted.Bug, t Trial, o *Outcome)
 	if at < 0 {
 		return "", nil
 	}
-	if len(b.Verdicts) == 0 {
+	if len(b.Verdicts) == 0 || t.BlackBox {
 		if control, err := l.Control(ctx, t); err != nil || control.Failed() {
 			return "", err
 		}
