@@ -167,6 +167,34 @@ func TestMetaLogThatIsGoneEverywhere(t *testing.T) {
 	}
 }
 
+// Each node removes meta's old segments at its own checkpoints. So the last copy of one may be damaged.
+func TestLastCopyOfAnOldMetaSegment(t *testing.T) {
+	c := newCluster(t, 34, three...)
+	c.prepareTopic(three...)
+	write := func() {
+		for range 10 {
+			c.ok(func() *api.Request { return api.NewRequest(&api.InitProducerRequest{}) }, three...)
+		}
+	}
+	// The node syncs the beginning of the segment, and then makes no more checkpoints.
+	for _, limit := range []int{1, 1 << 20} {
+		c.Hosts["n2:1"].Kill()
+		c.Start("n2:1", func(cfg *broker.Config) { cfg.CheckpointBytes, cfg.JournalFileBytes = limit, 4<<20 })
+		c.Run(2 * env.Second)
+		write()
+	}
+	file, d := c.syncedSegments("n2:1", "0")[0], c.Hosts["n2:1"].Disk
+	c.waitFor("deletion of the other copies", func() bool {
+		write()
+		return c.segments("n1:1", 0)[path.Base(file)] == nil && c.segments("n3:1", 0)[path.Base(file)] == nil
+	})
+	if !d.Flip(file, 20, 3) {
+		t.Fatalf("%s has no synced data; the files are %v", file, d.Names())
+	}
+	c.waitFor("end of the damage", func() bool { return d.DamagedFile() == "" })
+	c.expectFine()
+}
+
 // A topic is deleted while a replica's damaged log is being repaired. The replica is removed. The
 // node does not take the missing files for a failure of the disk.
 func TestGivenUpWhileRestored(t *testing.T) {

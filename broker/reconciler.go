@@ -96,6 +96,7 @@ func (r *reconciler) reconcile(g *group) {
 		return
 	}
 	g.takeOver(p.Recovery)
+	g.wakeIfLeaderRetires(p)
 	g.prefer(preferredLeader(p))
 	g.changing = p.Changing() && g.replica.Serves()
 	if !g.replica.Serves() {

@@ -45,6 +45,14 @@ func (k *replicaKeeper) isRenewed(g *group) bool {
 	return k.isUnwanted(g) && p.MayHold(k.identity.Node, g.replica.ID())
 }
 
+// wakeIfLeaderRetires wakes a group whose leader meta does not list. A renewal deletes a leader while
+// its node stays up, so no session ends that would wake the followers.
+func (g *group) wakeIfLeaderRetires(p *meta.Partition) {
+	if g.pace.phase != awake && p.NodeOf(g.replica.Role().Leader) == 0 {
+		g.wake()
+	}
+}
+
 // retire asks the other replicas how far they are, and removes a renewed replica once they can do
 // without it. Earlier answers do not count, because their nodes may be gone by now.
 func (k *replicaKeeper) retire(g *group) {

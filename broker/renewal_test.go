@@ -46,6 +46,17 @@ func TestRenewedReplicaIsTheLastSurvivor(t *testing.T) {
 	}
 }
 
+// No session ends when a renewal deletes a leader. Its quiescent followers must wake up all the same.
+func TestRenewalOfAQuiescentLeader(t *testing.T) {
+	c := newIdleCluster(t, 1)
+	leader, term := c.partition(three...).GetLeader(), c.terms(three...)[1]
+	c.ok(moving(leader, leader), three...)
+	c.Run(2 * env.Second)
+	if c.terms(three...)[1] <= term {
+		t.Error("the partition has no new leader after 2 s")
+	}
+}
+
 func TestRenewalEndsUnderLoad(t *testing.T) {
 	for renewed := range uint64(3) {
 		c, nodes := growing(t, 2, 3, 3)

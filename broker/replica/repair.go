@@ -55,6 +55,9 @@ func (s *segmentRepair) log() segment.Log {
 	return segment.Log{Files: s.cfg.Files, Folder: s.folder, Group: s.cfg.Group, Cache: s.cfg.Cache, Limits: s.cfg.Limits}
 }
 
+// pending reports whether a file waits for its repair. s may be nil.
+func (s *segmentRepair) pending() bool { return s != nil && len(s.queue) > 0 }
+
 // enqueue queues a file, unless it is queued already.
 func (s *segmentRepair) enqueue(file segment.DamagedFile) {
 	if slices.ContainsFunc(s.queue, func(f segment.DamagedFile) bool { return f.Segment == file.Segment }) {
@@ -259,6 +262,7 @@ func (r *Replica) repairOnDamage(store *segment.Store) {
 	store.OnDamage(func(index api.Index) {
 		if file, held := store.FileToRepair(index); held && !repair.cancelled() {
 			repair.enqueue(file)
+			r.NeedPump() // a checkpoint may remove the file
 		}
 	})
 	if file, lacks := r.missingFile(); lacks {
@@ -306,7 +310,7 @@ func (r *Replica) missingFile() (segment.DamagedFile, bool) {
 // DamagedBelow returns the offset at which the last damaged segment ends. It returns false unless the
 // repair has failed at each other replica.
 func (r *Replica) DamagedBelow() (end api.Offset, damaged bool) {
-	if r.repair == nil || len(r.repair.queue) == 0 || r.repair.failures <= len(r.Members()) {
+	if !r.repair.pending() || r.repair.failures <= len(r.Members()) {
 		return 0, false
 	}
 	for _, file := range r.repair.queue {

@@ -404,7 +404,10 @@ func (r *Replica) checkpointIfDue() {
 		return
 	}
 	held := r.image.Bytes() >= r.cfg.CheckpointBytes && r.store.Last() >= r.image.First()
-	if held || r.dropBefore > 0 && r.store.Droppable(r.keep(r.dropBefore)) > 0 {
+	// A log without records, such as meta's, keeps its old segments until the next checkpoint. A damaged
+	// one cannot wait for that, because the other replicas may have removed their copies.
+	urgent := r.dropBefore > 0 || r.repair.pending()
+	if held || urgent && r.store.Droppable(r.keep(r.dropBefore)) > 0 {
 		r.Checkpoint()
 	}
 }
