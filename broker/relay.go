@@ -24,7 +24,7 @@ func (h *handlers) relay(c caller, q *api.Request) {
 		return
 	}
 	relayed := &api.Request{Body: q.GetBody(), IdempotencyToken: q.GetIdempotencyToken()}
-	h.meta.calls.send(env.Endpoint(redirect.GetLeaderAddress()), relayed, func(response *api.Response) {
+	h.passOn(env.Endpoint(redirect.GetLeaderAddress()), relayed, func(response *api.Response) {
 		if response.GetError() != nil {
 			h.reply(c, response)
 			return
@@ -41,5 +41,16 @@ func (h *handlers) relayToCoordinator(c caller, q *api.Request, e *api.Error) {
 		h.refuse(c, e)
 		return
 	}
-	h.meta.calls.send(env.Endpoint(e.GetLeaderAddress()), &api.Request{Body: q.GetBody()}, func(r *api.Response) { h.reply(c, r) })
+	h.passOn(env.Endpoint(e.GetLeaderAddress()), &api.Request{Body: q.GetBody()}, func(r *api.Response) { h.reply(c, r) })
+}
+
+// passOn sends a client's request to a leader. If another cluster has the leader's address, the
+// client gets a retriable error, because the client itself has asked the right cluster.
+func (h *handlers) passOn(leader env.Endpoint, q *api.Request, done func(*api.Response)) {
+	h.meta.calls.send(leader, q, func(r *api.Response) {
+		if r.GetError().GetCode() == api.Code_WRONG_CLUSTER {
+			r = &api.Response{Error: api.Errorf(api.Code_NOT_READY, "the leader is no longer at %s; retry after a pause", leader)}
+		}
+		done(r)
+	})
 }

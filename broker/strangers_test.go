@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/disk"
+	"github.com/reprise-mq/reprise/sim/testcluster"
 )
 
 // restartWiped restarts a node on an empty disk, with its usual command line.
@@ -66,6 +67,24 @@ func TestRequestForAnotherCluster(t *testing.T) {
 	own := q.ClusterId
 	if r := c.ask(lone, createTopic("v", 1)); r.GetError() != nil || r.GetClusterId() != own {
 		t.Errorf("an answer to a request for any cluster does not name %s: %v", own, r)
+	}
+}
+
+// A node relays a request to an address that another cluster has taken. The client may try again.
+func TestRelayToAnotherCluster(t *testing.T) {
+	c := newCluster(t, 45, three...)
+	c.prepareTopic(three...)
+	c.electInMeta("n1:1")
+	c.Run(env.Second)
+	c.Intercept = func(a *testcluster.Answer) {
+		if a.From == "n1:1" {
+			a.Response = &api.Response{Error: api.Errorf(api.Code_WRONG_CLUSTER, "of another cluster")}
+		}
+	}
+	q := createTopic("u", 1)
+	q.Relay = true
+	if r := c.ask("n2:1", q); r.GetError().GetCode() != api.Code_NOT_READY {
+		t.Errorf("the relay answers %v", r)
 	}
 }
 
