@@ -82,14 +82,14 @@ func (n *Nemesis) reviveNode(f *plan.Fault) bool {
 	return true
 }
 
-// othersHaveMoved reports whether meta knows this node's address, but not those of several others.
+// othersHaveMoved reports whether meta lacks the addresses of several other nodes.
 // They may be able to find each other only through this node.
 func (n *Nemesis) othersHaveMoved(node *cluster.Node) bool {
 	moved := 0
 	for _, other := range n.cluster.Nodes {
-		if other.Unannounced() {
+		if other != node && other.Unannounced() {
 			moved++
 		}
 	}
-	return moved > 1 && !node.Unannounced()
+	return moved > 1
 }

@@ -1,7 +1,9 @@
 package ownership
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/reprise-mq/reprise/broker/api"
@@ -10,12 +12,14 @@ import (
 )
 
 // Contacts remembers the last heartbeat of each member, and the last answer. A join counts as a
-// heartbeat. Only the texts of findings depend on Contacts.
+// heartbeat.
 type Contacts struct {
 	run     *testbed.Run
 	members map[uint64]*contact
 	// pending are the heartbeats without an answer.
 	pending map[testbed.RequestKey]*contact
+	// static has the joins with an instance name.
+	static []*contact
 }
 
 // contact records a member's last heartbeat and the coordinator's last response. Messages are
@@ -25,6 +29,9 @@ type contact struct {
 	session, beat, renewed env.Time
 	// refusal is the error code of the coordinator's last response, or OK.
 	refusal api.Code
+	// instance is the name in the join. joinAnswered is 0 until the join has an answer.
+	instance               string
+	joinSent, joinAnswered env.Time
 }
 
 func newContacts(run *testbed.Run) *Contacts {
@@ -36,7 +43,10 @@ func (all *Contacts) Sent(from, to env.Endpoint, m *api.Message) {
 	var c *contact
 	switch q := m.GetRequest(); {
 	case q.GetJoinGroup() != nil:
-		c = &contact{session: env.Time(q.GetJoinGroup().GetSessionMs()) * env.Millisecond}
+		c = &contact{session: env.Time(q.GetJoinGroup().GetSessionMs()) * env.Millisecond, joinSent: all.run.World.Agenda.Now()}
+		if c.instance = q.GetJoinGroup().GetInstance(); c.instance != "" {
+			all.static = append(all.static, c)
+		}
 	case q.GetBeat() != nil:
 		c = all.members[q.GetBeat().GetMember()]
 	case m.GetResponse().GetMembership() != nil || m.GetResponse().GetError() != nil:
@@ -55,6 +65,7 @@ func (all *Contacts) answered(to env.Endpoint, answer *api.Response) {
 		return
 	}
 	delete(all.pending, key)
+	c.joinAnswered = cmp.Or(c.joinAnswered, all.run.World.Agenda.Now())
 	if c.refusal = answer.GetError().GetCode(); c.refusal == api.Code_OK {
 		c.renewed = all.run.World.Agenda.Now()
 		all.members[answer.GetMembership().GetMember()] = c
@@ -68,8 +79,20 @@ func (all *Contacts) LastBeat(member uint64) (client env.Endpoint, at env.Time) 
 	if c == nil {
 		return "", 0
 	}
+	return c.client(), c.beat
+}
+
+func (c *contact) client() env.Endpoint {
 	host, _, _ := strings.Cut(string(c.connection), "#")
-	return env.Endpoint(host), c.beat
+	return env.Endpoint(host)
+}
+
+// contested reports whether another client may have joined with a member's instance name after it.
+func (all *Contacts) contested(member uint64) bool {
+	c := all.members[member]
+	return c != nil && slices.ContainsFunc(all.static, func(rival *contact) bool {
+		return rival.instance == c.instance && rival.client() != c.client() && (rival.joinAnswered == 0 || rival.joinAnswered >= c.joinSent)
+	})
 }
 
 // Describe compares a member's session timeout with its last contact with the coordinator.

@@ -177,10 +177,9 @@ func (m *Membership) Unknown(what *api.Error) {
 }
 
 // Fenced handles the answer that another client has joined with the member's instance name. That is
-// legitimate if members restart in this run. Otherwise it fails the run, unless the member may have
-// timed out.
+// legitimate if one may have done so. Otherwise it fails the run, unless the member may have timed out.
 func (m *Membership) Fenced(what *api.Error) {
-	if !restartsMembers(m.judge.run.Plan) {
+	if !m.mayBeReplaced() {
 		m.Unknown(what)
 	}
 }
@@ -189,11 +188,15 @@ func (m *Membership) Fenced(what *api.Error) {
 // This fails the run, unless the old membership may have timed out, or a restarted static member
 // may have taken its place.
 func (m *Membership) JoinedAnew(id uint64) {
-	retaken := m.replaces && restartsMembers(m.judge.run.Plan)
+	retaken := m.replaces && m.mayBeReplaced()
 	if m.isSessionOpen() && !retaken {
 		m.judge.run.FailAbout(LeaseBroken, oracle.About(oracle.Retries, oracle.Sessions, oracle.Consumers).Of(m.ID, id),
 			"member %d repeats its join with the same token and must keep its id, but becomes member %d", m.ID, id)
 	}
+}
+
+func (m *Membership) mayBeReplaced() bool {
+	return restartsMembers(m.judge.run.Plan) || m.judge.Contacts.contested(m.ID)
 }
 
 // restartsMembers reports whether members of the group may restart in this run. A static member

@@ -128,6 +128,7 @@ func (j *Judge) Watch() {
 
 // Sent is called with each message. number is the one that Delivered gets.
 func (j *Judge) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
+	j.wire.notePiece(from, m, j.now())
 	for _, n := range m.GetResponse().GetMetadata().GetNodes() {
 		if i := j.health.index(env.Endpoint(n.GetAddress())); i >= 0 {
 			j.told[recording.Name(to)] |= 1 << i

@@ -54,7 +54,7 @@ type progress struct {
 	grewAt env.Time
 }
 
-// catchesUp reports whether a replica has to copy the log, or lacks committed entries and is getting them.
+// catchesUp reports whether a replica has to copy segments, or lacks committed entries and is getting them.
 // How long that takes depends on how much it lacks, so it has no bound.
 func (j *Judge) catchesUp(r replica) bool {
 	_, synced := j.run.Oracle.LogEnds(r.host, r.group)
@@ -63,7 +63,8 @@ func (j *Judge) catchesUp(r replica) bool {
 		p.grewAt = j.now()
 	}
 	j.progress[r] = progress{synced, p.grewAt}
-	return synced < j.wire.snapshots[r] || synced < j.run.Oracle.LastCommitted(r.group) && j.now() < p.grewAt+catchUpPause
+	awaitsPiece := j.now() < j.wire.deadlines[j.wire.pieces[r]]
+	return awaitsPiece || synced < j.wire.snapshots[r] || synced < j.run.Oracle.LastCommitted(r.group) && j.now() < p.grewAt+catchUpPause
 }
 
 // count returns how many of the voters are in a set.

@@ -18,6 +18,10 @@ type wire struct {
 	undelivered map[uint64]bool
 	// snapshots has the index of the last snapshot that each replica was offered.
 	snapshots map[replica]api.Index
+	// pieces has the id of each replica's last request for a piece of a segment, and deadlines the end of
+	// each such request that has no answer.
+	pieces    map[replica]uint64
+	deadlines map[uint64]env.Time
 }
 
 type replica struct {
@@ -36,7 +40,20 @@ type ballot struct {
 type candidacy struct{ replica, term uint64 }
 
 func newWire() wire {
-	return wire{ballots: make(map[api.GroupID][]ballot), undelivered: make(map[uint64]bool), snapshots: make(map[replica]api.Index)}
+	return wire{
+		ballots: make(map[api.GroupID][]ballot), undelivered: make(map[uint64]bool),
+		snapshots: make(map[replica]api.Index), pieces: make(map[replica]uint64), deadlines: make(map[uint64]env.Time),
+	}
+}
+
+// notePiece follows the requests with which replicas copy or repair segments.
+func (w *wire) notePiece(from env.Endpoint, m *api.Message, now env.Time) {
+	const timeout = 2 * env.Second
+	if q := m.GetRequest(); q.GetCopySegment() != nil {
+		w.pieces[replica{api.GroupID(q.GetCopySegment().GetGroup()), from}], w.deadlines[q.GetId()] = q.GetId(), now+timeout
+	} else if a := m.GetResponse(); a != nil {
+		delete(w.deadlines, a.GetId())
+	}
 }
 
 // watched are the types of the messages that wire looks at.
