@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
@@ -16,10 +15,10 @@ type breakdown struct{ name, message string }
 
 // enclose runs f in a new bubble. It returns nil if f and all its goroutines have ended. A frozen bubble
 // is left behind.
-func (s *scheduler) enclose(t T, freezeLimit time.Duration, f func()) *breakdown {
+func (s *search) enclose(turns *scheduler, f func()) *breakdown {
 	// synctest.Test uses its T only as the parent of another, which nothing here uses. So an empty one
 	// serves where the test has none.
-	parent, ok := t.(*testing.T)
+	parent, ok := s.t.(*testing.T)
 	if !ok {
 		parent = new(testing.T)
 	}
@@ -28,7 +27,7 @@ func (s *scheduler) enclose(t T, freezeLimit time.Duration, f func()) *breakdown
 	go func() {
 		defer close(ended)
 		result := make(chan *breakdown, 1)
-		defer func() { broken = s.diagnose(recover(), result) }()
+		defer func() { broken = turns.diagnose(recover(), result) }()
 		synctest.Test(parent, func(*testing.T) {
 			// f has a goroutine of its own, because a panic or Goexit on this one ends the test binary.
 			done := make(chan struct{})
@@ -39,7 +38,7 @@ func (s *scheduler) enclose(t T, freezeLimit time.Duration, f func()) *breakdown
 			<-done
 		})
 	}()
-	if err := s.watchdog.Wait(ended, freezeLimit); err != nil {
+	if err := turns.watchdog.Wait(ended, s.config.FreezeLimit); err != nil {
 		return &breakdown{frozen, err.Error()}
 	}
 	return broken

@@ -32,6 +32,16 @@ type Config struct {
 	// Schedule lists further faults, which every seed has. At most 10,000.
 	Schedule []Fault
 
+	// Expect has rules from input to output, such as "orders -> invoices: once by key".
+	Expect []string
+
+	// RealTime lets the wall clock pace the cluster, which Cluster.Exec needs. A seed then has the same
+	// faults in each run, but not the same trace.
+	RealTime bool
+	// FullTimeouts lets the sessions and transactions of a dead or frozen process last as long as it has
+	// asked for. Otherwise a run in real time ends them early.
+	FullTimeouts bool
+
 	// Seed is the first seed (1).
 	Seed uint64
 	// Seeds is the number of seeds (20, or 1 if Seed is set).

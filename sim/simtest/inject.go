@@ -175,3 +175,24 @@ func (j *injector) heal() {
 	}
 	j.waiting, j.ends = nil, nil
 }
+func (r *run) scheduleFaults() {
+	for _, f := range r.planned {
+		f.At = max(f.At, time.Millisecond) // the body first starts its processes
+		r.faults.schedule(f)
+	}
+}
+
+// stopProcesses ends the faults, and waits until all processes have returned.
+func (r *run) stopProcesses() {
+	for _, name := range r.faults.targets {
+		r.mustFind(name)
+	}
+	all := slices.Clone(r.processes[1:])
+	for _, p := range all {
+		p.stop()
+	}
+	r.faults.heal()
+	r.Until(env.Time(stopTime)+env.Second, func() bool {
+		return !slices.ContainsFunc(all, func(p *process) bool { return p.current != nil })
+	})
+}

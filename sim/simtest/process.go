@@ -47,6 +47,8 @@ type instance struct {
 	calm bool
 	// pauses counts the Pause faults that last.
 	pauses int
+	// freeze, if not nil, stops or continues the instance's process of the operating system.
+	freeze func(frozen bool)
 	// commit has the offsets of the latest commit that the instance has sent.
 	commit []*api.GroupOffset
 }
@@ -195,9 +197,15 @@ func (in *instance) kill() {
 func (in *instance) pause() (resume func()) {
 	in.pauses++
 	in.host.Pause()
+	if in.freeze != nil {
+		in.freeze(true)
+	}
 	return func() {
 		if in.pauses--; in.pauses == 0 && !in.down.Load() {
 			in.host.Resume()
+			if in.freeze != nil {
+				in.freeze(false)
+			}
 		}
 	}
 }

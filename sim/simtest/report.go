@@ -1,19 +1,10 @@
 package simtest
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strings"
-	"sync"
-	"testing"
 
-	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/checker"
-	"github.com/reprise-mq/reprise/sim/page"
 	"github.com/reprise-mq/reprise/sim/story"
 )
 
@@ -99,76 +90,7 @@ func writeFaults(b *strings.Builder, first, shown *outcome) {
 	b.WriteString("\t},\n")
 }
 
-// tell returns the story of a failed run.
-func (s *search) tell(o *outcome) *story.Story {
-	told := &story.Story{Verdict: checker.Fail, Name: o.name}
-	if o.isRecorded() {
-		o.plan.Minimal = o.minimal && !o.scripted
-		told = story.Tell(o.plan, o.result)
-	}
-	if headline := headlines[o.name]; headline != "" || !o.isRecorded() {
-		told.Headline, told.Detail, told.Legend, told.Code = headline, printable(o.message, maxMessage), "", nil
-		told.Lines = story.OfProgram(o.result)
-		for i := range told.Lines {
-			told.Lines[i].Text = oneLine(told.Lines[i].Text)
-		}
-	}
-	told.Facts = []string{s.t.Name(), fmt.Sprint("seed ", s.seed)}
-	if !s.underRapid { // rapid prints its own command
-		told.Commands = []story.Command{{For: "Run it again", Line: s.command()}}
-	}
-	return told
-}
-
 var ownFrame = regexp.MustCompile(`\n(runtime/debug\.Stack|panic\(|.*/sim/simtest\.).*\n\t.*`)
 
 // programFrames removes the frames of this package from a stack trace.
 func programFrames(stack string) string { return ownFrame.ReplaceAllString(stack, "") }
-
-// testedPackage returns the import path of the test's package, or "." if it is unknown.
-func testedPackage() string {
-	if info, ok := debug.ReadBuildInfo(); ok && strings.HasSuffix(info.Path, ".test") && !strings.HasPrefix(info.Path, "command-line-arguments") {
-		return strings.TrimSuffix(info.Path, ".test")
-	}
-	return "."
-}
-
-// command returns the shell command that runs the current seed.
-func (s *search) command() string {
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.t.Name()), "/", "$/^") + "$"
-	selects := "-run"
-	if _, ok := s.t.(*testing.B); ok {
-		selects = "-run '^$' -bench"
-	}
-	return fmt.Sprintf("go test -v %s %s '%s' -simtest.seed=%d", testedPackage(), selects, strings.ReplaceAll(pattern, "'", `'\''`), s.seed)
-}
-
-var (
-	temporaryFolder = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "simtest-") })
-	unsafeInPath    = regexp.MustCompile(`[^\w-]+`)
-)
-
-// writePage writes the page of a run, and returns its path. Under rapid, each failure replaces the page
-// of the one before, so the page of the smallest case remains.
-func (s *search) writePage(o *outcome, told *story.Story) (path string, err error) {
-	folder := setting("out")
-	if folder == "" {
-		folder, err = temporaryFolder()
-	} else if folder, err = filepath.Abs(folder); err == nil {
-		err = os.MkdirAll(folder, 0o777)
-	}
-	if err != nil {
-		return "", err
-	}
-	// The hash tells apart the tests of different packages, and names that differ in unsafe characters.
-	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(s.t.Name(), "_"), uint16(prng.HashString(testedPackage()+s.t.Name())))
-	if !s.underRapid {
-		name += fmt.Sprint("-seed-", s.seed)
-	}
-	file, err := os.Create(filepath.Join(folder, name+".html"))
-	if err != nil {
-		return "", err
-	}
-	err = page.Write(file, page.Page{Story: told, Recording: o.result.Recording, History: o.result.History, Report: &o.result.Report})
-	return file.Name(), errors.Join(err, file.Close())
-}

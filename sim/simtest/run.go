@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker"
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/batch/zstd"
 	"github.com/reprise-mq/reprise/broker/client"
@@ -22,7 +21,6 @@ import (
 	"github.com/reprise-mq/reprise/sim/internal/wirehistory"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
-	"github.com/reprise-mq/reprise/sim/testbed"
 )
 
 // run is one run of the body. It implements program.Program. Only the world's goroutine may use it, except
@@ -39,22 +37,12 @@ type run struct {
 	processes []*process
 	// owners has the instance of each goroutine that spawn has started.
 	owners map[goroutineID]*instance
-	// busyAt is when a record was last produced or fetched, or an offset moved.
-	busyAt    env.Time
-	committed map[groupPartition]int64
-	// commits has the unanswered requests that commit offsets or a transaction.
-	commits map[testbed.RequestKey]bool
+	traffic
 	// panicked is the value with which the program has panicked.
 	panicked any
 	// mayLeak: a fault has killed a process with a Kafka client. Such a client may retry a write for ever,
 	// whatever its context, so goroutines that are left are no bug of the program.
 	mayLeak bool
-}
-
-type groupPartition struct {
-	group     string
-	topic     uint64
-	partition int32
 }
 
 // outcome is the result of a run.
@@ -85,10 +73,10 @@ var runProgram = program.Run.(func(*plan.Plan, sim.Options, program.Program) *si
 
 // run runs the current seed with the given faults.
 func (s *search) run(faults []Fault, record bool) *outcome {
-	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, committed: map[groupPartition]int64{}}
-	r.faults.run, r.commits = r, map[testbed.RequestKey]bool{}
+	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
+	r.faults.run = r
 	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.t.Failed()
-	broken := r.scheduler.enclose(s.t, s.config.FreezeLimit, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
+	broken := s.enclose(&r.scheduler, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
 	if broken != nil && broken.name != goroutineLeak {
 		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
 	}
@@ -134,6 +122,7 @@ func (r *run) Play(stage program.Stage) {
 	for _, phase := range []func(){
 		func() { r.perform(c, (*Cluster).createTopics, maxTime) },
 		r.Begin,
+		func() { r.history = wirehistory.New(r.Run) },
 		r.scheduleFaults,
 		func() { r.perform(c, r.body, r.config.TimeLimit) },
 		r.stopProcesses,
@@ -172,29 +161,6 @@ func (c *Cluster) createTopics() {
 			c.do(func(r *run) { r.Fail(misuse, "Config.Topics: %v", err) })
 		}
 	}
-}
-
-func (r *run) scheduleFaults() {
-	r.history = wirehistory.New(r.Run)
-	for _, f := range r.planned {
-		f.At = max(f.At, time.Millisecond) // the body first starts its processes
-		r.faults.schedule(f)
-	}
-}
-
-// stopProcesses ends the faults, and waits until all processes have returned.
-func (r *run) stopProcesses() {
-	for _, name := range r.faults.targets {
-		r.mustFind(name)
-	}
-	all := slices.Clone(r.processes[1:])
-	for _, p := range all {
-		p.stop()
-	}
-	r.faults.heal()
-	r.Until(env.Time(stopTime)+env.Second, func() bool {
-		return !slices.ContainsFunc(all, func(p *process) bool { return p.current != nil })
-	})
 }
 
 // tearDown ends what is left of the program.
@@ -263,58 +229,6 @@ func (r *run) addresses() (list []string) {
 		list = append(list, string(cluster.NodeName(i+1)))
 	}
 	return list
-}
-
-// Sent implements program.Program.
-func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
-	if r.history == nil || m.GetPeer() != nil {
-		return
-	}
-	if q, p := m.GetRequest(), r.find(recording.Name(from)); q != nil && p != nil {
-		r.history.Request(from, q)
-		r.requested(p, from, q)
-	} else if a, p := m.GetResponse(), r.find(recording.Name(to)); a != nil && p != nil {
-		r.history.Response(to, a)
-		r.answered(p, to, a)
-	}
-	if isClosed(r.scheduler.over) {
-		r.history.Close() // a node has taken up a Kafka request late, and may never answer it
-	}
-}
-
-func (r *run) requested(p *process, from env.Endpoint, q *api.Request) {
-	commit := q.GetCommitOffsets()
-	if commit != nil && p.current != nil {
-		p.current.commit = commit.Offsets
-	}
-	for _, o := range commit.GetOffsets() {
-		if key := (groupPartition{commit.Group, o.Partition.GetTopicId(), o.Partition.GetPartition()}); r.committed[key] != o.Offset {
-			r.committed[key], r.busyAt = o.Offset, r.World.Agenda.Now()
-		}
-	}
-	switch {
-	case q.GetProduce() != nil:
-		r.busyAt = r.World.Agenda.Now()
-	case commit != nil && commit.Transactor == nil, q.GetEndTransaction().GetCommit():
-		r.commits[testbed.RequestKey{Client: from, ID: q.Id}] = true
-		if p.current != nil && commit.GetKafka() == nil { // a Kafka request has arrived by now
-			p.current.reached(KillBeforeCommit)
-		}
-	}
-}
-
-func (r *run) answered(p *process, to env.Endpoint, a *api.Response) {
-	key := testbed.RequestKey{Client: to, ID: a.Id}
-	defer delete(r.commits, key)
-	switch {
-	case a.Error != nil || p.current == nil:
-	case len(a.GetFetch().GetBatches()) > 0:
-		r.busyAt = r.World.Agenda.Now()
-	case a.GetProduce() != nil:
-		p.current.reached(KillAfterProduce)
-	case r.commits[key]:
-		p.current.reached(KillAfterCommit)
-	}
 }
 
 // Logs implements program.Program.

@@ -94,6 +94,12 @@ var plan = map[string]int{
 
 	"broker/internal/kafkaserver": 7,
 
+	"sim/internal/applog":   9,
+	"sim/internal/appjudge": 10,
+	"sim/internal/appstory": 15,
+
+	"sim/simtest/internal/bridge":   7,
+	"sim/simtest/internal/child":    7,
 	"sim/simtest/internal/memconn":  7,
 	"sim/simtest/internal/watchdog": 7,
 
@@ -138,6 +144,10 @@ var plan = map[string]int{
 	"sim/saved": 15,
 
 	"sim/simtest": 16,
+
+	"cmd/reprise-sim/internal/overlay": 8,
+	"cmd/reprise-sim/internal/trial":   17,
+	"cmd/reprise-sim":                  18,
 
 	"sim/simtest/examples/invoices":  9,
 	"sim/simtest/examples/pageviews": 9,
