@@ -126,8 +126,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("Config.FaultTime is %v and TimeLimit is %v; each must be from 1ms to %v", c.FaultTime, c.TimeLimit, maxTime)
 	case c.FreezeLimit < 100*time.Millisecond:
 		return fmt.Errorf("Config.FreezeLimit is %v; it must be at least 100ms", c.FreezeLimit)
-	case c.Faults&^AnyFaults != 0:
-		return fmt.Errorf("Config.Faults has an unknown kind; the kinds are %v", AnyFaults)
+	case c.Faults&^allKinds != 0:
+		return fmt.Errorf("Config.Faults has an unknown kind; the kinds are %v", allKinds)
 	case len(c.Schedule) > maxSchedule:
 		return fmt.Errorf("Config.Schedule has %d faults; at most %d are possible", len(c.Schedule), maxSchedule)
 	}

@@ -23,6 +23,9 @@ type Fault struct {
 	// At is when the fault begins, and For is how long it lasts. Each is 0, or from 1 ms to an hour. With
 	// a For of 0, the fault lasts until Cluster.Settle.
 	At, For time.Duration
+	// FromWork makes At count from when the program is at work, as it does in drawn faults. That is when its
+	// processes have begun to receive or write records, however long they took to start.
+	FromWork bool
 }
 
 // Kind is a kind of fault, or a set of kinds joined with |.
@@ -50,8 +53,8 @@ const (
 
 // Faults of processes. A killed process restarts when the fault ends; see Cluster.Go.
 //
-// Three kinds wait for their moment from Fault.At on. Without a target, they hit the first process that
-// gets there.
+// The kinds that name a commit or a produce wait for that moment from Fault.At on. Without a target, they
+// hit the first process that gets there.
 const (
 	// Kill: a process is killed.
 	Kill Kind = 1 << (32 + iota)
@@ -70,7 +73,37 @@ const (
 	CutOff
 	// Slow: the messages from and to a process take up to half a second longer.
 	Slow
+	// KillBeforeProduce: a process is killed as it sends a produce, and the produce is lost.
+	KillBeforeProduce
+	// PauseBeforeProduce: a process is paused as it is about to send a produce. If it is in a group, Fault.For
+	// counts from when it is expelled and its successor has worked. So the produce is that of a zombie.
+	PauseBeforeProduce
+	// PauseBeforeCommit: the same for a commit of offsets or of a transaction.
+	PauseBeforeCommit
+	// ExpireSession: a member of a group is paused as records reach it, until its session has expired, however
+	// long that is. Fault.For counts from when its successor has worked.
+	ExpireSession
+	// Deploy: a busy process is asked to stop, as by Cluster.Stop. Whatever it returns, it starts again.
+	// Fault.For counts from its end.
+	Deploy
+	// LoseProduceAnswer: a produce succeeds, but the connection breaks before the answer. It has no length.
+	LoseProduceAnswer
+	// LoseCommitAnswer: the same for a commit of offsets or of a transaction.
+	LoseCommitAnswer
+	// Rebalance: a group takes the partitions from a running member, and gives them to the others. Fault.For
+	// after these have worked, the member can join again.
+	Rebalance
 )
+
+// AbortedInput writes records of a Cluster.Feed ahead of their time, in a transaction that aborts when the
+// fault ends. Its target is the feed's topic.
+//
+// It is in no set of kinds, because a correct program may read a plain topic with read_uncommitted. Add it to
+// Config.Faults if the input comes from transactions. AnyFaults alone draws it with the target
+// "@transactional", with which it strikes only if the program itself uses transactions.
+const AbortedInput Kind = 1 << 56
+
+const ifTransactional = "@transactional"
 
 // Sets of kinds. Later releases may add to them.
 const (
@@ -78,6 +111,8 @@ const (
 	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow
 	AnyFaults     = NodeFaults | ProcessFaults
 )
+
+const allKinds = AnyFaults | AbortedInput
 
 // aimedKills are the kinds that wait for a moment.
 const aimedKills = KillBeforeCommit | KillAfterCommit | KillAfterProduce
@@ -105,6 +140,16 @@ var kinds = map[Kind]struct {
 	Pause:            {"Pause", plan.Fault{Kind: "paused"}},
 	CutOff:           {"CutOff", plan.Fault{Kind: "cut off from all nodes"}},
 	Slow:             {"Slow", plan.Fault{Kind: "slow links", Worse: netsim.Profile{Latency: 100 * millisecond, Jitter: 400 * millisecond}}},
+
+	KillBeforeProduce:  {"KillBeforeProduce", plan.Fault{Kind: "killed just before a produce, and down"}},
+	PauseBeforeProduce: {"PauseBeforeProduce", plan.Fault{Kind: "paused just before a produce"}},
+	PauseBeforeCommit:  {"PauseBeforeCommit", plan.Fault{Kind: "paused just before a commit"}},
+	ExpireSession:      {"ExpireSession", plan.Fault{Kind: "paused beyond its session"}},
+	Deploy:             {"Deploy", plan.Fault{Kind: "stopped for a deploy"}},
+	LoseProduceAnswer:  {"LoseProduceAnswer", plan.Fault{Kind: "the answer to a produce is lost"}},
+	LoseCommitAnswer:   {"LoseCommitAnswer", plan.Fault{Kind: "the answer to a commit is lost"}},
+	Rebalance:          {"Rebalance", plan.Fault{Kind: "loses its partitions in a rebalance"}},
+	AbortedInput:       {"AbortedInput", plan.Fault{Kind: "input in a transaction that will abort"}},
 }
 
 // Kinds returns the single kinds in a set, for example for rapid.SampledFrom.
@@ -135,12 +180,15 @@ func (f Fault) GoString() string {
 	if f.Target != "" {
 		target = fmt.Sprintf(" Target: %q,", f.Target)
 	}
+	if f.FromWork {
+		target += " FromWork: true,"
+	}
 	return fmt.Sprintf("simtest.Fault{Kind: %#v,%s At: %d * time.Millisecond, For: %d * time.Millisecond}", f.Kind, target, f.At.Milliseconds(), f.For.Milliseconds())
 }
 
 func (f Fault) check(nodes int) error {
 	if _, known := kinds[f.Kind]; !known {
-		return fmt.Errorf("the fault's kind is %v; give one of %v", f.Kind, AnyFaults)
+		return fmt.Errorf("the fault's kind is %v; give one of %v", f.Kind, allKinds)
 	}
 	for _, d := range []time.Duration{f.At, f.For} {
 		if d != 0 && d < time.Millisecond || d > maxTime {

@@ -196,3 +196,11 @@ func (r *run) stopProcesses() {
 		return !slices.ContainsFunc(all, func(p *process) bool { return p.current != nil })
 	})
 }
+
+// missed says which kinds of faults were planned and never struck.
+func (j *injector) missed() (list []string) {
+	for _, k := range (j.tally.planned &^ j.tally.struck).Kinds() {
+		list = append(list, k.Text()+" never struck")
+	}
+	return list
+}
