@@ -1,0 +1,54 @@
+import java.time.Duration;
+import java.util.List;
+import java.util.Properties;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.Producer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** Writes an invoice for each order, in one transaction with the orders' offsets. */
+public class ReadUncommitted {
+    public static void main(String[] args) {
+        var config = new Properties();
+        config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
+        config.put("transactional.id", "billing-" + System.getenv("REPRISE_INSTANCE"));
+        config.put("group.id", "billing");
+        config.put("auto.offset.reset", "earliest");
+        config.put("enable.auto.commit", false);
+        // BUG: by default, the consumer also gets the records of aborted transactions.
+
+        try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+                var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+            producer.initTransactions();
+            consumer.subscribe(List.of("orders"));
+            while (true) {
+                bill(consumer, producer);
+            }
+        }
+    }
+
+    private static void bill(Consumer<String, String> consumer, Producer<String, String> producer) {
+        var orders = consumer.poll(Duration.ofSeconds(1));
+        if (orders.isEmpty()) {
+            return;
+        }
+        producer.beginTransaction();
+        try {
+            for (var order : orders) {
+                producer.send(new ProducerRecord<>("invoices", order.key(), "invoice for " + order.value()));
+            }
+            producer.sendOffsetsToTransaction(orders.nextOffsets(), consumer.groupMetadata());
+            producer.commitTransaction();
+        } catch (KafkaException e) {
+            System.err.println(e);
+            producer.abortTransaction(); // After a fatal error this throws too, and the program ends.
+            for (var partition : orders.partitions()) {
+                consumer.seek(partition, orders.records(partition).get(0).offset());
+            }
+        }
+    }
+}

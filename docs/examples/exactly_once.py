@@ -1,0 +1,47 @@
+"""Collects orders for a second, and then writes their invoices and offsets in one transaction."""
+
+import os
+import time
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+producer = Producer(brokers | {"transactional.id": "billing-" + os.environ["REPRISE_INSTANCE"]})
+consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+orders = []
+
+
+def retry(call, *arguments):
+    while True:
+        try:
+            return call(*arguments)
+        except KafkaException as e:
+            if not e.args[0].retriable():
+                raise
+
+
+def bill():
+    producer.begin_transaction()
+    for order in orders:
+        producer.produce("invoices", b"invoice for " + order.value(), order.key())
+    offsets = {o.partition(): TopicPartition("orders", o.partition(), o.offset() + 1) for o in orders}
+    retry(producer.send_offsets_to_transaction, list(offsets.values()), consumer.consumer_group_metadata())
+    retry(producer.commit_transaction)
+    orders.clear()
+
+
+retry(producer.init_transactions)
+consumer.subscribe(["orders"], on_revoke=lambda *_: orders.clear())
+while True:
+    due = time.monotonic() + 1
+    while time.monotonic() < due:
+        order = consumer.poll(0.1)
+        if order is not None and not order.error():
+            orders.append(order)
+    try:
+        if orders:
+            bill()
+    except KafkaException as e:
+        if not e.args[0].txn_requires_abort():
+            raise
+        retry(producer.abort_transaction)  # The orders go into the next transaction.

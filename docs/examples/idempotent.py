@@ -1,0 +1,16 @@
+"""Places 100 orders, each with a new id as its key."""
+
+import os
+import time
+import uuid
+
+from confluent_kafka import Producer
+
+brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+producer = Producer(brokers | {"enable.idempotence": True})
+
+for _ in range(100):
+    producer.produce("orders", "1 teapot", f"order-{uuid.uuid4().hex[:12]}")
+    producer.poll(0)
+    time.sleep(0.1)
+producer.flush()

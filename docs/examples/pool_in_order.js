@@ -1,0 +1,38 @@
+// Writes an invoice for each order, and works on up to 16 orders at a time.
+const { setTimeout: sleep } = require('node:timers/promises')
+const { Kafka, Partitioners } = require('kafkajs')
+
+const kafka = new Kafka({ brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(',') })
+const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
+const consumer = kafka.consumer({ groupId: 'billing' })
+const pool = new Set()
+const lastTask = new Map() // by partition
+
+async function bill({ key, value }) {
+  await sleep(Math.random() * 1000) // a call to the tax service
+  await producer.send({ topic: 'invoices', messages: [{ key, value: `invoice for ${value}` }] })
+}
+
+async function eachMessage({ topic, partition, message }) {
+  const offset = String(BigInt(message.offset) + 1n)
+  const commit = () => consumer.commitOffsets([{ topic, partition, offset }]).catch(e => console.error(`commit failed: ${e}`))
+  const task = Promise.all([bill(message), lastTask.get(partition)]).then(commit)
+  lastTask.set(partition, task)
+  pool.add(task)
+  task.then(() => pool.delete(task), quit)
+  if (pool.size >= 16) await Promise.race(pool)
+}
+
+function quit(error) {
+  console.error(String(error))
+  process.exit(1)
+}
+
+async function main() {
+  consumer.on(consumer.events.CRASH, event => quit(event.payload.error))
+  await Promise.all([producer.connect(), consumer.connect()])
+  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+  await consumer.run({ autoCommit: false, eachMessage })
+}
+
+main().catch(quit)
