@@ -35,6 +35,8 @@ type data struct {
 	Transactions []transaction `json:"transactions,omitempty"`
 	// Kafka has the protocol of each client that speaks Kafka's, in words.
 	Kafka map[string]string `json:"kafka,omitempty"`
+	// Application is set if a user's program has failed.
+	Application *story.Application `json:"application,omitempty"`
 }
 
 // transaction has the records that a transaction wrote, and the events of its steps.
@@ -106,6 +108,8 @@ type account struct {
 	Detail      string    `json:"detail"`
 	Legend      string    `json:"legend"`
 	LookAt      string    `json:"lookAt"`
+	Cause       string    `json:"cause,omitempty"`
+	Fix         string    `json:"fix,omitempty"`
 	Facts       []string  `json:"facts"`
 	Code        []string  `json:"code,omitempty"`
 	Lines       []line    `json:"lines"`
@@ -169,7 +173,7 @@ func newData(p Page) *data {
 	d.Story = newAccount(p.Story, moved, name)
 	d.Findings = newFindings(p.Report, name, rename)
 	d.Plan, d.Picture = encodePlan(p.Plan), picture(p)
-	d.Omitted = r.Omitted
+	d.Omitted, d.Application = r.Omitted, p.Story.Application
 	if p.Plan != nil {
 		d.Kafka = story.KafkaClients(p.Plan, r)
 	}
@@ -194,6 +198,10 @@ func newAccount(s *story.Story, moved []int, name recording.Naming) account {
 		Verdict: string(s.Verdict), Name: s.Name, Headline: s.Headline, Detail: s.Detail, Legend: s.Legend, LookAt: s.LookAt, Facts: s.Facts, Code: s.Code,
 		Partition: s.Partition, Offset: int64(s.Offset), Record: recordName(s.Record, name), Replicas: s.Replicas,
 		Lines: newLines(s.Lines, moved), FaultsTitle: s.FaultsTitle, Faults: newLines(s.Faults, moved), Also: s.Also,
+		Cause: s.Cause, Fix: s.Fix,
+	}
+	if s.Application != nil {
+		a.Lines = nil // they are among its steps
 	}
 	for _, c := range s.Commands {
 		if c.Page {

@@ -51,6 +51,8 @@ var (
 	overviewScript string
 	//go:embed moment.js
 	momentScript string
+	//go:embed application.js
+	applicationScript string
 	//go:embed page.js
 	pageScript string
 )
@@ -64,7 +66,7 @@ func Write(w io.Writer, p Page) error {
 	// The data is in Base64. So no name in the run can be taken for HTML markup.
 	_, err = strings.NewReplacer(
 		"{{style}}", style,
-		"{{script}}", runScript+scopeScript+drawScript+logsScript+overviewScript+momentScript+pageScript,
+		"{{script}}", runScript+scopeScript+drawScript+logsScript+overviewScript+momentScript+applicationScript+pageScript,
 		"{{data}}", base64.StdEncoding.EncodeToString(data),
 	).WriteString(w, frame)
 	return err

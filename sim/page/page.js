@@ -32,6 +32,18 @@ class Page {
     this.tell();
     this.listen();
     this.restore();
+    if (run.application) this.showApplication();
+  }
+
+  // showApplication puts a user's program first. The diagram is folded away, and follows the chosen step.
+  showApplication() {
+    const { run } = this;
+    document.body.classList.add("of-application");
+    Object.assign($("cluster"), { open: false, hidden: !run.recorded, ontoggle: () => this.draw() });
+    this.application = new ApplicationView(run.application, (time) => {
+      const event = this.selection.events.findLast((e) => run.at[e] <= time);
+      this.show({ event: event ?? -1 });
+    });
   }
 
   firstScope() {
@@ -66,6 +78,8 @@ class Page {
     this.tellLines("faults", story.faultsTitle, story.faults);
     this.tellLines("lines", story.lines ? "What led there:" : "", story.lines);
     $("also").textContent = story.also;
+    if (story.cause) $("next").append(make("p", {}, make("b", {}, "Cause: "), story.cause));
+    if (story.fix) $("next").append(make("p", {}, make("b", {}, "Fix: "), story.fix));
     if (story.code) $("next").append("call stack, the innermost first", make("pre", {}, story.code.join("\n")));
     this.tellFindings();
     for (const command of story.commands ?? []) $("next").append(command.for, copyable(command.line));
@@ -362,7 +376,7 @@ class Page {
   }
 
   key(e) {
-    if (e.target.matches("input[type=search], select") || e.ctrlKey || e.metaKey || e.altKey) return;
+    if (!$("cluster").open || e.target.matches("input[type=search], select") || e.ctrlKey || e.metaKey || e.altKey) return;
     const action = {
       ArrowRight: () => this.step(1),
       ArrowLeft: () => this.step(-1),

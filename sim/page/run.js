@@ -30,6 +30,7 @@ class Run {
     Object.assign(this, {
       story: data.story,
       findings: data.findings ?? [],
+      application: data.application,
       plan: data.plan,
       picture: data.picture,
       omitted: data.omitted,

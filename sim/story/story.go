@@ -82,6 +82,10 @@ type Story struct {
 	Offset api.Offset
 	// Record is the record that the failure is about, or histories.Unreadable.
 	Record histories.Value
+	// Application is set if the failure is that of a user's program. Cause and Fix are then the usual cause
+	// of such a failure and its remedy, if they are known.
+	Application *Application
+	Cause, Fix  string
 }
 
 // Line is one thing that happened.
