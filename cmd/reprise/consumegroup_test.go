@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/client/core"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 )
 
 // scripted is a group member whose polls are scripted by the test.
@@ -65,7 +66,7 @@ func scriptedConsumer(t *testing.T) (*groupConsumer, *scripted, func()) {
 	m := &scripted{}
 	g := &groupConsumer{
 		ctx: ctx, member: m, log: &bytes.Buffer{}, owned: map[core.TopicPartition]bool{}, printed: map[core.TopicPartition]api.Offset{},
-		printer: &printer{out: bufio.NewWriter(&bytes.Buffer{}), format: parseFormat("%v")},
+		printer: &printer{out: bufio.NewWriter(&bytes.Buffer{}), format: recordtext.ParseFormat("%v")},
 		ask:     func(context.Context) error { return nil },
 	}
 	g.assigned([]core.AssignedPartition{{TopicPartition: partition(0)}, {TopicPartition: partition(1)}})

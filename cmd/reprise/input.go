@@ -1,62 +1,39 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"iter"
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
-	"github.com/reprise-mq/reprise/histories/textfile"
+	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 )
 
-const (
-	// maxLine limits a line of standard input, in bytes. No topic accepts a larger record, whatever
-	// its max.message.bytes.
-	maxLine = 10 << 20
-	// maxJSONLine limits a line of JSON input. It fits a record of maxLine bytes even if each byte
-	// takes six (\u00XX), plus 1 MiB for the other fields.
-	maxJSONLine = 6*maxLine + 1<<20
-)
-
-// input describes how to read records from lines.
-type input struct {
-	maxLine int
-	// parse converts a line to a record.
-	parse func(line []byte) (client.Record, error)
-	// isText: the input is text in UTF-8 or UTF-16, and blank lines are skipped. Otherwise the input
-	// is read byte for byte, and an empty line is an empty record.
-	isText bool
-}
+// input reads the records of standard input.
+type input struct{ recordtext.Input }
 
 // input returns how to read records in the format given by --format. Every record also gets the key
 // and the headers from the flags.
 func (f *produceFlags) input() (input, error) {
-	in, hasKey := input{maxLine: maxJSONLine, parse: parseJSON, isText: true}, true
-	if f.format != "json" {
-		format, err := parseFormat(f.format).forInput()
-		if err != nil {
-			return in, err
-		}
-		in, hasKey = input{maxLine: maxLine, parse: format.scan}, format.has('k')
+	lines, err := recordtext.NewInput(f.format)
+	if err != nil {
+		return input{}, cli.Usagef("--format: %v", err)
 	}
-	if f.key != "" && hasKey {
+	in := input{lines}
+	if f.key != "" && in.HasKey {
 		return in, cli.Usagef("--key and --format both give records a key; leave one out")
 	}
 	var headers []client.Header
 	for _, pair := range f.headers {
-		h, err := parseHeader(pair)
+		h, err := recordtext.ParseHeader(pair)
 		if err != nil {
 			return in, cli.Usagef("--header: %v", err)
 		}
 		headers = append(headers, h)
 	}
-	parse := in.parse
-	in.parse = func(line []byte) (client.Record, error) {
+	parse := in.Parse
+	in.Parse = func(line []byte) (client.Record, error) {
 		r, err := parse(line)
 		if f.key != "" {
 			r.Key = []byte(f.key)
@@ -97,48 +74,22 @@ func (i input) read(ctx context.Context, in io.Reader) iter.Seq[readRecord] {
 
 func (i input) scan(ctx context.Context, in io.Reader, to chan<- readRecord) {
 	defer close(to)
-	give := func(r readRecord) {
-		select {
-		case to <- r:
-		case <-ctx.Done():
-		}
-	}
-	if i.isText {
-		in = textfile.NewReader(in)
-	}
-	scanner := bufio.NewScanner(in)
-	scanner.Buffer(nil, i.maxLine+2) // 2 more bytes for "\r\n"
-	scanner.Split(splitLines)
-	number := 1
-	for ; ctx.Err() == nil && scanner.Scan(); number++ {
-		line := scanner.Bytes()
-		if i.isText && len(bytes.TrimSpace(line)) == 0 {
-			continue
-		}
-		record, err := i.parse(bytes.Clone(line))
-		if err != nil {
-			give(readRecord{err: fmt.Errorf("line %d: %w", number, err)})
+	for record, err := range i.Records(in) {
+		if ctx.Err() != nil {
 			return
 		}
-		give(readRecord{record: record})
-	}
-	err := scanner.Err()
-	if errors.Is(err, bufio.ErrTooLong) {
-		err = fmt.Errorf("it is longer than %d bytes", i.maxLine)
-	}
-	if err != nil {
-		give(readRecord{err: fmt.Errorf("line %d: %w", number, err)})
+		select {
+		case to <- readRecord{record, err}:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
-// splitLines splits like bufio.ScanLines, but keeps a carriage return at the end of a line, because
-// it belongs to the record.
-func splitLines(data []byte, atEOF bool) (advance int, token []byte, err error) {
-	if end := bytes.IndexByte(data, '\n'); end >= 0 {
-		return end + 1, data[:end], nil
+// checkNull checks that --null, the text of a tombstone's value, fits --format.
+func checkNull(null, format string) error {
+	if null != "" && format == "json" {
+		return cli.Usagef(`--null is for text formats; in JSON a tombstone has "value": null`)
 	}
-	if atEOF && len(data) > 0 {
-		return len(data), data, nil
-	}
-	return 0, nil, nil
+	return nil
 }

@@ -9,20 +9,21 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 )
 
 // printer prints records. After --max records it calls stop.
 type printer struct {
 	out          *bufio.Writer
 	asJSON       bool
-	format       recordFormat
+	format       recordtext.Format
 	null         []byte // what a text format prints for a null value
 	max, printed int64  // max is 0 if there is no limit
 	stop         func()
 }
 
 func (f *consumeFlags) newPrinter(out io.Writer, stop func()) *printer {
-	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: parseFormat(f.format), null: []byte(f.null), max: f.max, stop: stop}
+	return &printer{out: bufio.NewWriter(out), asJSON: f.format == "json", format: recordtext.ParseFormat(f.format), null: []byte(f.null), max: f.max, stop: stop}
 }
 
 // print returns nil only if the whole record was written.
@@ -31,8 +32,8 @@ func (p *printer) print(r client.GroupRecord) error {
 		if r.Value == nil {
 			r.Value = p.null
 		}
-		p.format.print(p.out, r)
-	} else if err := json.NewEncoder(p.out).Encode(viewRecord(r)); err != nil {
+		p.format.Print(p.out, r)
+	} else if err := json.NewEncoder(p.out).Encode(recordtext.ViewOf(r)); err != nil {
 		return err
 	}
 	if err := p.out.Flush(); err != nil {

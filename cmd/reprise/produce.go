@@ -142,7 +142,7 @@ type producer struct {
 }
 
 func (p *producer) produceOne(ctx context.Context, value string, out io.Writer) error {
-	record, err := p.input.parse([]byte(value))
+	record, err := p.input.Parse([]byte(value))
 	if err != nil {
 		return cli.Usagef("%q: %v", value, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/embed"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/internal/recordtext"
 )
 
 // patience is how long a test waits for something before it fails.
@@ -205,7 +206,7 @@ func TestProduceKeepsLines(t *testing.T) {
 // A line may be as long as the largest max.message.bytes. A longer line is an error, and ends the
 // command.
 func TestProduceOfLongLines(t *testing.T) {
-	for length, want := range map[int]int{maxLine: 2, maxLine + 3: 0} {
+	for length, want := range map[int]int{recordtext.MaxLine: 2, recordtext.MaxLine + 3: 0} {
 		got := 0
 		f := produceFlags{format: "%v"}
 		lines, err := f.input()

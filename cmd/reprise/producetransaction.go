@@ -38,7 +38,7 @@ func (p *producer) produceTransaction(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if len(args) == 1 {
-		record, err := p.input.parse([]byte(args[0]))
+		record, err := p.input.Parse([]byte(args[0]))
 		if err != nil {
 			return cli.Usagef("%q: %v", args[0], err)
 		}

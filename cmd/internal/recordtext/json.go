@@ -1,4 +1,4 @@
-package main
+package recordtext
 
 import (
 	"encoding/json"
@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-mq/reprise/histories/textfile"
 )
 
-// recordView is a record in JSON, as consume prints it and produce reads it. Bytes that are not
+// View is a record in JSON, as consume prints it and produce reads it. Bytes that are not
 // UTF-8 are in a base64 field. For example, ValueBase64 then has the value, and Value is null.
-type recordView struct {
+type View struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
@@ -35,8 +35,9 @@ type headerView struct {
 	ValueBase64 []byte  `json:"value_base64,omitempty"`
 }
 
-func viewRecord(r client.GroupRecord) recordView {
-	v := recordView{Topic: r.Topic, Partition: int32(r.Partition), Offset: int64(r.Offset), TimeMS: int64(r.Timestamp)}
+// ViewOf returns the JSON form of a record.
+func ViewOf(r client.GroupRecord) View {
+	v := View{Topic: r.Topic, Partition: int32(r.Partition), Offset: int64(r.Offset), TimeMS: int64(r.Timestamp)}
 	if at := time.UnixMilli(v.TimeMS).UTC(); at.Year() >= 0 && at.Year() <= 9999 {
 		v.Time = &at
 	}
@@ -72,13 +73,13 @@ func bytesOf(s *string, b []byte) []byte {
 	return []byte(*s)
 }
 
-// parseJSON reads a record from a line of JSON.
-func parseJSON(line []byte) (client.Record, error) {
+// ParseJSON reads a record from a line of JSON.
+func ParseJSON(line []byte) (client.Record, error) {
 	// Refuse bytes that are not UTF-8. encoding/json would replace them, and so change the record.
 	if err := textfile.Check(line); err != nil {
 		return client.Record{}, err
 	}
-	var v recordView
+	var v View
 	if err := json.Unmarshal(textfile.WholeNumbers(line), &v); err != nil {
 		return client.Record{}, fmt.Errorf("it is no record in JSON, one object a line: %w", err)
 	}
@@ -92,9 +93,9 @@ func parseJSON(line []byte) (client.Record, error) {
 	return v.record(), nil
 }
 
-// record is the reverse of viewRecord. It ignores the topic, partition and offset, because produce
+// record is the reverse of ViewOf. It ignores the topic, partition and offset, because produce
 // chooses new ones.
-func (v *recordView) record() client.Record {
+func (v *View) record() client.Record {
 	r := client.Record{Key: bytesOf(v.Key, v.KeyBase64), Value: bytesOf(v.Value, v.ValueBase64), Timestamp: api.Milliseconds(v.TimeMS)}
 	if v.TimeMS == 0 && v.Time != nil {
 		r.Timestamp = api.Milliseconds(v.Time.UnixMilli())

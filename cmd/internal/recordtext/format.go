@@ -1,4 +1,6 @@
-package main
+// Package recordtext converts records to and from the lines that the commands print and read: JSON, or a
+// format with placeholders. It opens no files.
+package recordtext
 
 import (
 	"bufio"
@@ -10,12 +12,11 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
-	"github.com/reprise-mq/reprise/cmd/cli"
 )
 
-// recordFormat is a parsed --format, such as '%k\t%v'. It consists of placeholders for parts of a
+// Format is a parsed --format, such as '%k\t%v'. It consists of placeholders for parts of a
 // record, and the text between them.
-type recordFormat []formatPiece
+type Format []formatPiece
 
 // formatPiece is either a placeholder or text. part is the placeholder's letter, such as 'v' for
 // the value, or 0 for text.
@@ -30,10 +31,10 @@ const (
 	inputParts  = "vkhT"
 )
 
-// parseFormat splits a --format into placeholders and text. It never fails: an unknown sequence
+// ParseFormat splits a --format into placeholders and text. It never fails: an unknown sequence
 // such as %x or \q is kept as literal text.
-func parseFormat(format string) recordFormat {
-	var f recordFormat
+func ParseFormat(format string) Format {
+	var f Format
 	add := func(text string) {
 		if n := len(f); n > 0 && f[n-1].part == 0 {
 			f[n-1].text += text
@@ -64,16 +65,8 @@ func parseFormat(format string) recordFormat {
 	}
 }
 
-// checkNull checks that --null, the text of a tombstone's value, fits --format.
-func checkNull(null, format string) error {
-	if null != "" && format == "json" {
-		return cli.Usagef(`--null is for text formats; in JSON a tombstone has "value": null`)
-	}
-	return nil
-}
-
-// print writes a record.
-func (f recordFormat) print(out *bufio.Writer, r client.GroupRecord) {
+// Print writes a record.
+func (f Format) Print(out *bufio.Writer, r client.GroupRecord) {
 	for _, piece := range f {
 		switch piece.part {
 		case 0:
@@ -103,7 +96,7 @@ func (f recordFormat) print(out *bufio.Writer, r client.GroupRecord) {
 
 // forInput checks that the format can parse lines of input, and drops its trailing newline. For
 // example, '%k%v' is an error, because nothing shows where the key ends.
-func (f recordFormat) forInput() (recordFormat, error) {
+func (f Format) forInput() (Format, error) {
 	const ask = `; give one like '%k\t%v', or json`
 	if n := len(f); n > 0 && f[n-1].part == 0 {
 		f[n-1].text = strings.TrimSuffix(f[n-1].text, "\n")
@@ -111,26 +104,26 @@ func (f recordFormat) forInput() (recordFormat, error) {
 	for i, piece := range f {
 		switch {
 		case piece.part != 0 && strings.IndexByte(inputParts, piece.part) < 0:
-			return nil, cli.Usagef("--format: %%%c is of a record that is in a topic, and cannot be given%s", piece.part, ask)
+			return nil, fmt.Errorf("%%%c is of a record that is in a topic, and cannot be given%s", piece.part, ask)
 		case piece.part != 0 && i > 0 && f[i-1].part != 0:
-			return nil, cli.Usagef("--format: nothing separates %%%c from %%%c%s", f[i-1].part, piece.part, ask)
+			return nil, fmt.Errorf("nothing separates %%%c from %%%c%s", f[i-1].part, piece.part, ask)
 		case strings.Contains(piece.text, "\n"):
-			return nil, cli.Usagef("--format: a record is one line%s", ask)
+			return nil, fmt.Errorf("a record is one line%s", ask)
 		}
 	}
 	if !f.has('v') {
-		return nil, cli.Usagef("--format has no %%v for the value%s", ask)
+		return nil, fmt.Errorf("it has no %%v for the value%s", ask)
 	}
 	return f, nil
 }
 
-func (f recordFormat) has(part byte) bool {
+func (f Format) has(part byte) bool {
 	return slices.ContainsFunc(f, func(p formatPiece) bool { return p.part == part })
 }
 
 // scan reads a record from a line. With the format '%k:%v', for example, the key ends at the first
 // colon.
-func (f recordFormat) scan(line []byte) (r client.Record, err error) {
+func (f Format) scan(line []byte) (r client.Record, err error) {
 	for i, piece := range f {
 		if piece.part == 0 {
 			rest, found := bytes.CutPrefix(line, []byte(piece.text))
@@ -179,7 +172,7 @@ func setPart(r *client.Record, part byte, text []byte) error {
 			return nil
 		}
 		for pair := range strings.SplitSeq(string(text), ",") {
-			h, err := parseHeader(pair)
+			h, err := ParseHeader(pair)
 			if err != nil {
 				return err
 			}
@@ -189,7 +182,8 @@ func setPart(r *client.Record, part byte, text []byte) error {
 	return nil
 }
 
-func parseHeader(pair string) (client.Header, error) {
+// ParseHeader parses NAME=VALUE.
+func ParseHeader(pair string) (client.Header, error) {
 	name, value, found := strings.Cut(pair, "=")
 	if !found || name == "" {
 		return client.Header{}, fmt.Errorf("a header is NAME=VALUE, and not %q", pair)
