@@ -109,17 +109,25 @@ func setDefault(flags *pflag.FlagSet, f *pflag.Flag, value, source string) error
 // findSimilarFlag returns the flag that the user probably meant by an unknown name, or "". In a
 // settings file, an unknown name is an error if it resembles a flag, and is ignored otherwise. So a
 // file that says "authentication" instead of "auth" cannot start a node without authentication.
-func findSimilarFlag(flags *pflag.FlagSet, name string) (meant string) {
-	// Cobra suggests similar names only for commands, so make a command for each flag.
-	commands := &cobra.Command{SuggestionsMinimumDistance: 2}
+func findSimilarFlag(flags *pflag.FlagSet, name string) string {
+	var known []string
 	flags.VisitAll(func(f *pflag.Flag) {
-		if !isSetting(f.Name) {
-			return
+		if isSetting(f.Name) {
+			known = append(known, f.Name)
 		}
-		if strings.Contains(name, f.Name) {
-			meant = f.Name
-		}
-		commands.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
 	})
+	return Similar(name, known)
+}
+
+// Similar returns the known names that the user may have meant by another, joined by "or", or "".
+func Similar(name string, known []string) (meant string) {
+	// Cobra suggests similar names only for commands, so make a command for each name.
+	commands := &cobra.Command{SuggestionsMinimumDistance: 2}
+	for _, k := range known {
+		if strings.Contains(name, k) {
+			meant = k
+		}
+		commands.AddCommand(&cobra.Command{Use: k, Run: func(*cobra.Command, []string) {}})
+	}
 	return cmp.Or(meant, strings.Join(commands.SuggestionsFor(name), " or "))
 }

@@ -174,6 +174,8 @@ var plan = map[string]int{
 	"cmd/internal/backup":    9,
 	"cmd/internal/restore":   9,
 
+	"cmd/internal/recordtext": 9,
+
 	"cmd": 16,
 }
 
@@ -188,7 +190,7 @@ var only = map[string][]string{
 	"github.com/klauspost/compress":       {"broker/batch", "histories/textfile"},
 	"github.com/pierrec/lz4/v4":           {"broker/batch"},
 	"github.com/prometheus/client_golang": {"broker/server", "broker/client/clientprom"},
-	"go.yaml.in/yaml/v3":                  {"cmd/cli", "sim/planfile"},
+	"go.yaml.in/yaml/v3":                  {"cmd/cli", "cmd/reprise-sim/internal/trial", "sim/planfile"},
 	"github.com/anishathalye/porcupine":   {"checker"},
 	"github.com/spf13/cobra":              {"cmd", "sim/planted"},
 	"github.com/spf13/pflag":              {"cmd"},
