@@ -26,8 +26,8 @@ type Config struct {
 
 	// Faults are the kinds from which each seed draws its faults, such as AnyFaults or Kill|Isolate (none).
 	Faults Kind
-	// FaultTime is the time, from the start of the body, within which drawn faults begin (20 s). The
-	// program should be busy for that long.
+	// FaultTime is the time, from when the program is at work, within which drawn faults begin (20 s, or 6 s
+	// in real time). The program should be busy for that long, which Cluster.Feed sees to.
 	FaultTime time.Duration
 	// Schedule lists further faults, which every seed has. At most 10,000.
 	Schedule []Fault
@@ -39,7 +39,7 @@ type Config struct {
 	// faults in each run, but not the same trace.
 	RealTime bool
 	// FullTimeouts lets the sessions and transactions of a dead or frozen process last as long as it has
-	// asked for. Otherwise a run in real time ends them early.
+	// asked for. Otherwise a run ends them within 2 s of real time, or 90 s of virtual time.
 	FullTimeouts bool
 
 	// Seed is the first seed (1).
@@ -102,7 +102,7 @@ func (c *Config) complete(underRapid bool) error {
 		c.Seeds = cmp.Or(c.Seeds, 1)
 	}
 	c.Nodes, c.Seed, c.Seeds = cmp.Or(c.Nodes, 3), cmp.Or(c.Seed, 1), cmp.Or(c.Seeds, 20)
-	c.FaultTime, c.TimeLimit = cmp.Or(c.FaultTime, 20*time.Second), cmp.Or(c.TimeLimit, 10*time.Minute)
+	c.FaultTime, c.TimeLimit = cmp.Or(c.FaultTime, c.timing().faultTime), cmp.Or(c.TimeLimit, 10*time.Minute)
 	c.FreezeLimit = cmp.Or(c.FreezeLimit, 10*time.Second)
 	if underRapid {
 		return c.check()

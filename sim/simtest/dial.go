@@ -53,8 +53,4 @@ func (o connOwner) Wake() {
 	}})
 }
 
-func (o connOwner) Sending(key kmsg.Key) {
-	if key == kmsg.OffsetCommit || key == kmsg.EndTxn {
-		o.in.reached(KillBeforeCommit)
-	}
-}
+func (o connOwner) Sending(key kmsg.Key) bool { return o.in.sends(kafkaMoments[key]) }

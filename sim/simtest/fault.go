@@ -3,12 +3,10 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/prng"
 	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
@@ -24,7 +22,7 @@ type Fault struct {
 	// a For of 0, the fault lasts until Cluster.Settle.
 	At, For time.Duration
 	// FromWork makes At count from when the program is at work, as it does in drawn faults. That is when its
-	// processes have begun to receive or write records, however long they took to start.
+	// processes have begun to fetch or produce, however long they took to start.
 	FromWork bool
 }
 
@@ -108,48 +106,55 @@ const ifTransactional = "@transactional"
 // Sets of kinds. Later releases may add to them.
 const (
 	NodeFaults    = Crash | CrashAll | Shutdown | PauseNode | Isolate | CutOffNode | SlowDisk | BadNetwork
-	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow
+	ProcessFaults = Kill | aimedKills | Pause | CutOff | Slow | expulsions | Deploy | lostAnswers
 	AnyFaults     = NodeFaults | ProcessFaults
 )
 
-const allKinds = AnyFaults | AbortedInput
-
-// aimedKills are the kinds that wait for a moment.
-const aimedKills = KillBeforeCommit | KillAfterCommit | KillAfterProduce
+const (
+	allKinds    = AnyFaults | AbortedInput
+	aimedKills  = KillBeforeCommit | KillAfterCommit | KillBeforeProduce | KillAfterProduce
+	expulsions  = PauseBeforeProduce | PauseBeforeCommit | ExpireSession | Rebalance
+	lostAnswers = LoseProduceAnswer | LoseCommitAnswer
+)
 
 const millisecond = netsim.Time(time.Millisecond)
 
-// kinds has each kind's name, and its form for the nemesis and the story.
+// kinds describes each kind.
 var kinds = map[Kind]struct {
-	name  string
+	name string
+	// weight is its share of the drawn faults. It is high if a common bug shows under no other kind.
+	weight int
+	// moment is what it waits for, or 0.
+	moment moment
+	// fault is its form for the nemesis and the story.
 	fault plan.Fault
 }{
-	Crash:      {"Crash", plan.Fault{Kind: plan.Crash, Lose: 50, Mix: 25, Tear: 50}},
-	CrashAll:   {"CrashAll", plan.Fault{Kind: plan.CrashAll, Lose: 50, Mix: 25, Tear: 50}},
-	Shutdown:   {"Shutdown", plan.Fault{Kind: plan.Shutdown}},
-	PauseNode:  {"PauseNode", plan.Fault{Kind: plan.Pause}},
-	Isolate:    {"Isolate", plan.Fault{Kind: plan.Isolate}},
-	CutOffNode: {"CutOffNode", plan.Fault{Kind: plan.CutOff}},
-	SlowDisk:   {"SlowDisk", plan.Fault{Kind: plan.SlowDisk, Strength: 100}},
-	BadNetwork: {"BadNetwork", plan.Fault{Kind: plan.Weather, Worse: netsim.Profile{Jitter: 50 * millisecond, Loss: 100_000, Break: 30_000}}},
+	Crash:      {"Crash", 1, 0, plan.Fault{Kind: plan.Crash, Lose: 50, Mix: 25, Tear: 50}},
+	CrashAll:   {"CrashAll", 1, 0, plan.Fault{Kind: plan.CrashAll, Lose: 50, Mix: 25, Tear: 50}},
+	Shutdown:   {"Shutdown", 1, 0, plan.Fault{Kind: plan.Shutdown}},
+	PauseNode:  {"PauseNode", 1, 0, plan.Fault{Kind: plan.Pause}},
+	Isolate:    {"Isolate", 1, 0, plan.Fault{Kind: plan.Isolate}},
+	CutOffNode: {"CutOffNode", 1, 0, plan.Fault{Kind: plan.CutOff}},
+	SlowDisk:   {"SlowDisk", 1, 0, plan.Fault{Kind: plan.SlowDisk, Strength: 100}},
+	BadNetwork: {"BadNetwork", 1, 0, plan.Fault{Kind: plan.Weather, Worse: netsim.Profile{Jitter: 50 * millisecond, Loss: 100_000, Break: 30_000}}},
 
-	Kill:             {"Kill", plan.Fault{Kind: "killed, and down"}},
-	KillBeforeCommit: {"KillBeforeCommit", plan.Fault{Kind: "killed just before a commit, and down"}},
-	KillAfterCommit:  {"KillAfterCommit", plan.Fault{Kind: "killed just after a commit, and down"}},
-	KillAfterProduce: {"KillAfterProduce", plan.Fault{Kind: "killed just after a produce, and down"}},
-	Pause:            {"Pause", plan.Fault{Kind: "paused"}},
-	CutOff:           {"CutOff", plan.Fault{Kind: "cut off from all nodes"}},
-	Slow:             {"Slow", plan.Fault{Kind: "slow links", Worse: netsim.Profile{Latency: 100 * millisecond, Jitter: 400 * millisecond}}},
+	Kill:             {"Kill", 2, 0, plan.Fault{Kind: "killed, and down"}},
+	KillBeforeCommit: {"KillBeforeCommit", 2, beforeCommit, plan.Fault{Kind: "killed just before a commit, and down"}},
+	KillAfterCommit:  {"KillAfterCommit", 6, afterCommit, plan.Fault{Kind: "killed just after a commit, and down"}},
+	KillAfterProduce: {"KillAfterProduce", 2, afterProduce, plan.Fault{Kind: "killed just after a produce, and down"}},
+	Pause:            {"Pause", 1, 0, plan.Fault{Kind: "paused"}},
+	CutOff:           {"CutOff", 1, 0, plan.Fault{Kind: "cut off from all nodes"}},
+	Slow:             {"Slow", 1, 0, plan.Fault{Kind: "slow links", Worse: netsim.Profile{Latency: 100 * millisecond, Jitter: 400 * millisecond}}},
 
-	KillBeforeProduce:  {"KillBeforeProduce", plan.Fault{Kind: "killed just before a produce, and down"}},
-	PauseBeforeProduce: {"PauseBeforeProduce", plan.Fault{Kind: "paused just before a produce"}},
-	PauseBeforeCommit:  {"PauseBeforeCommit", plan.Fault{Kind: "paused just before a commit"}},
-	ExpireSession:      {"ExpireSession", plan.Fault{Kind: "paused beyond its session"}},
-	Deploy:             {"Deploy", plan.Fault{Kind: "stopped for a deploy"}},
-	LoseProduceAnswer:  {"LoseProduceAnswer", plan.Fault{Kind: "the answer to a produce is lost"}},
-	LoseCommitAnswer:   {"LoseCommitAnswer", plan.Fault{Kind: "the answer to a commit is lost"}},
-	Rebalance:          {"Rebalance", plan.Fault{Kind: "loses its partitions in a rebalance"}},
-	AbortedInput:       {"AbortedInput", plan.Fault{Kind: "input in a transaction that will abort"}},
+	KillBeforeProduce:  {"KillBeforeProduce", 2, beforeProduce, plan.Fault{Kind: "killed just before a produce, and down"}},
+	PauseBeforeProduce: {"PauseBeforeProduce", 5, beforeProduce, plan.Fault{Kind: "paused just before a produce"}},
+	PauseBeforeCommit:  {"PauseBeforeCommit", 1, beforeCommit, plan.Fault{Kind: "paused just before a commit"}},
+	ExpireSession:      {"ExpireSession", 2, afterDelivery, plan.Fault{Kind: "paused beyond its session"}},
+	Deploy:             {"Deploy", 6, afterDelivery, plan.Fault{Kind: "stopped for a deploy"}},
+	LoseProduceAnswer:  {"LoseProduceAnswer", 6, afterProduce, plan.Fault{Kind: "the answer to a produce is lost"}},
+	LoseCommitAnswer:   {"LoseCommitAnswer", 2, afterCommit, plan.Fault{Kind: "the answer to a commit is lost"}},
+	Rebalance:          {"Rebalance", 4, beforeHeartbeat, plan.Fault{Kind: "loses its partitions in a rebalance"}},
+	AbortedInput:       {"AbortedInput", 5, 0, plan.Fault{Kind: "input in a transaction that will abort"}},
 }
 
 // Kinds returns the single kinds in a set, for example for rapid.SampledFrom.
@@ -212,26 +217,3 @@ func nodeTarget(name string) plan.Target {
 	}
 	return plan.Target{}
 }
-
-// drawFaults draws the faults of a seed. Each seed uses only some of the kinds, because one kind of fault
-// can hide the effect of another (swarm testing).
-func (c *Config) drawFaults(seed uint64) (faults []Fault) {
-	const spacing = 2 * time.Second
-	s, all := prng.New(seed).Split("faults"), c.Faults.Kinds()
-	if len(all) == 0 {
-		return nil
-	}
-	sure := pick(s, all)
-	used := slices.DeleteFunc(all, func(k Kind) bool { return k != sure && s.Chance(1, 2) })
-	for range s.Between(1, 2+int64(c.FaultTime/spacing)) {
-		// The longest faults outlast the default session of a consumer group's member.
-		length := pick(s, []int64{s.Between(10, 1_000), s.Between(1_000, 5_000), s.Between(5_000, 15_000)})
-		faults = append(faults, Fault{
-			Kind: pick(s, used), At: time.Duration(s.Between(1, c.FaultTime.Milliseconds())) * time.Millisecond, For: time.Duration(length) * time.Millisecond,
-		})
-	}
-	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
-	return faults
-}
-
-func pick[E any](s *prng.Stream, list []E) E { return list[s.Below(int64(len(list)))] }

@@ -5,21 +5,34 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/prng"
-	"github.com/reprise-mq/reprise/histories"
-	"github.com/reprise-mq/reprise/netsim"
 	"github.com/reprise-mq/reprise/sim/plan"
-	"github.com/reprise-mq/reprise/sim/recording"
 )
 
 // injector carries out the faults of processes, and passes those of nodes to the nemesis. Only the
 // world's goroutine may use it.
 type injector struct {
 	run *run
-	// waiting has the aimed kills whose moment has not come.
-	waiting []Fault
+	// census and disturbed are as of the last patrol.
+	census
+	disturbed bool
+	feeds     []*feed
+	// startingAt is the time of the latest step in the program's start. workAt is 0 until the program is at work.
+	startingAt, workAt env.Time
+	// early has the faults that wait for workAt.
+	early []Fault
+	// waiting has the faults whose moment has not come.
+	waiting []aim
+	// unfinished counts the faults that have begun, and whose end is not known yet.
+	unfinished int
+	// victim is the instance that a fault is expelling from its groups, or nil.
+	victim *instance
+	// asks numbers the injector's own requests and transactions.
+	asks uint64
+	// settling: the body has called Settle. healedAt is when that ended the faults.
+	settling bool
+	healedAt env.Time
 	// struck has the faults that have begun.
 	struck []plan.Fault
 	// ends has a function for each fault of a process. It ends the fault, unless that has ended.
@@ -43,43 +56,87 @@ func (t *tally) add(other tally) {
 	*t = tally{t.planned | other.planned, t.struck | other.struck, t.count + other.count}
 }
 
-// aimTime is how long Settle waits for the moment of an aimed kill.
-const aimTime = 10 * time.Second
+const patrolEvery = 100 * env.Millisecond
+
+// patrol looks at the program regularly, until the run ends.
+func (j *injector) patrol() {
+	r := j.run
+	if isClosed(r.scheduler.over) {
+		return
+	}
+	j.census = r.takeCensus()
+	for _, m := range j.members {
+		if m.in != nil {
+			m.in.process.hasJoined = true
+		}
+	}
+	if j.victim != nil && j.victim.down.Load() {
+		j.victim = nil
+	}
+	j.disturbed = j.isDisturbed()
+	j.watchStartup()
+	j.pursueAims()
+	j.cutTimeoutsShort()
+	r.World.Agenda.After(patrolEvery, j.patrol)
+}
 
 // schedule makes a fault begin when f.At has passed.
 func (j *injector) schedule(f Fault) {
-	j.tally.planned |= f.Kind
-	j.lastFor(f.At + f.For)
-	if f.Kind&aimedKills != 0 {
-		j.lastFor(f.At + aimTime)
+	if f.Target != ifTransactional {
+		j.tally.planned |= f.Kind
 	}
 	if f.Kind&ProcessFaults != 0 && f.Target != "" {
 		j.targets = append(j.targets, f.Target)
 	}
-	j.run.BeforeHeal(env.Time(f.At), func() { j.begin(f) })
+	if f.FromWork && j.workAt == 0 {
+		j.early = append(j.early, f)
+	} else {
+		j.start(f)
+	}
 }
 
-func (j *injector) lastFor(d time.Duration) {
-	j.until = max(j.until, j.run.World.Agenda.Now()+env.Time(d))
+// start is schedule for a fault whose At counts from now.
+func (j *injector) start(f Fault) {
+	at := env.Time(f.At)
+	j.lastFor(f.At)
+	if kinds[f.Kind].moment == 0 {
+		j.run.BeforeHeal(max(at-feedTick, 0), j.burst)
+	} else if at == 0 && f.Kind != Deploy {
+		j.begin(f) // the moment may be in the current event
+		return
+	}
+	j.run.BeforeHeal(at, func() { j.begin(f) })
+}
+
+func (j *injector) lastFor(d time.Duration) { j.until = max(j.until, j.run.worldTime()+env.Time(d)) }
+
+// areOver reports whether all faults have run their course, apart from those that last until Settle.
+func (j *injector) areOver() bool {
+	hopes := slices.ContainsFunc(j.waiting, j.isHopeful) && slices.ContainsFunc(j.run.processes[1:], func(p *process) bool { return !p.stopping })
+	return len(j.early) == 0 && j.unfinished == 0 && j.run.worldTime() > j.until && !hopes
 }
 
 func (j *injector) begin(f Fault) {
 	switch {
 	case f.Kind&NodeFaults != 0:
+		j.lastFor(f.For)
 		j.strikeNode(f)
-	case f.Kind&aimedKills != 0:
-		j.waiting = append(j.waiting, f)
+	case f.Kind == AbortedInput:
+		j.abortInput(f)
+	case kinds[f.Kind].moment == 0:
+		j.strikeAny(f)
+	case f.Kind == Deploy && j.strikeSource(f):
 	default:
-		up := slices.DeleteFunc(slices.Clone(j.run.processes), func(p *process) bool { return !f.canHit(p) })
-		if len(up) > 0 {
-			random := prng.New(prng.Hash(j.run.Plan.Seed, uint64(f.Kind), uint64(j.run.Now())))
-			j.strikeProcess(f, pick(random, up).current)
-		}
+		j.waiting = append(j.waiting, aim{Fault: f, since: j.run.worldTime()})
 	}
 }
 
-func (f Fault) canHit(p *process) bool {
-	return p.current != nil && p.name != bodyName && (f.Target == "" || f.Target == p.name)
+// random returns the source of the choices for a fault that begins now.
+func (j *injector) random(f Fault) *prng.Stream {
+	if j.run.config.RealTime { // the time differs from run to run
+		return prng.New(prng.Hash(j.run.Plan.Seed, uint64(f.Kind), uint64(f.At)))
+	}
+	return prng.New(prng.Hash(j.run.Plan.Seed, uint64(f.Kind), uint64(j.run.Now())))
 }
 
 // planned converts a fault that begins now. The random choices for a fault depend on its number. That is
@@ -88,6 +145,9 @@ func (j *injector) planned(f Fault) *plan.Fault {
 	p := kinds[f.Kind].fault
 	p.At = plan.Milliseconds(time.Duration(j.run.Now()).Milliseconds())
 	p.Number, p.Length = int(p.At), plan.Milliseconds(cmp.Or(f.For, j.run.config.TimeLimit).Milliseconds())
+	if j.run.config.RealTime {
+		p.Number = int(f.At.Milliseconds())
+	}
 	return &p
 }
 
@@ -108,84 +168,39 @@ func (j *injector) strikeNode(f Fault) {
 	}
 }
 
-// reached is called when a process is at the moment of an aimed kill. It reports whether the process is
-// killed. That happens right after the current event, before any message arrives.
-func (in *instance) reached(moment Kind) bool {
-	j := &in.run.faults
-	at := slices.IndexFunc(j.waiting, func(f Fault) bool { return f.Kind == moment && f.canHit(in.process) })
-	if at < 0 {
-		return false
-	}
-	f := j.waiting[at]
-	j.waiting = slices.Delete(j.waiting, at, at+1)
-	in.run.BeforeHeal(0, func() { j.strikeProcess(f, in) })
-	return true
-}
-
-func (j *injector) strikeProcess(f Fault, in *instance) {
-	if in.down.Load() {
-		return
-	}
-	r, p, name := j.run, j.planned(f), in.process.name
-	j.note(f.Kind, p)
-	j.lastFor(f.For)
-	if f.Kind == KillAfterCommit {
-		in.logCommit()
-	}
-	r.LogFault(p, name, histories.Begin)
-	var undo func()
-	switch f.Kind {
-	case Pause:
-		undo = in.pause()
-	case CutOff, Slow:
-		id := -len(j.struck) // the nemesis counts from 0 upwards
-		r.World.StartFault(id, netsim.Fault{Sides: netsim.Isolate(name, r.Cluster.NamesExcept(nil)), Cut: f.Kind == CutOff, Worse: p.Worse})
-		undo = func() { r.World.HealFault(id) }
-	default:
-		r.mayLeak = r.mayLeak || in.dials.Load()
-		in.kill()
-		undo = in.process.restart
-	}
-	ended := false
-	end := func() {
-		if !ended {
-			ended = true
-			r.LogFault(p, name, histories.End)
-			undo()
-		}
-	}
-	j.ends = append(j.ends, end)
-	r.After(p, 1, 1, end)
-}
-
-// logCommit adds the instance's latest commit to the story.
-func (in *instance) logCommit() {
-	for _, o := range in.commit {
-		if t := in.run.Oracle.Meta().TopicByID(api.TopicID(o.Partition.GetTopicId())); t != nil {
-			in.run.LogEventAs(recording.Logged, in.process.name, "has committed offset %d of %s/%d", o.Offset, t.Name, o.Partition.GetPartition())
-		}
-	}
-}
-
 // heal ends all faults for good.
 func (j *injector) heal() {
 	j.run.Heal()
 	for _, end := range j.ends {
 		end()
 	}
-	j.waiting, j.ends = nil, nil
+	for _, in := range j.run.running() {
+		if in.marked { // its fault has come too late
+			in.release()
+		}
+	}
+	j.early, j.waiting, j.ends, j.victim = nil, nil, nil, nil
+	j.healedAt = j.run.worldTime()
 }
+
 func (r *run) scheduleFaults() {
 	for _, f := range r.planned {
-		f.At = max(f.At, time.Millisecond) // the body first starts its processes
+		if !f.FromWork {
+			f.At = max(f.At, time.Millisecond) // the body first starts its processes
+		}
 		r.faults.schedule(f)
 	}
+	r.faults.startingAt = r.worldTime()
+	r.faults.patrol()
 }
 
 // stopProcesses ends the faults, and waits until all processes have returned.
 func (r *run) stopProcesses() {
 	for _, name := range r.faults.targets {
 		r.mustFind(name)
+	}
+	for _, f := range r.faults.feeds {
+		f.left = nil
 	}
 	all := slices.Clone(r.processes[1:])
 	for _, p := range all {
@@ -200,7 +215,24 @@ func (r *run) stopProcesses() {
 // missed says which kinds of faults were planned and never struck.
 func (j *injector) missed() (list []string) {
 	for _, k := range (j.tally.planned &^ j.tally.struck).Kinds() {
-		list = append(list, k.Text()+" never struck")
+		list = append(list, k.Text()+" never struck: "+k.obstacle())
 	}
 	return list
+}
+
+// obstacle says why a fault of a single kind may not strike.
+func (k Kind) obstacle() string {
+	switch m := kinds[k].moment; {
+	case k == AbortedInput:
+		return "no feed had records left for it"
+	case k&(ExpireSession|Rebalance) != 0:
+		return "no process owned a partition in a stable group from its time on"
+	case m == beforeProduce:
+		return "no process produced from its time on"
+	case m == afterProduce:
+		return "no produce was acknowledged from its time on"
+	case m&(beforeCommit|afterCommit) != 0:
+		return "no process committed from its time on"
+	}
+	return "its target was not running at its time"
 }

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -21,8 +20,12 @@ type process struct {
 	name string
 	host *world.Host
 	main func(context.Context, *client.Client) error
-	// current is nil while the process is down.
-	current *instance
+	// current is nil while the process is down, and latest is not.
+	current, latest *instance
+	// hasWorked: an instance has fetched or produced. hasJoined: one has been a member of a group.
+	hasWorked, hasJoined bool
+	// hitAt is when the process last went down, restarted or resumed, or 0.
+	hitAt env.Time
 	// stopping: the process does not start again.
 	stopping bool
 	// done is closed when the process has ended for good.
@@ -49,8 +52,14 @@ type instance struct {
 	pauses int
 	// freeze, if not nil, stops or continues the instance's process of the operating system.
 	freeze func(frozen bool)
-	// commit has the offsets of the latest commit that the instance has sent.
-	commit []*api.GroupOffset
+	// silentAt is when the instance died or was paused, and 0 while it runs.
+	silentAt env.Time
+	// marked: a fault has found its moment, and is about to strike. deployed: a Deploy has asked it to stop.
+	marked, deployed bool
+	// delays has the moments at which its requests are held back.
+	delays moment
+	gate   gate
+	activity
 }
 
 const (
@@ -73,7 +82,13 @@ func (p *process) boot() *instance {
 	in := &instance{run: p.run, process: p, host: p.host, dead: make(chan struct{}), calm: p.run.Healed() && p.run.Recovered()}
 	in.ctx, in.cancel = context.WithCancel(context.WithValue(context.Background(), instanceKey{}, in))
 	in.dialer = memconn.NewDialer(p.host, connOwner{in, p.run.scheduler.newRank()})
-	if p.host.Start(in.startClient); in.client == nil {
+	in.activity, p.latest, p.run.faults.startingAt = newActivity(), in, p.run.worldTime()
+	p.host.Start(func(at world.Place) env.Process {
+		in.gate = gate{Network: at.Network, in: in}
+		at.Network = &in.gate
+		return in.startClient(at)
+	})
+	if in.client == nil {
 		return nil
 	}
 	p.current = in
@@ -87,7 +102,8 @@ func (p *process) start() {
 }
 
 func (p *process) restart() {
-	if !p.stopping {
+	if !p.stopping && p.current == nil {
+		p.hitAt = p.run.worldTime()
 		p.run.LogEventAs(recording.Warned, p.name, "starts again")
 		p.start()
 	}
@@ -162,6 +178,8 @@ func (in *instance) unlessDown(f func()) bool {
 func (in *instance) exited(err error) {
 	r, p := in.run, in.process
 	switch {
+	case in.deployed && !p.stopping:
+		r.LogEventAs(recording.Logged, p.name, "has stopped")
 	case err == nil || p.stopping:
 		r.LogEventAs(recording.Logged, p.name, "has finished")
 		p.stopping = true
@@ -174,12 +192,21 @@ func (in *instance) exited(err error) {
 	in.kill()
 }
 
+// crash is kill by a fault. It has no effect on an instance that is down.
+func (in *instance) crash() {
+	if !in.down.Load() {
+		in.run.mayLeak = in.run.mayLeak || in.dials.Load()
+		in.kill()
+	}
+}
+
 // kill cuts the instance off for good, and then asks its goroutines to return. The context ends before
 // any call fails, so a program that sees such an error also sees that its context has ended.
 func (in *instance) kill() {
 	in.host.Kill()
 	in.down.Store(true)
 	in.process.current = nil
+	in.silentAt, in.process.hitAt = in.run.worldTime(), in.run.worldTime()
 	in.cancel()
 	in.Yield()
 	close(in.dead)
@@ -195,13 +222,16 @@ func (in *instance) kill() {
 
 // pause holds the instance's events back until resume is called. Pauses may overlap.
 func (in *instance) pause() (resume func()) {
-	in.pauses++
+	if in.pauses++; in.pauses == 1 {
+		in.silentAt = in.run.worldTime()
+	}
 	in.host.Pause()
 	if in.freeze != nil {
 		in.freeze(true)
 	}
 	return func() {
 		if in.pauses--; in.pauses == 0 && !in.down.Load() {
+			in.silentAt, in.process.hitAt = 0, in.run.worldTime()
 			in.host.Resume()
 			if in.freeze != nil {
 				in.freeze(false)

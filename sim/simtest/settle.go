@@ -1,55 +1,166 @@
 package simtest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 )
 
+// The times for which a program may be quiet, although it is not done.
 const (
-	// quietTime is longer than the default session, after which a killed member's partitions move.
-	quietTime   = 15 * env.Second
-	settleLimit = 2 * time.Minute
+	// quietTime is for work that the cluster cannot see.
+	quietTime = 15 * env.Second
+	// retryTime outlasts a request timeout of 30 s, and the backoff after it.
+	retryTime = 40 * env.Second
+	// recoveryTime outlasts the default timeouts of sessions and transactions, and a slow restart.
+	recoveryTime = 70 * env.Second
 )
 
+// settleLimit is how long Settle waits for a program that never rests.
+const settleLimit = 120 * env.Second
+
 // Settle brings the run to rest, so that the body can check its results. It lets all faults run their
-// course, and ends those without a length. Then it waits until the cluster has recovered, and no record
-// has been produced, fetched or committed for 15 s. No fault can follow.
+// course, and ends those without a length. No fault can follow. Then it waits until
+//   - the feeds are written, the cluster has recovered, and restarted processes are back at work,
+//   - no group has a dead member, a rebalance or unread records, and no transaction is open, and
+//   - no record has been produced, fetched or committed for 15 s. In real time 2 s are enough, if all
+//     records are committed.
 //
-// If the program is still busy two minutes after the faults, Settle logs that and returns. For a program
-// that never rests, or that pauses for longer than 15 s, use Stop, Wait or Await as well.
+// Settle gives up on a program that is quiet for 70 s, or still busy after two minutes in which it has not
+// advanced in a feed. For a program that never rests, or that pauses for long, use Stop, Wait or Await as well.
 func (c *Cluster) Settle() {
-	for !c.holds(func(r *run) bool { return r.World.Agenda.Now() > r.faults.until }) {
-		c.Sleep(pollEvery)
-	}
-	c.do(func(r *run) {
-		r.faults.heal()
-		r.busyAt = r.World.Agenda.Now()
-	})
-	var terms api.Term
-	rests := func(r *run) bool {
-		// A new coordinator restarts the sessions of killed members.
-		if now := r.coordinatorTerms(); now != terms {
-			terms, r.busyAt = now, r.World.Agenda.Now()
-		}
-		return r.World.Agenda.Now()-r.busyAt >= quietTime && r.Recovered()
-	}
-	for end := time.Now().Add(settleLimit); !c.holds(rests); c.Sleep(pollEvery) {
-		if time.Now().After(end) {
-			c.Logf("Settle returns, although the run has not come to rest within %v", settleLimit)
-			return
-		}
+	c.do(func(r *run) { r.faults.settling = true })
+	c.poll(func(r *run) bool { return r.Healed() || r.faults.areOver() })
+	c.do(func(r *run) { r.faults.heal() })
+	c.poll(func(r *run) bool { return !slices.ContainsFunc(r.faults.feeds, func(f *feed) bool { return !f.done }) })
+	var s settling
+	c.do(func(r *run) { s.since, r.busyAt = r.worldTime(), r.worldTime() })
+	if c.poll(s.isOver); s.restless {
+		c.Logf("Settle returns, although the run has not come to rest within %v", time.Duration(settleLimit))
 	}
 }
 
-// coordinatorTerms returns a sum that rises whenever a consumer group gets a new coordinator.
-func (r *run) coordinatorTerms() (sum api.Term) {
-	if t := r.Oracle.Meta().TopicByName(api.GroupsTopic); t != nil {
-		for _, p := range t.Partitions {
-			_, term, _ := r.Oracle.Leader(p.Group)
-			sum += term
+func (c *Cluster) poll(cond func(*run) bool) {
+	for !c.holds(cond) {
+		c.Sleep(pollEvery)
+	}
+}
+
+// settling is the last phase of Settle.
+type settling struct {
+	// since is when settleLimit began.
+	since env.Time
+	// lookAt is the earliest time for the next call of patience, which reads the logs.
+	lookAt env.Time
+	// blocked: at the last poll, a process, a group or a transaction could hold the program up.
+	blocked  bool
+	restless bool
+}
+
+func (s *settling) isOver(r *run) bool {
+	j, now := &r.faults, r.worldTime()
+	blocked := j.disturbed || len(j.open) > 0
+	if blocked != s.blocked {
+		s.blocked, r.busyAt = blocked, now
+	}
+	if j.awaitsTimeout() && r.since(j.healedAt) < env.Time(r.config.TimeLimit)/2 {
+		s.since, r.busyAt = now, now
+	}
+	s.restless = r.since(max(s.since, r.advancedAt)) > settleLimit
+	quiet := r.since(r.busyAt)
+	if s.restless || quiet < r.config.timing().quiet || now < s.lookAt {
+		return s.restless
+	}
+	s.lookAt = now + env.Second
+	return r.Recovered() && (quiet >= recoveryTime || !blocked && quiet >= r.patience())
+}
+
+// awaitsTimeout reports whether a dead process still has a member or a transaction.
+func (j *injector) awaitsTimeout() bool {
+	for _, t := range j.open {
+		if in := j.run.transactors[t.Name]; in != nil && in.down.Load() {
+			return true
 		}
 	}
-	return sum
+	return slices.ContainsFunc(j.members, member.isDead)
+}
+
+// patience returns for how long a program that nothing holds up must be quiet to count as done.
+func (r *run) patience() env.Time {
+	if len(r.running()) == 0 {
+		return 0
+	}
+	switch progress, misses := r.progress(), len(r.config.Expect) > 0; {
+	case progress == unread, progress == fetched && misses:
+		return retryTime
+	case misses:
+		return 2 * autoCommitEvery // a result may be in a producer's buffer, which a graceful stop flushes
+	case progress == committed:
+		return 0
+	case len(r.config.Expect) > 0:
+		return autoCommitEvery + env.Second
+	}
+	return quietTime
+}
+
+// progress is how far a program has come with its input.
+type progress int
+
+const (
+	unread progress = iota
+	fetched
+	committed
+)
+
+// progress returns the least progress in any partition. A process outside a group never shows that it is done.
+func (r *run) progress() progress {
+	j, least := &r.faults, committed
+	offsets := j.offsets(r)
+	for _, in := range r.running() {
+		for _, p := range j.ownedBy(in) {
+			switch end := r.readableEnd(p.partition); {
+			case offsets[p] >= end:
+			case in.positions[p.partition] < end:
+				return unread
+			default:
+				least = fetched
+			}
+		}
+		if j.isMember(in) {
+			continue
+		}
+		least = fetched
+		for p, at := range in.positions {
+			if j.isFed(p.Topic) && at < r.readableEnd(p) {
+				return unread
+			}
+		}
+	}
+	return least
+}
+
+// offsets returns the committed offsets of all groups.
+func (c *census) offsets(r *run) map[groupPartition]api.Offset {
+	offsets := map[groupPartition]api.Offset{}
+	if state := r.Oracle.Shard(c.shard); state != nil {
+		for _, g := range state.Groups() {
+			for _, o := range state.Offsets(g.Name) {
+				p := r.partitionOf(&api.TopicRef{Id: uint64(o.Partition.Topic)}, int32(o.Partition.Number))
+				offsets[groupPartition{g.Name, p}] = o.Offset
+			}
+		}
+	}
+	return offsets
+}
+
+// readableEnd returns the offset after the last record that a reader of committed records gets, or 0.
+func (r *run) readableEnd(p partition) api.Offset {
+	if t := r.Oracle.Meta().TopicByName(p.Topic); t != nil && p.Number >= 0 && int(p.Number) < len(t.Partitions) {
+		for last := range r.Oracle.Readable(t.Partitions[p.Number].Group, r.Oracle.Codecs) {
+			return last.Offset + 1
+		}
+	}
+	return 0
 }

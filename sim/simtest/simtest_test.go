@@ -166,8 +166,11 @@ func TestAimedKillsRepeatJobs(t *testing.T) {
 }
 
 func TestFaultsDelayAProcess(t *testing.T) {
+	// These need another node or a group, or take no time.
+	const others = simtest.Isolate | simtest.KillBeforeCommit | simtest.KillAfterCommit | simtest.PauseBeforeCommit |
+		simtest.ExpireSession | simtest.Rebalance | simtest.LoseProduceAnswer | simtest.LoseCommitAnswer
 	t.Parallel()
-	for _, kind := range (simtest.AnyFaults &^ (simtest.Isolate | simtest.KillBeforeCommit | simtest.KillAfterCommit)).Kinds() {
+	for _, kind := range (simtest.AnyFaults &^ others).Kinds() {
 		simtest.Run(t, simtest.Config{Nodes: 1, Topics: jobs, Seed: 1}, func(c *simtest.Cluster) {
 			begun := time.Now()
 			c.Go("sender", sender(1, 10))

@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"cmp"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
@@ -10,14 +12,61 @@ import (
 // traffic is what a run has learned from the program's requests and their answers.
 type traffic struct {
 	// busyAt is when a record was last produced or fetched, or an offset moved.
-	busyAt    env.Time
-	committed map[groupPartition]int64
-	// commits has the unanswered requests that commit offsets or a transaction.
-	commits map[testbed.RequestKey]bool
+	busyAt env.Time
+	// advancedAt is when an offset last moved in a topic that has a feed.
+	advancedAt env.Time
+	committed  map[groupPartition]int64
+	// asked has the unanswered fetches, produces and commits.
+	asked map[testbed.RequestKey]question
+	// senders has the instance of each connection. A node may take up a request after its sender has died.
+	senders map[env.Endpoint]*instance
+	// joiners has the instance of each member of a group.
+	joiners map[memberName]*instance
+	// transactors has the instance that has last taken each transactional id.
+	transactors map[string]*instance
+	// transacts: a process has taken a transactional id.
+	transacts bool
+}
+
+type partition = testbed.TopicPartition
+
+type groupPartition struct {
+	group string
+	partition
+}
+
+// question is a request whose answer is a moment.
+type question struct {
+	answer moment
+	// from is the partition of a fetch.
+	from partition
+}
+
+// activity is what one instance has done. A time of 0 stands for never.
+type activity struct {
+	// connectedAt is the time of its first request.
+	connectedAt env.Time
+	// working: it has begun to fetch or to produce.
+	working bool
+	// positions has the offset from which it has last fetched each partition.
+	positions map[partition]api.Offset
+	// deliveredAt is when it last got records of each partition.
+	deliveredAt map[partition]env.Time
+	// wroteAt is when a produce or a commit last succeeded, and committedAt when it last sent offsets.
+	wroteAt, committedAt env.Time
+	// commit has these offsets.
+	commit []*api.GroupOffset
 }
 
 func newTraffic() traffic {
-	return traffic{committed: map[groupPartition]int64{}, commits: map[testbed.RequestKey]bool{}}
+	return traffic{
+		committed: map[groupPartition]int64{}, asked: map[testbed.RequestKey]question{},
+		senders: map[env.Endpoint]*instance{}, joiners: map[memberName]*instance{}, transactors: map[string]*instance{},
+	}
+}
+
+func newActivity() activity {
+	return activity{positions: map[partition]api.Offset{}, deliveredAt: map[partition]env.Time{}}
 }
 
 // Sent implements program.Program.
@@ -25,55 +74,113 @@ func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
 	if r.history == nil || m.GetPeer() != nil {
 		return
 	}
-	if q, p := m.GetRequest(), r.find(recording.Name(from)); q != nil && p != nil {
+	if q, in := m.GetRequest(), r.senderOn(from); q != nil && in != nil {
 		r.history.Request(from, q)
-		r.requested(p, from, q)
-	} else if a, p := m.GetResponse(), r.find(recording.Name(to)); a != nil && p != nil {
+		in.requested(from, q)
+	} else if a, in := m.GetResponse(), r.senderOn(to); a != nil && in != nil {
 		r.history.Response(to, a)
-		r.answered(p, to, a)
+		in.answered(to, a)
 	}
 	if isClosed(r.scheduler.over) {
 		r.history.Close() // a node has taken up a Kafka request late, and may never answer it
 	}
 }
 
-func (r *run) requested(p *process, from env.Endpoint, q *api.Request) {
-	commit := q.GetCommitOffsets()
-	if commit != nil && p.current != nil {
-		p.current.commit = commit.Offsets
-	}
-	for _, o := range commit.GetOffsets() {
-		if key := (groupPartition{commit.Group, o.Partition.GetTopicId(), o.Partition.GetPartition()}); r.committed[key] != o.Offset {
-			r.committed[key], r.busyAt = o.Offset, r.World.Agenda.Now()
+// senderOn returns the instance that has opened a connection, or nil if it is none of the program's.
+func (r *run) senderOn(connection env.Endpoint) *instance {
+	in, known := r.senders[connection]
+	if !known {
+		if p := r.find(recording.Name(connection)); p != nil {
+			in = p.latest
 		}
+		r.senders[connection] = in
 	}
-	switch {
-	case q.GetProduce() != nil:
-		r.busyAt = r.World.Agenda.Now()
-	case commit != nil && commit.Transactor == nil, q.GetEndTransaction().GetCommit():
-		r.commits[testbed.RequestKey{Client: from, ID: q.Id}] = true
-		if p.current != nil && commit.GetKafka() == nil { // a Kafka request has arrived by now
-			p.current.reached(KillBeforeCommit)
+	return in
+}
+
+func (in *instance) requested(from env.Endpoint, q *api.Request) {
+	r, key := in.run, testbed.RequestKey{Client: from, ID: q.Id}
+	if in.connectedAt == 0 {
+		in.connectedAt, r.faults.startingAt = r.worldTime(), r.worldTime()
+	}
+	if momentOf(q) == beforeCommit {
+		r.asked[key] = question{answer: afterCommit}
+	}
+	switch q := q.Body.(type) {
+	case *api.Request_Produce:
+		if r.busyAt = r.worldTime(); q.Produce.Acks != api.Acks_NONE {
+			r.asked[key] = question{answer: afterProduce}
+		}
+	case *api.Request_Fetch:
+		p := r.partitionOf(q.Fetch.Topic, q.Fetch.Partition)
+		r.asked[key] = question{afterDelivery, p}
+		in.fetches(p, q.Fetch.Offset)
+	case *api.Request_AwaitRecords:
+		for _, at := range q.AwaitRecords.Positions {
+			in.fetches(r.partitionOf(at.Topic, at.Partition), at.Offset)
+		}
+	case *api.Request_CommitOffsets:
+		in.commits(q.CommitOffsets)
+	case *api.Request_ClassicJoin:
+		r.joiners[memberName{kafka: q.ClassicJoin.Member.GetId()}] = in
+	case *api.Request_ConsumerBeat:
+		r.joiners[memberName{kafka: q.ConsumerBeat.Member.GetId()}] = in
+	case *api.Request_InitTransactor:
+		r.transactors[q.InitTransactor.Transactor.GetTransactionalId()] = in
+		r.transacts = r.transacts || in.process.name != bodyName
+	}
+}
+
+func (in *instance) fetches(p partition, from int64) {
+	if _, known := in.positions[p]; !known {
+		in.run.faults.startingAt = in.run.worldTime()
+	}
+	in.positions[p] = api.Offset(from)
+	in.beginWork()
+}
+
+func (in *instance) commits(q *api.CommitOffsetsRequest) {
+	r := in.run
+	in.commit, in.committedAt = q.Offsets, r.worldTime()
+	for _, o := range q.Offsets {
+		key := groupPartition{q.Group, r.partitionOf(&api.TopicRef{Id: o.Partition.GetTopicId()}, o.Partition.GetPartition())}
+		if o.Offset > r.committed[key] && r.faults.isFed(key.Topic) {
+			r.advancedAt = r.worldTime()
+		}
+		if o.Offset != r.committed[key] {
+			r.committed[key], r.busyAt = o.Offset, r.worldTime()
 		}
 	}
 }
 
-func (r *run) answered(p *process, to env.Endpoint, a *api.Response) {
-	key := testbed.RequestKey{Client: to, ID: a.Id}
-	defer delete(r.commits, key)
+func (in *instance) answered(to env.Endpoint, a *api.Response) {
+	r, key := in.run, testbed.RequestKey{Client: to, ID: a.Id}
+	q := r.asked[key]
+	delete(r.asked, key)
+	if m := a.GetMembership(); m != nil {
+		r.joiners[memberName{native: m.Member}] = in
+	}
 	switch {
-	case a.Error != nil || p.current == nil:
+	case a.Error != nil || in.down.Load():
 	case len(a.GetFetch().GetBatches()) > 0:
-		r.busyAt = r.World.Agenda.Now()
-	case a.GetProduce() != nil:
-		p.current.reached(KillAfterProduce)
-	case r.commits[key]:
-		p.current.reached(KillAfterCommit)
+		r.busyAt, in.deliveredAt[q.from] = r.worldTime(), r.worldTime()
+		in.reached(afterDelivery)
+	case q.answer&(afterProduce|afterCommit) != 0:
+		if in.wroteAt = r.worldTime(); in.reached(q.answer)&lostAnswers != 0 {
+			r.World.Sever(to)
+		}
 	}
 }
 
-type groupPartition struct {
-	group     string
-	topic     uint64
-	partition int32
+func (r *run) partitionOf(topic *api.TopicRef, number int32) partition {
+	p := partition{Topic: topic.GetName(), Number: api.Partition(number)}
+	if t := r.Oracle.Meta().TopicByID(api.TopicID(topic.GetId())); t != nil {
+		p.Topic = cmp.Or(p.Topic, t.Name)
+	}
+	return p
 }
+
+func (r *run) worldTime() env.Time { return r.World.Agenda.Now() }
+
+// since returns the time that has passed in the world since t.
+func (r *run) since(t env.Time) env.Time { return r.worldTime() - t }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -28,6 +30,8 @@ type conn struct {
 	unread   bytes.Buffer
 	unsent   []byte
 	requests scanner
+	scanned  int  // bytes of unsent that requests has seen
+	held     bool // unsent waits for Dialer.Release
 	untaken  int  // bytes in unsent, on their way, or at a paused node; at most windowBytes
 	writing  bool // a Write is under way, so others wait
 
@@ -158,9 +162,16 @@ func (c *conn) flush() {
 		c.stream = c.dialer.host.Dial(env.Endpoint(c.remote), c)
 		c.stream.Taken = func(n int) { c.change(func() { c.untaken -= n }) }
 	}
-	c.requests.scan(c.unsent, c.dialer.owner.Sending)
-	c.stream.Write(c.unsent)
-	c.unsent = nil
+	if !c.held {
+		c.stream.Write(c.unsent[:c.scanned])
+		c.unsent = c.unsent[c.scanned:]
+		c.requests.scan(c.unsent, func(key kmsg.Key) { c.held = c.held || c.dialer.owner.Sending(key) })
+		c.scanned = len(c.unsent)
+	}
+	if !c.held {
+		c.stream.Write(c.unsent)
+		c.unsent, c.scanned = nil, 0
+	}
 	if c.closed {
 		c.stream.Close()
 	}

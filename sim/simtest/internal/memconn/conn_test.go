@@ -24,9 +24,9 @@ import (
 
 type idle struct{ env.Process }
 
-func (idle) Flush()           {}
-func (idle) Wake()            {}
-func (idle) Sending(kmsg.Key) {}
+func (idle) Flush()                {}
+func (idle) Wake()                 {}
+func (idle) Sending(kmsg.Key) bool { return false }
 
 // lab has a connection to a node that sends back what it gets.
 type lab struct {

@@ -27,8 +27,9 @@ const maxConns = 1024
 type Owner interface {
 	// Wake asks for a call of Flush. Any goroutine may call it, and it must not block.
 	Wake()
-	// Sending is called during Flush with the API key of each Kafka request that sets out.
-	Sending(kmsg.Key)
+	// Sending is called during Flush with the API key of each Kafka request that is about to set out. If it
+	// returns true, the connection sends nothing until Release.
+	Sending(kmsg.Key) (hold bool)
 }
 
 // Dialer has the connections of one process, from its start to its end.
@@ -93,6 +94,16 @@ func (d *Dialer) Flush() {
 		c.flush()
 	}
 	d.open = slices.DeleteFunc(d.open, func(c *conn) bool { return c.closed })
+}
+
+// Release sends what Owner.Sending has held back, unless the program has closed its connection meanwhile.
+func (d *Dialer) Release() {
+	d.mutex.Lock()
+	for _, c := range d.open {
+		c.held = c.held && c.closed
+	}
+	d.mutex.Unlock()
+	d.Flush()
 }
 
 // Kill resets all connections and refuses new ones. What is in their buffers is lost.

@@ -1,0 +1,15 @@
+package oracle
+
+import (
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/consumergroup"
+)
+
+// Shard returns the state of a coordinator according to its committed log, or nil if it has none yet. The
+// caller must not change it.
+func (l *logs) Shard(id api.GroupID) *consumergroup.State {
+	if g := l.groups[id]; g != nil {
+		return g.machine.groups()
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package simtest
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/broker/prng"
+)
+
+// timing has what differs between virtual time, which costs little, and real time.
+type timing struct {
+	// faultTime is the default of Config.FaultTime.
+	faultTime time.Duration
+	// fewest is the least number of faults that a seed draws.
+	fewest int64
+	// lengths has the bounds of short, medium and long faults, in milliseconds.
+	lengths [4]int64
+	// startup is how long faults wait for the next step of a program that is only partly at work.
+	startup env.Time
+	// Settle waits for the moment of a fault until the program has worked for aim, and at most for aimLimit.
+	aim, aimLimit env.Time
+	// timeout is the longest that a session or transaction outlasts its dead or frozen process.
+	timeout env.Time
+	// grace is how long a deploy waits before it kills. A Command has a limit of its own.
+	grace env.Time
+	// quiet is how long Settle watches a program that seems to be done.
+	quiet env.Time
+}
+
+var (
+	virtualTiming = timing{
+		faultTime: 20 * time.Second, fewest: 1, lengths: [...]int64{10, 1_000, 5_000, 15_000}, startup: 5 * env.Second,
+		aim: 10 * env.Second, aimLimit: 120 * env.Second, timeout: 90 * env.Second, grace: 30 * env.Second, quiet: quietTime,
+	}
+	realTiming = timing{
+		faultTime: 6 * time.Second, fewest: 3, lengths: [...]int64{10, 300, 1_000, 3_000}, startup: 20 * env.Second,
+		aim: autoCommitEvery + env.Second, aimLimit: 30 * env.Second, grace: env.Time(stopTime), quiet: 2 * env.Second,
+	}
+)
+
+func (c *Config) timing() *timing {
+	if c.RealTime {
+		return &realTiming
+	}
+	return &virtualTiming
+}
+
+// drawFaults draws the faults of a seed.
+func (c *Config) drawFaults(seed uint64) (faults []Fault) {
+	// An expulsion takes long, and no two overlap.
+	const spacing, maxExpulsions = 2 * time.Second, 2
+	if c.Faults == 0 {
+		return nil
+	}
+	s, fewest, expelling := prng.New(seed).Split("faults"), c.timing().fewest, 0
+	urn := c.drawKinds(s)
+	for range s.Between(fewest, max(fewest, 2+int64(c.FaultTime/spacing))) {
+		f := c.drawFault(s, pick(s, urn))
+		if f.Kind&expulsions != 0 {
+			if expelling++; expelling > maxExpulsions {
+				continue
+			}
+		}
+		faults = append(faults, f)
+	}
+	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	return faults
+}
+
+// drawKinds returns the kinds of a seed, each as often as its weight. A seed uses only some of the kinds,
+// because one kind of fault can hide the effect of another (swarm testing).
+func (c *Config) drawKinds(s *prng.Stream) (urn []Kind) {
+	all := c.Faults.Kinds()
+	if c.Faults == AnyFaults {
+		all = append(all, AbortedInput)
+	}
+	sure := pick(s, all)
+	for _, k := range all {
+		if k == sure || s.Chance(2, 3) {
+			urn = append(urn, slices.Repeat([]Kind{k}, kinds[k].weight)...)
+		}
+	}
+	return urn
+}
+
+func (c *Config) drawFault(s *prng.Stream, kind Kind) Fault {
+	lengths, class := c.timing().lengths, s.Below(3)
+	f := Fault{Kind: kind, FromWork: true, At: time.Duration(s.Between(1, c.FaultTime.Milliseconds())) * time.Millisecond}
+	if kind&lostAnswers == 0 {
+		f.For = time.Duration(s.Between(lengths[class], lengths[class+1])) * time.Millisecond
+	}
+	if kinds[kind].moment != 0 && s.Chance(1, 4) {
+		f.At = 0 // a short program has no later moment
+	}
+	if kind&c.Faults == 0 {
+		f.Target = ifTransactional
+	}
+	return f
+}
+
+func pick[E any](s *prng.Stream, list []E) E { return list[s.Below(int64(len(list)))] }

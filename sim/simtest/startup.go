@@ -1,0 +1,83 @@
+package simtest
+
+import (
+	"slices"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// slowStart is how long faults and feeds wait for the next step of a program of which nothing works yet.
+const slowStart = 90 * env.Second
+
+// beginWork notes that the instance fetches or produces.
+func (in *instance) beginWork() {
+	if j := &in.run.faults; !in.working {
+		in.working, in.process.hasWorked, j.startingAt = true, true, in.run.worldTime()
+		j.census = in.run.takeCensus()
+		j.watchStartup() // at once, so that a fault can hit the first produce
+	}
+}
+
+// watchStartup starts the clock of Fault.FromWork, if the program is at work or has had its time.
+func (j *injector) watchStartup() {
+	if j.workAt != 0 || !j.isAtWork() && j.run.since(j.startingAt) < j.startupLimit() {
+		return
+	}
+	j.workAt = j.run.worldTime()
+	for _, f := range j.early {
+		j.start(f)
+	}
+	j.early = nil
+}
+
+// isAtWork reports whether all processes work or stand by in a group, and have found their places in the
+// topics that have feeds. So a reader that begins at the latest offset misses nothing.
+func (j *injector) isAtWork() bool {
+	r, running := j.run, j.run.running()
+	if len(running) == 0 {
+		return j.settling || !r.config.RealTime && len(j.feeds) == 0 && r.processes[0].hasWorked
+	}
+	isStarting := func(in *instance) bool { return !in.working && !j.isMember(in) }
+	lacksPlace := func(m member) bool {
+		return m.in == nil || slices.ContainsFunc(m.owns, func(p partition) bool { return !m.in.reads(p) })
+	}
+	if j.rebalancing || slices.ContainsFunc(running, isStarting) || slices.ContainsFunc(j.members, lacksPlace) {
+		return false
+	}
+	for _, f := range j.feeds {
+		for number := range api.Partition(f.partitions) {
+			if !slices.ContainsFunc(running, func(in *instance) bool { return in.reads(partition{Topic: f.topic, Number: number}) }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// startupLimit is short for a body in virtual time that may end without waiting for its faults.
+func (j *injector) startupLimit() env.Time {
+	r := j.run
+	switch works := slices.ContainsFunc(r.processes[1:], func(p *process) bool { return p.hasWorked }); {
+	case r.config.RealTime && len(r.processes) == 1 && len(j.feeds) == 0:
+		return env.Time(maxTime) // the body is still preparing
+	case !works && (r.config.RealTime || len(j.feeds) > 0 || j.settling):
+		return slowStart
+	}
+	return r.config.timing().startup
+}
+
+func (in *instance) reads(p partition) bool {
+	_, reads := in.positions[p]
+	return reads
+}
+
+// running returns the instances that are up, without the body's.
+func (r *run) running() (list []*instance) {
+	for _, p := range r.processes[1:] {
+		if p.current != nil {
+			list = append(list, p.current)
+		}
+	}
+	return list
+}
