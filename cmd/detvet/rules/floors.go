@@ -116,11 +116,13 @@ var plan = map[string]int{
 	"broker/embed":             9,
 
 	"sim/cluster":              9,
+	"sim/internal/applog":      9,
 	"sim/internal/pipeline":    9,
 	"sim/internal/promises":    9,
 	"sim/internal/wirehistory": 9,
 	"sim/ownership":            9,
 
+	"sim/internal/appjudge":    10,
 	"sim/internal/kafkaclient": 10,
 
 	"sim/adversary":         11,

@@ -1,0 +1,45 @@
+// Package appjudge finds an application's bugs in the account of a run: by the user's rules from input to
+// output, and from the wire alone. It names a cause only as far as the account shows one. It never judges
+// the cluster.
+package appjudge
+
+import "github.com/reprise-mq/reprise/sim/internal/applog"
+
+// Finding is a broken rule or a warning. It describes one case, and counts the others of its kind.
+type Finding struct {
+	// Name is one of the constants below.
+	Name string
+	// Warning: the finding does not fail the run.
+	Warning bool
+	// Message, Cause and Fix are one line each. The user's bytes in them are quoted.
+	Message, Cause, Fix string
+	// Records has the records concerned, the most important first.
+	Records []*applog.Record
+	// Culprit is the event that did the harm, or nil if the account does not show one.
+	Culprit *applog.Event
+}
+
+// The names of broken rules.
+const (
+	LostResult      = "lost-result"
+	DoubleResult    = "double-result"
+	ReorderedResult = "reordered-result"
+	AbortedResult   = "result-of-aborted-input"
+	EarlyCommit     = "early-commit"
+	NotProcessed    = "not-processed"
+	NothingMatches  = "nothing-matches"
+	TooLarge        = "too-large-to-judge"
+)
+
+// The names of warnings.
+const (
+	StoredTwice     = "stored-twice"
+	AbortedRead     = "aborted-read"
+	OffsetsSkipped  = "offsets-skipped"
+	ZombieWrite     = "zombie-write"
+	StalledGroup    = "stalled-group"
+	OpenTransaction = "open-transaction"
+)
+
+// String returns the message, the cause and the fix, on a line each.
+func (f Finding) String() string { return f.Message + "\ncause: " + f.Cause + "\nfix: " + f.Fix }

@@ -1,0 +1,163 @@
+// Package applog keeps an account of what an application's processes did on the wire, in either protocol:
+// the records that they wrote and received, their commits and transactions, and the partitions that they
+// owned. It never judges.
+//
+// The account is the cluster's view. An answer counts when a node sends it, even if it is then lost. A
+// record that a client has fetched may still wait in the client's buffer.
+package applog
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Log is the account of one run.
+type Log struct {
+	// Events are in the order of time.
+	Events []*Event
+	// Stored has all records that the cluster has stored, by ascending offset. That includes those that
+	// were aborted, deleted or compacted away.
+	Stored map[Partition][]*Record
+	// Groups and Transactions are in the order of their first appearance.
+	Groups       []*Group
+	Transactions []*Transaction
+	// Truncated: the run has exceeded a limit of the account, which ends there.
+	Truncated bool
+}
+
+// Kind is what an Event tells. Each constant names the fields that it sets besides By.
+type Kind int
+
+// The kinds of events.
+const (
+	Started      Kind = iota + 1
+	Stopping          // the process was asked to end, as by SIGTERM
+	Exited            // it has ended by itself
+	Killed            // it was killed
+	Sent              // a produce request: Partition, Records, Transaction
+	Stored            // its batch is in the log: Partition, Offset, Records, Transaction
+	Acknowledged      // Partition, Offset, Records, Request
+	Refused           // a produce has failed: Partition, Records, Code, Request
+	Delivered         // the answer to a fetch: Partition, Offset (as asked for), Records, Group if it has one
+	SoughtEnd         // the process has asked for the latest offset, and fetches from there: Partition, Offset
+	CommitSent        // a request to move a committed offset: Group, Partition, Offset, Transaction
+	Committed         // it has taken effect: the same, and Request
+	Assigned          // Group, Partition
+	Revoked           // Group, Partition
+	Left              // a member has left by its own request: Group
+	Expelled          // a member was removed without it: Group
+	Ended             // a transaction is committed or aborted: Transaction
+)
+
+// Event is one thing that a process did, or that happened to it.
+type Event struct {
+	// Index is the position in Log.Events.
+	Index int
+	// At is the time of the world's agenda.
+	At   env.Time
+	Kind Kind
+	// By is never nil.
+	By          *Instance
+	Group       *Group
+	Partition   Partition
+	Offset      api.Offset
+	Records     []*Record
+	Transaction *Transaction
+	Code        api.Code
+	// Request is the Sent or CommitSent that has led to this event.
+	Request *Event
+}
+
+// Before reports whether e has happened, and other has happened later or never. Nil means never.
+func (e *Event) Before(other *Event) bool { return e != nil && (other == nil || e.Index < other.Index) }
+
+// Instance is a process from one start until it ends.
+type Instance struct {
+	Process string
+	// Nth counts the starts of the process from 1.
+	Nth int
+	// Harness: this is the test that feeds and checks the application, and no part of it.
+	Harness bool
+	// Stopping and End are nil until they happen. End is Exited or Killed.
+	Stopping, End *Event
+}
+
+// Partition names a partition.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+// String returns a name such as "orders/2".
+func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) }
+
+// Compare orders partitions by topic and index.
+func (p Partition) Compare(other Partition) int {
+	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Index, other.Index))
+}
+
+// Record is a record that a process has sent.
+type Record struct {
+	batch.Record
+	Partition Partition
+	// Offset is -1 unless the record is stored.
+	Offset api.Offset
+	Batch  *Batch
+	// Deliveries has the fetches that brought it to the application.
+	Deliveries []*Event
+}
+
+// Visible reports whether the record is stored, and its transaction, if it has one, is committed.
+func (r *Record) Visible() bool {
+	return r.Batch.Stored != nil && (r.Batch.Transaction == nil || r.Batch.Transaction.Committed)
+}
+
+// Aborted reports whether the record belongs to an aborted transaction.
+func (r *Record) Aborted() bool {
+	t := r.Batch.Transaction
+	return t != nil && t.End != nil && !t.Committed
+}
+
+// Batch has the records of one produce request. The retries of an idempotent producer are one Batch.
+type Batch struct {
+	Records []*Record
+	// Sent is the first attempt, and never nil. The others are nil unless they have happened.
+	Sent, Stored, Acknowledged, Refused *Event
+	Transaction                         *Transaction
+	Idempotent                          bool
+	Acks                                api.Acks
+	// RetryOf is the first batch in which the same instance has sent these records without idempotence.
+	RetryOf *Batch
+}
+
+// Transaction is one transaction of a producer.
+type Transaction struct {
+	// ID is the transactional id.
+	ID string
+	// Begin is its first write or commit of offsets. End is nil while it is open.
+	Begin, End *Event
+	Committed  bool
+}
+
+// Group is a consumer group.
+type Group struct {
+	Name string
+	// Members has the current members, oldest first. A killed one stays until the coordinator expels it.
+	Members []*Member
+	// Committed has each partition that the group has read, and its committed offset or -1.
+	Committed map[Partition]api.Offset
+}
+
+// Member is a member of a group.
+type Member struct {
+	// KafkaID is the id of a Kafka client, and ID that of a native one.
+	KafkaID string
+	ID      uint64
+	By      *Instance
+	// Partitions has what the member was last told that it owns, in order.
+	Partitions []Partition
+}
