@@ -1,14 +1,30 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
 	"github.com/reprise-mq/reprise/sim/testbed"
 )
+
+// seeder is what reprise-sim test adds to Go's runtime.
+type seeder interface {
+	// SeedNextBubble makes the caller's next bubble follow a seed. A crash in it prints the note.
+	SeedNextBubble(seed uint64, note string)
+}
+
+// overlay is nil under plain go test.
+var overlay, _ = any(new(runtime.Frames)).(seeder)
 
 // breakdown is a failure of a bubble as a whole.
 type breakdown struct{ name, message string }
@@ -28,6 +44,7 @@ func (s *search) enclose(turns *scheduler, f func()) *breakdown {
 		defer close(ended)
 		result := make(chan *breakdown, 1)
 		defer func() { broken = turns.diagnose(recover(), result) }()
+		s.prepareBubble()
 		synctest.Test(parent, func(*testing.T) {
 			// f has a goroutine of its own, because a panic or Goexit on this one ends the test binary.
 			done := make(chan struct{})
@@ -43,6 +60,28 @@ func (s *search) enclose(turns *scheduler, f func()) *breakdown {
 	}
 	return broken
 }
+
+// prepareBubble ties the caller's next bubble to the seed. A panic on a goroutine that the program has
+// started cannot be recovered, so it is the runtime that has to name the seed.
+func (s *search) prepareBubble() {
+	if overlay != nil {
+		overlay.SeedNextBubble(s.seed, fmt.Sprintf("simtest: seed %d crashed. Run it again: %s", s.seed, s.command()))
+		return
+	}
+	preparePlainRuntime()
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("simtest.seed", fmt.Sprint(s.seed), "test", s.t.Name())))
+}
+
+var preparePlainRuntime = sync.OnceFunc(func() {
+	// Stack traces then show the labels that goroutines inherit. The user's own setting comes later, and wins.
+	_ = os.Setenv("GODEBUG", strings.TrimSuffix("tracebacklabels=1,"+os.Getenv("GODEBUG"), ",")) // the name is valid
+
+	// The first Notify creates goroutines and channels for the whole process, which must not belong to a
+	// bubble. Go ignores this signal anyway.
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGALRM)
+	signal.Stop(c)
+})
 
 // guard calls f, and sends nil if it returns.
 func guard(f func(), result chan<- *breakdown) {

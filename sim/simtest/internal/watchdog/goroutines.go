@@ -56,8 +56,8 @@ type cause struct{ does, advice string }
 
 var (
 	computing = cause{"runs without ever waiting", "Let its loop sleep, or end when its context is done."}
-	locking   = cause{"waits for a mutex", "The holder probably waits for the network or sleeps. Unlock first, or use a channel as the lock. " +
-		"For franz-go's own mutexes, run go test with -tags synctests."}
+	locking   = cause{"waits for a mutex", "The holder probably waits for the network or sleeps. " +
+		"Under \"reprise-sim test\", in place of \"go test\", time passes during such a wait, unless the holder is outside the run."}
 	realIO  = cause{"waits for real I/O", "Give Kafka clients the simulated dialer, and replace other services with fakes in memory."}
 	outside = cause{"waits for a channel or WaitGroup from outside the run", "Create it inside the test's function. Use c.Context, not t.Context."}
 )
