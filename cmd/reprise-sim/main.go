@@ -32,7 +32,7 @@ what the clients saw and what the nodes did.
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.AddCommand(newRun(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newWorker(), cli.VersionCommand())
+	root.AddCommand(newRun(), newScenarios(), newCampaign(), newShrink(), newDiff(), newAudit(), newTest(), newWorker(), cli.VersionCommand())
 	for _, cmd := range []*cobra.Command{newDemo(), newPlan(), newReplay(), newCheck(), newInspect(), newTrace(), newConvert(), newMerge()} {
 		root.AddCommand(cli.Abandonable(cmd))
 	}
