@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -82,8 +83,14 @@ func (c *Cluster) Stop(name string) {
 	c.Wait(name)
 }
 
-// Sleep lets virtual time pass.
+// Sleep lets the cluster's time pass. With Config.RealTime that takes longer than d on a starved machine.
 func (c *Cluster) Sleep(d time.Duration) {
+	if r := c.run; r.config.RealTime {
+		passed := make(chan struct{})
+		r.scheduler.post(func() { r.World.Agenda.After(env.Time(min(d, 2*maxTime)), func() { close(passed) }) })
+		await(c, passed)
+		return
+	}
 	await(c, time.After(d))
 	c.do(func(*run) {}) // the goroutines that wake at the same instant go first
 }
@@ -94,8 +101,10 @@ const pollEvery = 100 * time.Millisecond
 // Await waits until cond returns true, and calls it every 100 ms. If that takes longer than the limit,
 // Await fails the run with a message that includes what.
 func (c *Cluster) Await(what string, limit time.Duration, cond func() bool) {
-	for end := time.Now().Add(limit); !cond(); c.Sleep(min(pollEvery, time.Until(end))) {
-		if !time.Now().Before(end) {
+	began := c.run.scheduler.now()
+	left := func() time.Duration { return limit - time.Duration(c.run.scheduler.now()-began) }
+	for ; !cond(); c.Sleep(min(pollEvery, left())) {
+		if left() <= 0 {
 			c.Fatalf("still waiting after %v: %s", limit, what)
 		}
 	}

@@ -34,7 +34,7 @@ var newClient = hosted.NewClient.(func(client.Config, hosted.Host) (*client.Clie
 // startClient makes the instance's client.
 func (in *instance) startClient(at world.Place) env.Process {
 	r, name := in.run, in.process.name
-	d := &driver{Process: closedCore{}, in: in, clock: clock{at.Clock, at.Clock.Now() - r.World.Agenda.Now(), &in.down}}
+	d := &driver{Process: closedCore{}, in: in, clock: clock{at.Clock, at.Clock.Now() - r.World.Agenda.Now(), in}}
 	var config client.Config
 	if r.config.Client != nil && name != bodyName {
 		r.config.Client(name, &config)
@@ -93,7 +93,7 @@ const maxCallsAtOnce = 100_000
 // Called stops a goroutine that calls the client in a loop that never blocks.
 func (d *driver) Called() {
 	d.mu.Lock()
-	if t := now(); t != d.calledAt {
+	if t := d.in.run.scheduler.now(); t != d.calledAt {
 		d.calls, d.calledAt = 0, t
 	}
 	d.calls++
@@ -112,14 +112,14 @@ func (d *driver) Called() {
 type clock struct {
 	env.Clock
 	offset env.Time
-	down   *atomic.Bool
+	in     *instance
 }
 
 func (c clock) Now() env.Time {
-	if c.down.Load() {
+	if c.in.down.Load() {
 		return math.MaxInt64 // a kill ends every lease
 	}
-	return now() + c.offset
+	return c.in.run.scheduler.now() + c.offset
 }
 
 // closedCore ignores the events of a closed client. A client has no events of a disk.

@@ -19,11 +19,14 @@ const (
 	frozen         = "frozen"
 	outerFailure   = "test-failed"
 	misuse         = "misuse"
+	checkFailed    = "check-failed"
+	interrupted    = "interrupted"
 )
 
 var headlines = map[string]string{
 	assertion:      "An assertion of the test failed.",
 	processError:   "A process returned an error that no fault explains.",
+	checkFailed:    "The command that checks the results failed.",
 	programPanic:   "The program panicked.",
 	timeLimit:      "The test did not end.",
 	ignoredContext: "A process did not return when its context ended.",
@@ -33,17 +36,16 @@ var headlines = map[string]string{
 		"then the seed is repeated, its faults are shrunk, and it gets a story.",
 }
 
-// report describes a failure. again is a later run of the same faults that failed in the same way, or
-// nil. shown is the run whose story is told.
-func (s *search) report(first, again, shown *outcome) *Failure {
-	f := &Failure{Seed: s.seed, Name: shown.name, Message: shown.message, Faults: shown.faults}
-	if first.result != nil {
-		f.Trace = first.result.Trace
-		f.Repeated = again != nil && again.result != nil && again.result.Trace == f.Trace
-	}
+// report describes a failure. shown is the run whose story is told. A test's report begins with how the
+// failure has repeated, and with its faults as Go source.
+func (s *search) report(first, shown *outcome, repetition string) *Failure {
+	f := &Failure{Seed: s.seed, Name: shown.name, Message: shown.message, Faults: shown.faults, Trace: first.trace}
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d failed. %s\n", s.seed, repetition(first, again, f.Repeated))
-	writeFaults(&b, first, shown)
+	if s.t != nil {
+		fmt.Fprintf(&b, "seed %d failed. %s\n", s.seed, repetition)
+		writeFaults(&b, first, shown)
+		b.WriteString("\n")
+	}
 	told := s.tell(shown)
 	if shown.isRecorded() {
 		path, err := s.writePage(shown, told)
@@ -55,26 +57,12 @@ func (s *search) report(first, again, shown *outcome) *Failure {
 	if headlines[f.Name] != "" || !shown.isRecorded() {
 		told.Headline, told.Detail = told.Headline+"\n"+told.Detail, "" // a Detail would lose its line breaks
 	}
-	b.WriteString("\n")
 	_ = told.Write(&b) // a Builder never fails
 	f.Report = b.String()
 	return f
 }
 
 func (o *outcome) isRecorded() bool { return o.result != nil && o.result.Recording != nil }
-
-func repetition(first, again *outcome, exactly bool) string {
-	const causes = "\nLook for state from outside the body, unseeded random numbers, the order of a map, and goroutines that race."
-	switch {
-	case exactly:
-		return "It repeated exactly, with trace " + first.result.Trace + "."
-	case again != nil:
-		return "It failed again, but did not repeat exactly." + causes
-	case first.final:
-		return "It was not run again."
-	}
-	return fmt.Sprintf("It did not repeat in %d more runs.%s", maxRepeats, causes)
-}
 
 func writeFaults(b *strings.Builder, first, shown *outcome) {
 	if len(shown.faults) < len(first.faults) {

@@ -27,6 +27,8 @@ import (
 // for its scheduler and config.
 type run struct {
 	program.Stage
+	// ctx interrupts a run in real time.
+	ctx       context.Context
 	config    *Config
 	body      func(*Cluster)
 	planned   []Fault
@@ -37,6 +39,8 @@ type run struct {
 	processes []*process
 	// owners has the instance of each goroutine that spawn has started.
 	owners map[goroutineID]*instance
+	// executables has the commands of Exec and RunCommand.
+	executables []*executable
 	traffic
 	// panicked is the value with which the program has panicked.
 	panicked any
@@ -58,6 +62,13 @@ type outcome struct {
 	// minimal: the failure needs each of the faults. scripted: the body has injected others.
 	minimal, scripted bool
 	tally             tally
+	trace             string
+	missed, warnings  []string
+}
+
+// summary returns what is needed to compare later runs with this one, without its large recording.
+func (o *outcome) summary() *outcome {
+	return &outcome{name: o.name, message: o.message, faults: o.faults, final: o.final, trace: o.trace}
 }
 
 // failsLike reports whether two runs have the same failure. Assertions must be on the same line.
@@ -72,18 +83,28 @@ const bodyName = "test"
 var runProgram = program.Run.(func(*plan.Plan, sim.Options, program.Program) *sim.Result)
 
 // run runs the current seed with the given faults.
-func (s *search) run(faults []Fault, record bool) *outcome {
-	r := &run{config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
+func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome {
+	if ctx.Err() != nil {
+		return &outcome{name: interrupted, final: true}
+	}
+	r := &run{ctx: ctx, config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
 	r.faults.run = r
-	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.t.Failed()
-	broken := s.enclose(&r.scheduler, func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) })
+	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.testFailed()
+	play := func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) }
+	var broken *breakdown
+	if s.config.RealTime {
+		broken = r.inRealTime(play)
+	} else {
+		broken = s.enclose(&r.scheduler, play)
+	}
 	if broken != nil && broken.name != goroutineLeak {
 		return &outcome{name: broken.name, message: broken.message, faults: faults, final: true}
 	}
 	s.passOnEnd(r.panicked)
 	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
+	o.trace, o.missed = o.result.Trace, r.faults.missed()
 	switch findings := o.result.Findings(); {
-	case s.t.Failed() && !failedBefore:
+	case s.testFailed() && !failedBefore:
 		o.name, o.message = outerFailure, "see the test's messages above"
 	case len(findings) > 0:
 		o.name, o.message = findings[0].Name, findings[0].Message
@@ -92,9 +113,11 @@ func (s *search) run(faults []Fault, record bool) *outcome {
 		o.name, o.message = broken.name, broken.message
 		o.result.Verdict, o.result.Violation = checker.Fail, r.Violation()
 	}
-	o.final = o.name == outerFailure
+	o.final = o.name == outerFailure || o.name == interrupted
 	return o
 }
+
+func (s *search) testFailed() bool { return s.t != nil && s.t.Failed() }
 
 // passOnEnd ends the test's goroutine if the body has tried that: by t.Skip, or by one of the panics with
 // which rapid ends a test case.
@@ -118,13 +141,17 @@ func (r *run) Configure(c *broker.Config) {
 func (r *run) Play(stage program.Stage) {
 	r.Stage = stage
 	r.scheduler.attach(r.World, r.Plan.Seed)
+	if r.config.RealTime {
+		defer context.AfterFunc(r.ctx, func() { r.scheduler.post(func() { r.Fail(interrupted, "%v", r.ctx.Err()) }) })()
+	}
 	c := &Cluster{run: r, self: r.addProcess(bodyName, nil).boot()}
 	for _, phase := range []func(){
 		func() { r.perform(c, (*Cluster).createTopics, maxTime) },
-		r.Begin,
+		func() { r.scheduler.hurry(r.Begin) },
 		func() { r.history = wirehistory.New(r.Run) },
 		r.scheduleFaults,
 		func() { r.perform(c, r.body, r.config.TimeLimit) },
+		r.requireConnections,
 		r.stopProcesses,
 	} {
 		if phase(); r.Over() {
@@ -138,7 +165,12 @@ func (r *run) Play(stage program.Stage) {
 func (r *run) perform(c *Cluster, f func(*Cluster), limit time.Duration) {
 	returned := false
 	c.self.spawn(func() error { f(c); return nil }, func(error) { returned = true })
-	if !r.Until(env.Time(limit), func() bool { return returned }) && !r.Over() {
+	switch {
+	case r.Until(env.Time(limit), func() bool { return returned }) || r.Over():
+	case r.config.RealTime:
+		r.requireConnections()
+		r.Fail(timeLimit, "the run has not ended within its time limit of %v", limit)
+	default:
 		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, r.stacksOf(func(*instance) bool { return true }))
 	}
 }
@@ -176,7 +208,9 @@ func (r *run) tearDown() {
 	if r.history != nil {
 		r.history.Close()
 	}
-	time.Sleep(stopTime)
+	if !r.config.RealTime {
+		time.Sleep(stopTime)
+	}
 	r.scheduler.yield()
 	r.scheduler.watchdog.Stop() // the checker may take long
 }

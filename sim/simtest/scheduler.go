@@ -20,8 +20,11 @@ import (
 // scheduler lets the world and the program's goroutines take turns, and keeps their clocks together.
 //
 // One goroutine runs the world. The others never touch the world: they post functions, which become its
-// events. The world takes a step only when they are all blocked.
+// events. In virtual time, the world takes a step only when they are all blocked. In real time, they run
+// beside it.
 type scheduler struct {
+	// wall is nil in virtual time.
+	wall *wallClock
 	// watchdog gets a beat for each event of the world.
 	watchdog watchdog.Watchdog
 	// over is closed when the world takes no more posts.
@@ -53,14 +56,25 @@ type post struct {
 	rank int
 }
 
-// now returns the time of the bubble on the world's scale. It is never behind the world's time.
-func now() env.Time { return env.Time(time.Since(time.UnixMilli(world.Epoch))) }
+// now returns the program's time on the world's scale. It is never behind the world's time.
+func (s *scheduler) now() env.Time {
+	if s.wall != nil {
+		return env.Time(s.wall.shown.Load())
+	}
+	return env.Time(time.Since(time.UnixMilli(world.Epoch)))
+}
 
-// attach sets the bubble's clock to that of a world, and ties them together.
+// attach ties a world to the wall clock, or to the bubble's clock, which it sets.
 func (s *scheduler) attach(w *world.World, seed uint64) {
-	time.Sleep(time.Duration(w.Agenda.Now() - now()))
 	s.world, s.random, s.ranks = w, prng.New(seed).Split("scheduler"), make(map[goroutineID]int)
 	s.over, s.posted, s.timer = make(chan struct{}), make(chan struct{}, 1), time.NewTimer(0)
+	if s.wall != nil {
+		s.wall.world, w.Pace = w, s.paceByWall
+		s.wall.set(w.Agenda.Now())
+		s.wall.shown.Store(int64(w.Agenda.Now()))
+		return
+	}
+	time.Sleep(time.Duration(w.Agenda.Now() - s.now()))
 	w.Pace = s.pace
 	s.watchdog.Beat()
 }
@@ -72,13 +86,19 @@ func (s *scheduler) detach() {
 }
 
 // post makes f an event of the world. It does not block.
-func (s *scheduler) post(f func()) { s.add(post{do: f, goroutine: currentGoroutine()}) }
+func (s *scheduler) post(f func()) {
+	p := post{do: f}
+	if s.wall == nil {
+		p.goroutine = currentGoroutine()
+	}
+	s.add(p)
+}
 
 func (s *scheduler) add(p post) {
 	if isClosed(s.over) {
 		return
 	}
-	p.at = now()
+	p.at = s.now()
 	s.mu.Lock()
 	s.posts = append(s.posts, p)
 	s.mu.Unlock()
@@ -94,25 +114,34 @@ func (s *scheduler) pace(limit env.Time) {
 	for {
 		synctest.Wait()
 		s.admitPosts()
-		left := s.world.Agenda.Due(limit) - now()
+		left := s.world.Agenda.Due(limit) - s.now()
 		if left <= 0 {
 			return
 		}
-		s.timer.Reset(time.Duration(left))
-		select {
-		case <-s.timer.C:
-		case <-s.posted:
-		}
+		s.sleep(left)
 	}
+}
+
+// sleep waits for a time, or for a post.
+func (s *scheduler) sleep(d env.Time) {
+	s.timer.Reset(time.Duration(d))
+	select {
+	case <-s.timer.C:
+	case <-s.posted:
+	}
+}
+
+func (s *scheduler) takePosts() (posts []post) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	posts, s.posts = s.posts, nil
+	return posts
 }
 
 // admitPosts turns the posts into events, in an order that does not depend on which goroutine ran first.
 // New goroutines are ordered by id, which is the order in which one parent has started them.
 func (s *scheduler) admitPosts() {
-	s.mu.Lock()
-	posts := s.posts
-	s.posts = nil
-	s.mu.Unlock()
+	posts := s.takePosts()
 	rank := func(p post) int { return cmp.Or(p.rank, s.ranks[p.goroutine], math.MaxInt) }
 	slices.SortStableFunc(posts, func(a, b post) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(rank(a), rank(b)), cmp.Compare(a.goroutine, b.goroutine))
@@ -132,8 +161,11 @@ func (s *scheduler) newRank() int {
 
 // yield lets the goroutines that the world has woken run until they block. It then moves the clock by
 // less than a microsecond. So the next goroutine wakes at another instant, and if both sleep equally
-// long, their timers do not race.
+// long, their timers do not race. In real time, yield does nothing.
 func (s *scheduler) yield() {
+	if s.wall != nil {
+		return
+	}
 	time.Sleep(time.Duration(s.random.Between(1, 999)))
 	synctest.Wait()
 }

@@ -44,12 +44,10 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
-
-	"github.com/reprise-mq/reprise/sim/plan"
-	"github.com/reprise-mq/reprise/sim/shrink"
 )
 
 // T is the part of a test that Run needs. *testing.T, *testing.B and *rapid.T implement it.
@@ -112,37 +110,56 @@ func Find(t T, config Config, body func(*Cluster)) *Failure {
 	var passed tally
 	for i := range s.config.Seeds {
 		s.seed = s.config.Seed + uint64(i)
-		first := s.run(slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), false)
-		switch first.name {
-		case "":
-			passed.add(first.tally)
-			continue
-		case misuse:
-			t.Fatalf("simtest: seed %d: %s", s.seed, first.message)
+		if s.label.Name = t.Name(); !s.underRapid { // rapid prints its own command
+			s.label.Command = s.command()
 		}
-		return s.investigate(first)
+		r, err := s.try(context.Background())
+		if err != nil {
+			t.Fatalf("simtest: seed %d: %v", s.seed, err)
+		}
+		if r.first.name != "" {
+			return s.investigate(context.Background(), r)
+		}
+		s.remark(r)
+		passed.add(r.first.tally)
 	}
 	s.conclude(passed)
 	return nil
 }
 
-// search is one call of Find.
+// search is one call of Find or Try.
 type search struct {
+	// t is nil for Try.
 	t          T
+	label      Label
 	config     Config
 	body       func(*Cluster)
 	underRapid bool
 	// seed is the current seed.
 	seed uint64
+	// remarks counts the weak seeds and the warnings.
+	remarks int
 }
 
-const (
-	// maxRepeats is how often a seed runs again to show its failure once more.
-	maxRepeats = 3
-	// maxShrinks bounds the runs that shrink a failure, and maxShrinkEvents the sum of their events.
-	maxShrinks      = 100
-	maxShrinkEvents = 2_000_000
-)
+// maxRemarks is how many weak seeds and warnings a test logs.
+const maxRemarks = 10
+
+// remark logs the warnings of a seed that has passed, and whether it is weak.
+func (s *search) remark(r *Result) {
+	s.t.Helper()
+	log := func(format, text string) {
+		s.t.Helper()
+		if s.remarks++; s.remarks <= maxRemarks {
+			s.t.Logf(format, r.Seed, text)
+		}
+	}
+	if r.Weak {
+		log("simtest: seed %d is weak: %s", strings.Join(r.Missed, "; "))
+	}
+	for _, warning := range r.Warnings {
+		log("simtest: seed %d: warning: %s", warning)
+	}
+}
 
 // conclude reports what the seeds that passed have tested. If many seeds were to have faults and none had
 // any, the test proves nothing and fails.
@@ -156,65 +173,8 @@ func (s *search) conclude(t tally) {
 	if missed := t.planned &^ t.struck; missed != 0 {
 		text += fmt.Sprintf("; planned but never struck: %v", missed)
 	}
+	if s.remarks > maxRemarks {
+		text += fmt.Sprintf("; further weak seeds and warnings: %d", s.remarks-maxRemarks)
+	}
 	s.t.Logf("%s", text)
-}
-
-// investigate repeats a failure, shrinks it, and describes it.
-func (s *search) investigate(first *outcome) *Failure {
-	if first.final {
-		return s.report(first, nil, first)
-	}
-	again := s.record(first.faults, first)
-	if again == nil {
-		return s.report(first, nil, first)
-	}
-	if !s.config.NoShrink && !s.underRapid {
-		faults, minimal := s.shrink(first)
-		if len(faults) == len(first.faults) {
-			again.minimal = minimal
-		} else if shrunk := s.record(faults, first); shrunk != nil {
-			shrunk.minimal = minimal
-			return s.report(first, again, shrunk)
-		}
-	}
-	return s.report(first, again, again)
-}
-
-// record returns a recorded run that fails like an earlier one, or nil if the failure does not show.
-func (s *search) record(faults []Fault, earlier *outcome) *outcome {
-	for range maxRepeats {
-		if o := s.run(faults, true); o.failsLike(earlier) {
-			return o
-		} else if o.final {
-			break
-		}
-	}
-	return nil
-}
-
-// shrink returns the faults that a failure needs, and whether it has tried to remove each of them.
-func (s *search) shrink(failed *outcome) (faults []Fault, minimal bool) {
-	all := &plan.Plan{}
-	for i := range failed.faults {
-		all.Faults = append(all.Faults, plan.Fault{Number: i})
-	}
-	faultsOf := func(p *plan.Plan) (list []Fault) {
-		for _, f := range p.Faults {
-			list = append(list, failed.faults[f.Number])
-		}
-		return list
-	}
-	over, events := false, uint64(0)
-	least := shrink.Faults(all, shrink.Options{
-		Try: func(p *plan.Plan) shrink.Outcome {
-			o := s.run(faultsOf(p), false)
-			if over = o.final; !over {
-				events += o.result.Counts.Events
-			}
-			return shrink.Outcome{Fails: o.failsLike(failed)}
-		},
-		Tell: func(p shrink.Progress) { over = over || p.Tries >= maxShrinks || events >= maxShrinkEvents },
-		Over: func() bool { return over },
-	})
-	return faultsOf(least), !over
 }

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -28,9 +29,9 @@ func (s *search) tell(o *outcome) *story.Story {
 			told.Lines[i].Text = oneLine(told.Lines[i].Text)
 		}
 	}
-	told.Facts = []string{s.t.Name(), fmt.Sprint("seed ", s.seed)}
-	if !s.underRapid { // rapid prints its own command
-		told.Commands = []story.Command{{For: "Run it again", Line: s.command()}}
+	told.Facts = []string{s.label.Name, fmt.Sprint("seed ", s.seed)}
+	if s.label.Command != "" {
+		told.Commands = []story.Command{{For: "Run it again", Line: s.label.Command}}
 	}
 	return told
 }
@@ -43,7 +44,7 @@ var (
 // writePage writes the page of a run, and returns its path. Under rapid, each failure replaces the page
 // of the one before, so the page of the smallest case remains.
 func (s *search) writePage(o *outcome, told *story.Story) (path string, err error) {
-	folder := setting("out")
+	folder := cmp.Or(s.label.Folder, setting("out"))
 	if folder == "" {
 		folder, err = temporaryFolder()
 	} else if folder, err = filepath.Abs(folder); err == nil {
@@ -53,7 +54,7 @@ func (s *search) writePage(o *outcome, told *story.Story) (path string, err erro
 		return "", err
 	}
 	// The hash tells apart the tests of different packages, and names that differ in unsafe characters.
-	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(s.t.Name(), "_"), uint16(prng.HashString(testedPackage()+s.t.Name())))
+	name := fmt.Sprintf("%.100s-%04x", unsafeInPath.ReplaceAllString(s.label.Name, "_"), uint16(prng.HashString(testedPackage()+s.label.Name)))
 	if !s.underRapid {
 		name += fmt.Sprint("-seed-", s.seed)
 	}

@@ -101,7 +101,7 @@ type clock struct {
 	life uint64
 }
 
-// Epoch is the wall clock's time at the start of every world, in milliseconds since 1970.
+// Epoch is the WallEpoch of a new world.
 const Epoch = 1_750_000_000_000
 
 func (c clock) Now() env.Time {
@@ -112,7 +112,7 @@ func (c clock) Now() env.Time {
 }
 
 func (c clock) Wall() int64 {
-	return Epoch + int64(c.h.world.Agenda.Now()/env.Millisecond) + c.h.shift
+	return c.h.world.WallEpoch + int64(c.h.world.Agenda.Now()/env.Millisecond) + c.h.shift
 }
 
 func (c clock) WakeAt(t env.Time) {

@@ -31,6 +31,8 @@ type World struct {
 	// Pace, if not nil, is called before each step of Run, with the time at which Run ends. It may
 	// schedule events.
 	Pace func(limit env.Time)
+	// WallEpoch is what a correct wall clock shows at virtual time 0, in milliseconds since 1970.
+	WallEpoch int64
 
 	seed      uint64
 	disks     DiskWatcher
@@ -43,7 +45,7 @@ type World struct {
 // New makes an empty world.
 func New(seed uint64, profile netsim.Profile, d *tracehash.Digest, watcher Watcher) *World {
 	w := &World{
-		Agenda: eventqueue.New(), Digest: d, seed: seed, disks: watcher, processes: watcher,
+		Agenda: eventqueue.New(), Digest: d, WallEpoch: Epoch, seed: seed, disks: watcher, processes: watcher,
 		hosts: make(map[env.Endpoint]*Host), at: make(map[env.Endpoint]*Host),
 	}
 	w.network = newNetwork(w, profile, watcher)

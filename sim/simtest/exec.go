@@ -1,0 +1,124 @@
+package simtest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/client"
+	"github.com/reprise-mq/reprise/broker/env"
+)
+
+// Command is a program in any language that speaks Kafka's protocol, without TLS or SASL. It needs
+// Config.RealTime, and Linux or macOS.
+//
+// The program finds the cluster at the loopback addresses in KAFKA_BOOTSTRAP_SERVERS. They also replace
+// "{brokers}" in Args and Env. REPRISE_SEED has the seed, and REPRISE_PROCESS the name of the process.
+type Command struct {
+	// Args has the program and its arguments. No shell reads them.
+	Args []string
+	// Env has variables as NAME=value, in addition to those of the caller.
+	Env []string
+	// Dir is the working directory (the caller's).
+	Dir string
+	// Output, if not nil, gets each line of standard output and standard error. Commands that share a
+	// writer may call it at the same time. The story and the page show the output in any case.
+	Output io.Writer
+	// StartTime is how long a process of Exec may take to send its first request, at most an hour (1 min).
+	StartTime time.Duration
+	// StopTime is the time from SIGTERM to SIGKILL, at most 90 s (30 s).
+	StopTime time.Duration
+}
+
+// maxStopTime leaves a killed command enough of stopTime to be cleaned up.
+const maxStopTime = 90 * time.Second
+
+// Exec is like Go for a command. A kill is SIGKILL, a pause is SIGSTOP, and a graceful stop is SIGTERM.
+// The signals also reach the processes that the command has started, and none of them outlives the run.
+// An exit status other than 0 counts as an error of main. The addresses stay the same across restarts.
+//
+// A command that cannot start, or never sends a request, is a wrong use and not a Failure.
+func (c *Cluster) Exec(name string, cmd Command) {
+	x := c.prepare(name, cmd)
+	c.Go(name, func(ctx context.Context, _ *client.Client) error {
+		in := instanceOf(ctx)
+		err := x.execute(in)
+		if ctx.Err() == nil && !x.connected.Load() {
+			x.refuse(fmt.Errorf("has ended before it connected to the cluster (%w)", cmp.Or(err, errors.New("exit status 0"))))
+		}
+		return x.output.explain(err)
+	})
+	c.do(func(r *run) {
+		p := r.find(name)
+		r.World.Agenda.After(env.Time(x.StartTime), func() {
+			if !p.stopping {
+				x.requireConnection(fmt.Sprint("within ", x.StartTime))
+			}
+		})
+		x.supervised = true
+	})
+}
+
+// RunCommand runs a command once on the body's machine, and waits for it. The faults of processes do not
+// hit it, and it need not connect. If its exit status is not 0, the error has its last output.
+func (c *Cluster) RunCommand(cmd Command) error {
+	x := c.prepare(bodyName, cmd)
+	err := x.execute(c.self)
+	x.close()
+	c.do(func(*run) {}) // does not return if the command could not start
+	return x.output.explain(err)
+}
+
+// Check is RunCommand for a command that judges the results, such as a query of the program's database.
+// If its exit status is not 0, the run fails as "check-failed".
+func (c *Cluster) Check(cmd Command) {
+	if err := c.RunCommand(cmd); err != nil {
+		c.do(func(r *run) { r.Fail(checkFailed, "the check has ended with %v", err) })
+	}
+}
+
+func (c *Cluster) prepare(name string, cmd Command) (x *executable) {
+	cmd.StartTime, cmd.StopTime = cmp.Or(cmd.StartTime, time.Minute), cmp.Or(cmd.StopTime, 30*time.Second)
+	c.do(func(r *run) {
+		err := cmd.check(r.config)
+		if err == nil {
+			x, err = r.addExecutable(name, cmd)
+		}
+		if err != nil {
+			r.Fail(misuse, "process %s: %v", name, err)
+		}
+	})
+	return x
+}
+
+func (cmd Command) check(config *Config) error {
+	switch {
+	case !config.RealTime:
+		return errors.New("a command cannot run in virtual time; set Config.RealTime")
+	case len(cmd.Args) == 0:
+		return errors.New("Command.Args is empty; give the program and its arguments")
+	case cmd.StartTime < 0 || cmd.StartTime > maxTime:
+		return fmt.Errorf("the start time is %v; up to %v is possible", cmd.StartTime, maxTime)
+	case cmd.StopTime < 0 || cmd.StopTime > maxStopTime:
+		return fmt.Errorf("the stop time is %v; up to %v is possible", cmd.StopTime, maxStopTime)
+	}
+	return nil
+}
+
+// requireConnections keeps a run from passing if none of its programs has used the cluster.
+func (r *run) requireConnections() {
+	var first *executable
+	for _, x := range r.executables {
+		if x.supervised && x.connected.Load() {
+			return
+		} else if x.supervised {
+			first = cmp.Or(first, x)
+		}
+	}
+	if first != nil {
+		first.requireConnection("by the end of the run")
+	}
+}

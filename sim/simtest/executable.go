@@ -1,0 +1,145 @@
+package simtest
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-mq/reprise/sim/recording"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/bridge"
+	"github.com/reprise-mq/reprise/sim/simtest/internal/child"
+)
+
+// executable is a Command in a run, across its restarts.
+type executable struct {
+	Command
+	run    *run
+	name   string
+	ports  *bridge.Ports
+	output output
+	// running is held while a process exists, so that it is gone before its successor starts.
+	running sync.Mutex
+	// connected: one of its processes has sent a request.
+	connected atomic.Bool
+	// supervised: Exec has started it. Only the world's goroutine may use this field.
+	supervised bool
+}
+
+func (r *run) addExecutable(name string, cmd Command) (*executable, error) {
+	ports, err := bridge.Listen(r.addresses())
+	if err != nil {
+		return nil, err
+	}
+	x := &executable{Command: cmd, run: r, name: name, ports: ports}
+	r.executables = append(r.executables, x)
+	return x, nil
+}
+
+// close waits until the current process is gone, and frees the ports.
+func (x *executable) close() {
+	x.running.Lock()
+	defer x.running.Unlock()
+	x.ports.Close()
+}
+
+// execute runs the command as an instance. It returns when the command's processes are gone, and the
+// nodes have what they wrote.
+func (x *executable) execute(in *instance) error {
+	x.running.Lock()
+	defer x.running.Unlock()
+	if in.ctx.Err() != nil || isClosed(x.run.scheduler.over) {
+		return nil
+	}
+	session := x.ports.Serve(bridge.Hooks{Dial: Dialer(in.ctx), Requested: func() { x.connected.Store(true) }, Failed: x.refuse})
+	defer session.Close(in.dead)
+	x.output.reset()
+	process, err := child.Start(x.command(), func(line []byte) {
+		if x.Output != nil {
+			_, _ = x.Output.Write(line) // a broken copy of the output is no failure of the program
+		}
+		x.output.add(in, string(line))
+	})
+	if err != nil {
+		x.refuse(fmt.Errorf("cannot start: %w", err))
+		return err
+	}
+	if x.name != bodyName {
+		in.unlessDown(func() { in.adopt(process) })
+	}
+	return x.supervise(in, process)
+}
+
+func (x *executable) command() *exec.Cmd {
+	brokers := x.ports.String()
+	expand := func(texts []string) (expanded []string) {
+		for _, text := range texts {
+			expanded = append(expanded, strings.ReplaceAll(text, "{brokers}", brokers))
+		}
+		return expanded
+	}
+	args := expand(x.Args)
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir = x.Dir
+	// Python buffers what it prints to a pipe, and SIGKILL would lose that.
+	cmd.Env = append(cmd.Environ(), "PYTHONUNBUFFERED=1",
+		"KAFKA_BOOTSTRAP_SERVERS="+brokers, fmt.Sprint("REPRISE_SEED=", x.run.Plan.Seed), "REPRISE_PROCESS="+x.name)
+	cmd.Env = append(cmd.Env, expand(x.Env)...)
+	return cmd
+}
+
+// adopt lets faults signal a process from the world's goroutine. So a killed process is dead before its
+// connections break, and cannot react to that.
+func (in *instance) adopt(process *child.Process) {
+	cancel := in.cancel
+	in.cancel = func() {
+		if in.down.Load() {
+			process.Kill()
+		}
+		cancel()
+	}
+	if in.freeze = process.Freeze; in.pauses > 0 {
+		in.freeze(true)
+	}
+}
+
+// supervise waits for a process, and turns the end of its instance into signals.
+func (x *executable) supervise(in *instance, process *child.Process) error {
+	var overdue <-chan time.Time
+	for stop := in.ctx.Done(); ; {
+		select {
+		case <-process.Done():
+			return process.Wait()
+		case <-stop:
+			if !in.down.Load() {
+				process.Terminate()
+				stop, overdue = nil, time.After(x.StopTime)
+				continue
+			}
+		case <-overdue:
+			in.unlessDown(func() {
+				x.run.LogEventAs(recording.Warned, x.name, "gets SIGKILL, because it has not exited %v after SIGTERM", x.StopTime)
+			})
+		case <-in.dead:
+		case <-x.run.scheduler.over:
+		}
+		process.Kill()
+		return process.Wait()
+	}
+}
+
+// refuse ends the run, because the command cannot be tested. Any goroutine may call it.
+func (x *executable) refuse(why error) { x.run.scheduler.post(func() { x.fail(why) }) }
+
+func (x *executable) fail(why error) {
+	x.run.Fail(misuse, "%s (%s) %v", x.name, oneLine(strings.Join(x.Args, " ")), x.output.explain(why))
+}
+
+func (x *executable) requireConnection(when string) {
+	if !x.connected.Load() {
+		x.fail(fmt.Errorf("has not connected to the cluster %s; it must take its bootstrap servers "+
+			"from the variable KAFKA_BOOTSTRAP_SERVERS, or from an argument with {brokers}", when))
+	}
+}

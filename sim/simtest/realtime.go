@@ -1,0 +1,91 @@
+package simtest
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/world"
+)
+
+const (
+	// maxLead is how far the world may run ahead of the wall clock. It then handles the many events of
+	// one request without sleeping between them.
+	maxLead = 20 * env.Millisecond
+	// maxLag is how much a world that has not had a processor catches up. The rest of that time never
+	// passes in it, because sessions would expire while their heartbeats wait in a socket.
+	maxLag = 200 * env.Millisecond
+)
+
+// wallClock ties a world to real time.
+type wallClock struct {
+	// shown is the time of the world's current event. It is the only field that any goroutine may use.
+	shown atomic.Int64
+	world *world.World
+	// origin is the real time that corresponds to the world's time 0.
+	origin time.Time
+	// reached is the latest reading. It never falls, so posts keep their order.
+	reached env.Time
+	// hurried: the world runs as fast as it can.
+	hurried bool
+}
+
+// set makes the present correspond to a time of the world, and gives the nodes today's date.
+func (c *wallClock) set(t env.Time) {
+	c.origin = time.Now().Add(-time.Duration(t))
+	c.world.WallEpoch = c.origin.UnixMilli()
+}
+
+// read updates reached for a world whose next event is due at the given time.
+func (c *wallClock) read(due env.Time) {
+	t := env.Time(time.Since(c.origin))
+	if t > due+maxLag {
+		t = due + maxLag
+		c.set(t)
+	}
+	c.reached = max(c.reached, t)
+}
+
+// paceByWall is pace in real time.
+func (s *scheduler) paceByWall(limit env.Time) {
+	c, agenda := s.wall, s.world.Agenda
+	for {
+		c.read(agenda.Due(limit))
+		for _, p := range s.takePosts() {
+			agenda.At(c.reached, p.do)
+		}
+		due := agenda.Due(limit)
+		if c.hurried || due <= c.reached+maxLead {
+			c.shown.Store(int64(due))
+			return
+		}
+		s.sleep(due - c.reached)
+	}
+}
+
+// hurry calls f, which runs the world while no process exists, without waiting for the wall clock.
+func (s *scheduler) hurry(f func()) {
+	if s.wall == nil {
+		f()
+		return
+	}
+	s.wall.hurried = true
+	f()
+	s.wall.hurried = false
+	s.wall.set(s.world.Agenda.Now())
+}
+
+// inRealTime is enclose without a bubble. No command outlives it, even if f panics.
+func (r *run) inRealTime(f func()) *breakdown {
+	r.scheduler.wall = new(wallClock)
+	result := make(chan *breakdown, 1)
+	go guard(f, result)
+	broken := <-result
+	if r.scheduler.over != nil && !isClosed(r.scheduler.over) {
+		r.scheduler.detach()
+	}
+	for _, x := range r.executables {
+		x.close()
+	}
+	return broken
+}
