@@ -100,7 +100,7 @@ func (f *feed) write() error {
 	c := f.cluster
 	ctx, cancel := context.WithTimeout(c.Context(), maxTime) // no fault makes the client give up
 	defer cancel()
-	for written, more := 0, true; more; await(c, time.After(time.Duration(feedTick))) {
+	for written, more := 0, true; more; c.Sleep(time.Duration(feedTick)) {
 		var due []FeedRecord
 		c.do(func(r *run) {
 			n := min(f.due(&r.faults), len(f.left))

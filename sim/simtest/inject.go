@@ -113,7 +113,8 @@ func (j *injector) lastFor(d time.Duration) { j.until = max(j.until, j.run.world
 // areOver reports whether all faults have run their course, apart from those that last until Settle.
 func (j *injector) areOver() bool {
 	hopes := slices.ContainsFunc(j.waiting, j.isHopeful) && slices.ContainsFunc(j.run.processes[1:], func(p *process) bool { return !p.stopping })
-	return len(j.early) == 0 && j.unfinished == 0 && j.run.worldTime() > j.until && !hopes
+	starts := len(j.early) > 0 || j.workAt == 0 && j.run.config.RealTime
+	return !starts && j.unfinished == 0 && j.run.worldTime() > j.until && !hopes
 }
 
 func (j *injector) begin(f Fault) {

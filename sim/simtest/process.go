@@ -52,6 +52,8 @@ type instance struct {
 	pauses int
 	// freeze, if not nil, stops or continues the instance's process of the operating system.
 	freeze func(frozen bool)
+	// destroy, if not nil, kills that process.
+	destroy func()
 	// silentAt is when the instance died or was paused, and 0 while it runs.
 	silentAt env.Time
 	// marked: a fault has found its moment, and is about to strike. deployed: a Deploy has asked it to stop.
@@ -205,6 +207,9 @@ func (in *instance) crash() {
 func (in *instance) kill() {
 	in.host.Kill()
 	in.down.Store(true)
+	if in.destroy != nil {
+		in.destroy()
+	}
 	in.process.current = nil
 	in.silentAt, in.process.hitAt = in.run.worldTime(), in.run.worldTime()
 	in.cancel()

@@ -61,6 +61,8 @@ func (j *injector) startupLimit() env.Time {
 	switch works := slices.ContainsFunc(r.processes[1:], func(p *process) bool { return p.hasWorked }); {
 	case r.config.RealTime && len(r.processes) == 1 && len(j.feeds) == 0:
 		return env.Time(maxTime) // the body is still preparing
+	case slices.ContainsFunc(r.executables, func(x *executable) bool { return x.supervised && !x.connected.Load() && !r.find(x.name).stopping }):
+		return env.Time(maxTime) // Command.StartTime is the limit
 	case !works && (r.config.RealTime || len(j.feeds) > 0 || j.settling):
 		return slowStart
 	}

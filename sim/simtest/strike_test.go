@@ -278,3 +278,40 @@ func TestBadFeedsAreRefused(t *testing.T) {
 		mustContain(t, (&fakeT{TB: t}).run(withFault(simtest.Pause, ""), body), "FATAL", says)
 	}
 }
+
+// The session is longer than Config.TimeLimit, so the jobs get done only if the dead member is removed.
+func TestRealTimeEndsADeadSessionEarly(t *testing.T) {
+	t.Parallel()
+	config := withFault(simtest.KillBeforeCommit, "")
+	config.RealTime = true
+	simtest.Run(t, config, func(c *simtest.Cluster) {
+		o := office{Cluster: c, protocol: "classic", options: []kgo.Opt{kgo.SessionTimeout(30 * time.Minute), kgo.HeartbeatInterval(200 * time.Millisecond)}}
+		if _, doubles := o.settle(); doubles == 0 {
+			c.Errorf("no successor has repeated the uncommitted work")
+		}
+	})
+}
+
+func TestSettleOutlastsADeadTransaction(t *testing.T) {
+	t.Parallel()
+	for _, full := range []bool{false, true} {
+		const timeout = 3 * time.Minute
+		config := withFault(simtest.KillBeforeCommit, "")
+		config.Schedule[0].At, config.FullTimeouts = 0, full
+		simtest.Run(t, config, func(c *simtest.Cluster) {
+			begun := time.Now()
+			c.Go("app", func(ctx context.Context, k *client.Client) error {
+				// With a new id, a restart does not abort the former transaction.
+				w, err := k.TransactorWith(ctx, client.TransactorOptions{ID: time.Now().String(), Timeout: timeout})
+				if err != nil {
+					return err
+				}
+				return w.Transact(ctx, func(tx *client.Tx) error { tx.ProduceTo("jobs", 0, client.Record{}); return nil })
+			})
+			c.Settle()
+			if took, n := time.Since(begun), len(c.Records("jobs")); n != 1 || took > timeout != full {
+				c.Errorf("FullTimeouts %t: %d records are readable after %v", full, n, took)
+			}
+		})
+	}
+}
