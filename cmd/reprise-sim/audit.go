@@ -202,13 +202,13 @@ const patience = 4
 // had an effect. In each round it does this once for each kind of fault.
 func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Time) error {
 	for range patience * samples {
-		byFile := make(map[string]trial)
+		byFile := make(map[string]variant)
 		tasks := make(chan task, len(a.ledger.entries))
 		for i, acc := range a.ledger.entries {
 			if acc.tried >= samples && acc.effective > 0 {
 				continue
 			}
-			if t, ok := a.ledger.trial(acc, acc.tried); ok {
+			if t, ok := a.ledger.variant(acc, acc.tried); ok {
 				file := filepath.Join(a.folder, fmt.Sprintf("%d.plan.json", i))
 				if err := os.WriteFile(file, plan.Encode(t.plan), 0o644); err != nil {
 					return err
@@ -218,7 +218,7 @@ func (a *auditor) tryWithoutFaults(ctx context.Context, samples int, end time.Ti
 			}
 		}
 		close(tasks)
-		if err := a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countTrial(byFile[t.Plan], o) }); err != nil {
+		if err := a.playUntil(ctx, tasks, end, func(t task, o *outcome) { a.ledger.countVariant(byFile[t.Plan], o) }); err != nil {
 			return err
 		}
 		if time.Now().After(end) || ctx.Err() != nil {
@@ -252,7 +252,7 @@ func (a *auditor) playUntil(ctx context.Context, tasks <-chan task, end time.Tim
 }
 
 func (a *auditor) progress() string {
-	return fmt.Sprintf("%d seeds, %d scenarios, %d plans run again", len(a.ledger.seeds), a.ledger.stages, a.ledger.trials)
+	return fmt.Sprintf("%d seeds, %d scenarios, %d plans run again", len(a.ledger.seeds), a.ledger.stages, a.ledger.variants)
 }
 
 func (a *auditor) play(ctx context.Context, tasks chan task, took func(task, *outcome)) error {

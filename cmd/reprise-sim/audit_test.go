@@ -67,8 +67,8 @@ var good = sync.OnceValue(func() *ledger {
 	}
 	for round := range 3 {
 		for _, e := range l.entries {
-			if try, ok := l.trial(e, round); ok {
-				l.countTrial(try, &outcome{Seed: try.plan.Seed, Verdict: checker.Pass, Received: "changed"})
+			if try, ok := l.variant(e, round); ok {
+				l.countVariant(try, &outcome{Seed: try.plan.Seed, Verdict: checker.Pass, Received: "changed"})
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func TestZeros(t *testing.T) {
 		"run --seed 9999":           func(l *ledger) { l.add(plan.Generate(9999), &outcome{Seed: 9999, Verdict: checker.Fail}) },
 		"no run of the scenario x":  func(l *ledger) { l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Weak}) },
 		"racks and moves never":     func(l *ledger) { l.unmet = []featurePair{{"racks", "moves"}} },
-		"seed 1 fails without one":  func(l *ledger) { l.countTrial(trial{l.entries[0], nil}, &outcome{Seed: 1, Verdict: checker.Fail}) },
+		"seed 1 fails without one":  func(l *ledger) { l.countVariant(variant{l.entries[0], nil}, &outcome{Seed: 1, Verdict: checker.Fail}) },
 		"runs are weak": func(l *ledger) {
 			l.countScenario(task{Scenario: "x"}, &outcome{Verdict: checker.Pass})
 			for range 2 + len(l.seeds)/99 {
@@ -122,8 +122,8 @@ func TestNoEffect(t *testing.T) {
 	l := audited()
 	e := l.entries[0]
 	before := e.effective
-	try, _ := l.trial(e, 0)
-	l.countTrial(try, &outcome{Seed: try.plan.Seed, Verdict: checker.Pass, Received: "base"})
+	try, _ := l.variant(e, 0)
+	l.countVariant(try, &outcome{Seed: try.plan.Seed, Verdict: checker.Pass, Received: "base"})
 	if e.effective != before || e.tried != 4 {
 		t.Errorf("%d of %d", e.effective, e.tried)
 	}

@@ -14,11 +14,11 @@ import (
 // ledger holds the statistics of 'reprise-sim audit', which checks that every kind of fault has an
 // effect and that the runs reach every rare code path.
 type ledger struct {
-	seeds   map[uint64]*outcome
-	entries []*entry
-	marks   map[string]int
-	trials  int
-	stages  int // scenarios run
+	seeds    map[uint64]*outcome
+	entries  []*entry
+	marks    map[string]int
+	variants int
+	stages   int // scenarios run
 	// finds has a line for each run that failed.
 	finds []string
 	// weak has a line for each run that neither passed nor failed.
@@ -40,9 +40,9 @@ type entry struct {
 	tried, effective int
 }
 
-// trial is a plan with one fault, operation or setting removed, to see whether that changes the
+// variant is a plan with one fault, operation or setting removed, to see whether that changes the
 // run.
-type trial struct {
+type variant struct {
 	entry *entry
 	plan  *plan.Plan
 }
@@ -100,25 +100,25 @@ func (l *ledger) inconclusive() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.passed)), func(name string) bool { return l.passed[name] })
 }
 
-// trial returns a seed's plan with one occurrence of the entry's fault, operation or setting
+// variant returns a seed's plan with one occurrence of the entry's fault, operation or setting
 // removed, or false if a.seeds is empty. Successive rounds cycle through a.seeds, the shortest run
 // first. The first pass removes each plan's first occurrence, the next pass its second, and so on.
-func (l *ledger) trial(a *entry, round int) (trial, bool) {
+func (l *ledger) variant(a *entry, round int) (variant, bool) {
 	if len(a.seeds) == 0 {
-		return trial{}, false
+		return variant{}, false
 	}
 	slices.SortFunc(a.seeds, func(x, y uint64) int {
 		return cmp.Or(cmp.Compare(l.seeds[x].Events, l.seeds[y].Events), cmp.Compare(x, y))
 	})
 	p := plan.Generate(a.seeds[round%len(a.seeds)])
 	a.without(p, round/len(a.seeds)%a.count(p))
-	return trial{entry: a, plan: p}, true
+	return variant{entry: a, plan: p}, true
 }
 
-// countTrial counts the outcome of a plan with one fault removed. The fault was effective if nodes
+// countVariant counts the outcome of a plan with one fault removed. The fault was effective if nodes
 // and clients received something other than in the original run.
-func (l *ledger) countTrial(t trial, o *outcome) {
-	l.trials++
+func (l *ledger) countVariant(t variant, o *outcome) {
+	l.variants++
 	if !isComparable(o) {
 		l.finds = append(l.finds, fmt.Sprintf("the plan of seed %d fails without one %s: %s", o.Seed, t.entry.name, strings.Join(o.Anomalies, ", ")))
 		return
@@ -174,7 +174,7 @@ func (l *ledger) zeros() (found []string) {
 // report formats all counts as a table, followed by the verdict of 'reprise-sim audit'.
 func (l *ledger) report() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d seeds, %d scenarios, %d plans run again\n", len(l.seeds), l.stages, l.trials)
+	fmt.Fprintf(&b, "%d seeds, %d scenarios, %d plans run again\n", len(l.seeds), l.stages, l.variants)
 	fmt.Fprintf(&b, "%-22s %9s %9s %7s  %s\n", "", "planned", "fired", "seeds", "effective")
 	for _, a := range l.entries {
 		fmt.Fprintf(&b, "%-22s %9d %9d %7d  %d of %d\n", a.name, a.planned, a.fired, len(a.seeds), a.effective, a.tried)

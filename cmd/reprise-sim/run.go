@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
@@ -247,14 +248,6 @@ func (b *board) show(t task, o *outcome, one bool) {
 	}
 }
 
-// shellWord quotes a file's name if a shell would split or expand it.
-func shellWord(name string) string {
-	if !strings.ContainsAny(name, " \t\n'\"`$&|;<>()[]{}*?!#") {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-}
-
 // commandToRepeat is the command that repeats a task.
 func commandToRepeat(t task) string {
 	command := "reprise-sim run"
@@ -263,9 +256,9 @@ func commandToRepeat(t task) string {
 	}
 	switch {
 	case t.Reseed, t.Plan != "" && t.BlackBox:
-		command += " --plan " + shellWord(t.Plan)
+		command += " --plan " + trial.ShellWord(t.Plan)
 	case t.Plan != "":
-		return "reprise-sim replay " + shellWord(t.Plan)
+		return "reprise-sim replay " + trial.ShellWord(t.Plan)
 	case t.Unrestricted:
 		command += " --unrestricted"
 	case t.Scenario != "":

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-mq/reprise/cmd/cli"
+	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
+)
+
+const execHelp = `Run any Kafka program against a simulated cluster, under faults, and judge it.
+
+The program finds the brokers in KAFKA_BOOTSTRAP_SERVERS, or where an argument has
+{brokers}. Each seed kills, freezes and redeploys it, loses answers, forces rebalances
+and crashes brokers. A seed has the same faults each time, but not the same timing.
+
+A feed has a record on each line, such as {"key": "order-1", "value": "3 pears"}.
+A rule says what must become of each record:
+
+  'IN -> OUT: once|at least once|at most once [by WHAT][, in order]'
+
+WHAT is key, value, header NAME or field PATH. Without 'IN ->' the rule is about a
+producer's output alone. For results in a database, use --before and --check.
+
+The exit code is 0 if all seeds ran, none failed, and not all were weak. A seed is weak
+if it proves nothing, as when no fault struck. The manual is docs/exec.md.`
+
+const execExamples = `  reprise-sim exec --seeds 1..20 --instances 2 --feed orders=orders.jsonl \
+      --expect 'orders -> invoices: once by key' -- python worker.py
+  reprise-sim exec --expect 'clicks: once by value' -- node send.js --brokers {brokers}
+  reprise-sim exec --feed orders=orders.jsonl --before ./reset.sh --check ./audit.sh \
+      -- java -jar ledger.jar
+  reprise-sim exec --file shop.yaml --keep-going --junit report.xml --out failures`
+
+type execFlags struct {
+	settings *trial.Settings
+	seed     uint64
+	json     bool
+	junit    string
+}
+
+func newExec() *cobra.Command {
+	f := &execFlags{}
+	cmd := &cobra.Command{
+		Use:   "exec [flags] -- COMMAND...",
+		Short: "Run your Kafka program, in any language, under faults, and judge it",
+		Long:  execHelp, Example: execExamples,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return cli.Usagef("%q belongs to no flag; put -- before the program's command, and quotes around a rule", args[0])
+			}
+			return nil
+		},
+		RunE: f.run,
+	}
+	flags := cmd.Flags()
+	flags.SetInterspersed(false) // if -- is missing, say that, and not that the program's flags are unknown
+	f.settings = trial.NewSettings(flags)
+	flags.Uint64Var(&f.seed, "seed", 0, "run this seed")
+	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed; the text goes to standard error")
+	flags.StringVar(&f.junit, "junit", "", "write JUnit XML to this `file`")
+	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
+	return cmd
+}
+
+func (f *execFlags) run(cmd *cobra.Command, args []string) error {
+	// A file may be a pipe that nobody writes to.
+	t, err := cli.Await(cmd.Context(), func() (*trial.Trial, error) { return f.prepare(args) })
+	if err != nil {
+		return err
+	}
+	first, last, err := f.chosenSeeds(cmd)
+	if err != nil {
+		return err
+	}
+	junit, err := f.createJUnit()
+	if err != nil {
+		return fmt.Errorf("--junit: %w", err)
+	}
+	console := &execConsole{text: cmd.OutOrStdout(), json: io.Discard, line: newLiveLine(cmd.ErrOrStderr())}
+	if f.json {
+		console.text, console.json = cmd.ErrOrStderr(), cmd.OutOrStdout()
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), t.Preface())
+	summary := t.Run(cli.WhileRead(cmd), first, last, console)
+	console.Print(summary.String())
+	if err = errors.Join(summary.Err, console.err); junit != nil {
+		err = errors.Join(err, summary.WriteJUnit(junit), junit.Close())
+	}
+	if err == nil && summary.Failed() {
+		return cli.ErrSilent
+	}
+	return err
+}
+
+func (f *execFlags) prepare(command []string) (t *trial.Trial, err error) {
+	if t, err = trial.New(f.settings, command); err != nil {
+		return nil, cli.Usagef("%v", err)
+	}
+	return t, nil
+}
+
+func (f *execFlags) chosenSeeds(cmd *cobra.Command) (first, last uint64, err error) {
+	if first, last = f.seed, f.seed; !cmd.Flags().Changed("seed") {
+		first, last, err = parseSeeds(f.settings.Seeds)
+	}
+	if err == nil && (first == 0 || last-first >= trial.MaxSeeds) {
+		err = cli.Usagef("the seeds of exec begin at 1, and one command runs at most %d", trial.MaxSeeds)
+	}
+	return first, last, err
+}
+
+// createJUnit creates the file before the seeds run, so that a wrong path costs no time. It returns nil if
+// none is asked for.
+func (f *execFlags) createJUnit() (*os.File, error) {
+	if f.junit == "" {
+		return nil, nil
+	}
+	if err := os.MkdirAll(filepath.Dir(f.junit), 0o777); err != nil {
+		return nil, err
+	}
+	return os.Create(f.junit)
+}
+
+// execConsole implements trial.Console.
+type execConsole struct {
+	text, json io.Writer
+	line       *liveLine
+	// err is the first error of a write.
+	err error
+}
+
+// Print writes text in place of the progress line.
+func (c *execConsole) Print(text string) {
+	c.line.clear()
+	if _, err := io.WriteString(c.text, text); c.err == nil {
+		c.err = err
+	}
+}
+
+// Record writes the JSON line of a seed.
+func (c *execConsole) Record(o *trial.Outcome) {
+	c.line.clear()
+	encoder := json.NewEncoder(c.json)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(o); c.err == nil {
+		c.err = err
+	}
+}
+
+// Progress updates the progress line.
+func (c *execConsole) Progress(text string) { c.line.show(func() string { return text }) }

@@ -1,0 +1,66 @@
+package trial
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-mq/reprise/sim/simtest"
+)
+
+// commandFor returns the shell command that runs a seed again.
+func (t *Trial) commandFor(seed uint64) string { return t.commandLine(seed, nil) }
+
+// commandWith returns the shell command that runs a seed with no other than the given faults.
+func (t *Trial) commandWith(seed uint64, faults []simtest.Fault) string {
+	flags := []string{"--no-shrink", "--faults", "none"}
+	for _, f := range faults {
+		flags = append(flags, "--fault", f.Text())
+	}
+	return t.commandLine(seed, flags, "no-shrink", "faults", "fault")
+}
+
+// commandLine returns the user's command line for one seed, with some flags added and some dropped.
+func (t *Trial) commandLine(seed uint64, added []string, dropped ...string) string {
+	dropped = append(dropped, "seed", "seeds", "keep-going", "json", "junit")
+	words := []string{"reprise-sim", "exec", "--seed", fmt.Sprint(seed)}
+	t.flags.Visit(func(f *pflag.Flag) {
+		if !slices.Contains(dropped, f.Name) {
+			words = append(words, wordsOf(f)...)
+		}
+	})
+	if words = append(words, added...); len(t.main.command.Args) > 0 {
+		words = slices.Concat(words, []string{"--"}, t.main.command.Args)
+	}
+	for i, word := range words {
+		words[i] = ShellWord(word)
+	}
+	return strings.Join(words, " ")
+}
+
+func wordsOf(f *pflag.Flag) (words []string) {
+	values := []string{f.Value.String()}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	} else if f.Value.Type() == "bool" {
+		return []string{strings.TrimSuffix("--"+f.Name+"="+values[0], "=true")}
+	}
+	for _, value := range values {
+		words = append(words, "--"+f.Name, value)
+	}
+	return words
+}
+
+// plainWord has no = at its start, because zsh expands that.
+var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+:,./=-]*$`)
+
+// ShellWord quotes a text if a shell would split or expand it.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,63 @@
+package trial
+
+import (
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/reprise-mq/reprise/sim/simtest"
+)
+
+// play is the body of a run. The run's folder is created in scratch.
+func (t *Trial) play(c *simtest.Cluster, scratch string, printed *outputs) error {
+	if err := os.MkdirAll(scratch, 0o700); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(scratch, "")
+	if err != nil {
+		return err
+	}
+	env := []string{"REPRISE_DIR=" + dir}
+	command := func(name string, s script) simtest.Command {
+		return simtest.Command{Args: shell(s.line), Dir: s.dir, Env: env, Output: printed.open(name)}
+	}
+	if t.before.line != "" {
+		if err := c.RunCommand(command("before", t.before)); err != nil {
+			return fmt.Errorf("--before failed: %w", err)
+		}
+	}
+	names := t.start(c, env, printed)
+	for _, f := range t.feeds {
+		c.Feed(f.topic, f.records)
+	}
+	c.Settle()
+	if t.check.line == "" {
+		return nil
+	}
+	for _, name := range names {
+		c.Stop(name) // it may flush its last results
+	}
+	c.Check(command("check", t.check))
+	return nil
+}
+
+// start starts all processes, and returns their names.
+func (t *Trial) start(c *simtest.Cluster, env []string, printed *outputs) (names []string) {
+	for _, p := range t.programs {
+		for i, name := range p.processes() {
+			command := p.command
+			command.Env = slices.Concat(env, []string{fmt.Sprint("REPRISE_INSTANCE=", i+1)}, command.Env)
+			command.Output, command.StartTime, command.StopTime = printed.open(name), t.startTime, t.stopTime
+			c.Exec(name, command)
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (p program) processes() (names []string) {
+	for i := range p.instances {
+		names = append(names, fmt.Sprint(p.name, "-", i+1))
+	}
+	return names
+}

@@ -1,0 +1,61 @@
+package trial
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// maxOutputBytes is how much is kept of a process's output.
+const maxOutputBytes = 1 << 20
+
+// outputs has what the processes and scripts of a run have printed. Any goroutine may use it.
+type outputs struct {
+	mu sync.Mutex
+	// texts has the end of each output by name, at most 2*maxOutputBytes.
+	texts map[string][]byte
+}
+
+// output is the writer of one name.
+type output struct {
+	all  *outputs
+	name string
+}
+
+// Write never fails.
+func (o output) Write(text []byte) (int, error) {
+	o.all.mu.Lock()
+	defer o.all.mu.Unlock()
+	kept := append(o.all.texts[o.name], text...)
+	if len(kept) > 2*maxOutputBytes {
+		kept = append([]byte("[earlier output is left out]\n"), kept[len(kept)-maxOutputBytes:]...)
+	}
+	o.all.texts[o.name] = kept
+	return len(text), nil
+}
+
+// open returns the writer for a name.
+func (o *outputs) open(name string) output {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.texts == nil {
+		o.texts = map[string][]byte{}
+	}
+	o.texts[name] = nil
+	return output{o, name}
+}
+
+// save writes NAME.log for each name.
+func (o *outputs) save(folder string) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return err
+	}
+	for name, text := range o.texts {
+		if err := os.WriteFile(filepath.Join(folder, name+".log"), text, 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}

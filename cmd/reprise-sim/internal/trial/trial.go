@@ -1,0 +1,204 @@
+// Package trial runs programs against simulated clusters, for 'reprise-sim exec'. It owns the settings,
+// the feeds, the order of the seeds and the reports. Faults, supervision and judging are simtest's.
+package trial
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-mq/reprise/sim/simtest"
+)
+
+// Limits of the settings.
+const (
+	// MaxSeeds is the most seeds of a trial.
+	MaxSeeds      = 100_000
+	maxJobs       = 256
+	maxRepeats    = 100
+	maxProcesses  = 64
+	maxNodes      = 9
+	maxTopics     = 100
+	maxFeeds      = 100
+	maxPartitions = 1_000
+	maxTime       = time.Hour
+	maxStopTime   = 90 * time.Second
+)
+
+const (
+	// defaultPartitions gives each of two instances more than one partition.
+	defaultPartitions = 4
+	// A run mostly waits, so a core serves several. Memory limits their number.
+	jobsPerCore, maxDefaultJobs = 3, 16
+)
+
+// Trial is a set of programs with checked settings, ready to run.
+type Trial struct {
+	Settings
+	config simtest.Config
+}
+
+// New checks the settings, and reads their files. The command may be empty if a file has programs.
+func New(s *Settings, command []string) (*Trial, error) {
+	if err := s.complete(command); err != nil {
+		return nil, err
+	}
+	t := &Trial{Settings: *s, config: simtest.Config{
+		RealTime: true, Nodes: s.nodes, Expect: s.rules, FullTimeouts: s.fullTimeouts, FaultTime: s.faultTime, TimeLimit: s.timeLimit,
+	}}
+	if t.jobs == 0 && !t.flags.Changed("jobs") {
+		if t.jobs = min(jobsPerCore*runtime.GOMAXPROCS(0), maxDefaultJobs); t.before.line != "" || t.check.line != "" {
+			t.jobs = 1 // the runs share a database
+		}
+	}
+	for _, step := range []func() error{t.checkLimits, t.checkPrograms, t.parseFaults, t.loadFeeds, t.parseRules, t.planTopics} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+func (t *Trial) checkLimits() error {
+	return cmp.Or(
+		within("--nodes", t.nodes, 1, maxNodes),
+		within("--instances", t.main.instances, 1, maxProcesses),
+		within("--jobs", t.jobs, 1, maxJobs),
+		within("--repeat", t.repeats, 0, maxRepeats),
+		within("--time-limit", t.timeLimit, time.Second, maxTime),
+		within("--fault-time", cmp.Or(t.faultTime, time.Second), time.Millisecond, t.timeLimit),
+		within("--start-time", t.startTime, time.Millisecond, maxTime),
+		within("--stop-time", t.stopTime, time.Millisecond, maxStopTime),
+		within("--shrink-time", t.shrinkTime, time.Second, maxTime),
+		within("the number of feeds", len(t.feeds), 0, maxFeeds))
+}
+
+func within[N int | time.Duration](name string, value, least, most N) error {
+	if value < least || value > most {
+		return fmt.Errorf("%s is %v; from %v to %v are possible", name, value, least, most)
+	}
+	return nil
+}
+
+var programName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,49}$`)
+
+func (t *Trial) checkPrograms() error {
+	if len(t.programs) == 0 {
+		return errors.New("which program? Give its command after --, as in 'reprise-sim exec -- python worker.py', or programs in --file")
+	}
+	processes := 0
+	for i, p := range t.programs {
+		if !programName.MatchString(p.name) {
+			return fmt.Errorf("%q cannot name a program: use up to 50 letters, digits, dots, dashes and underscores", p.name)
+		}
+		if slices.ContainsFunc(t.programs[:i], func(other program) bool { return other.name == p.name }) {
+			return fmt.Errorf("two programs are called %s; give each a name of its own", p.name)
+		}
+		processes += p.instances
+		if err := within("the number of processes", processes, 1, maxProcesses); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Trial) parseFaults() (err error) {
+	kinds := "any"
+	if len(t.faults) > 0 {
+		kinds = "none"
+	}
+	if t.config.Faults, err = simtest.ParseKinds(cmp.Or(t.kinds, kinds)); err != nil {
+		return fmt.Errorf("--faults: %w", err)
+	}
+	for _, text := range t.faults {
+		f, err := simtest.ParseFault(text)
+		if err != nil {
+			return fmt.Errorf("--fault: %w", err)
+		}
+		t.config.Schedule = append(t.config.Schedule, f)
+	}
+	return nil
+}
+
+func (t *Trial) loadFeeds() error {
+	for _, f := range t.feeds {
+		if err := f.load(); err != nil {
+			return err
+		}
+		t.topic(f.topic)
+	}
+	return nil
+}
+
+// parseRules adds the topics of the rules, and checks that the feeds suit them.
+func (t *Trial) parseRules() error {
+	for _, text := range t.rules {
+		rule, err := simtest.ParseRule(text)
+		if err != nil {
+			return fmt.Errorf("--expect: %w", err)
+		}
+		for _, name := range slices.Concat(rule.Inputs, rule.Outputs) {
+			t.topic(name)
+		}
+		for _, f := range t.feedsOf(rule.Inputs...) {
+			if at := slices.IndexFunc(f.records, func(r simtest.FeedRecord) bool { return r.Key == nil }); at >= 0 && rule.ByKey {
+				return fmt.Errorf(noKey, text, at+1, f.file, f.topic)
+			}
+		}
+	}
+	return nil
+}
+
+const noKey = `the rule %q matches records by key, but record %d of %s has no key. Do one of these:
+  write its lines like {"key": "order-1", "value": "..."}
+  take the keys from a field of the JSON:  --feed-key %[4]s=FIELD
+  take them from the start of each line:   --feed-format '%[4]s=%%k,%%v'
+  match 'by field FIELD' or 'by value' in the rule`
+
+// planTopics gives a topic without a number of partitions enough for each instance and for its feeds.
+func (t *Trial) planTopics() error {
+	enough := defaultPartitions
+	for _, p := range t.programs {
+		enough = max(enough, p.instances)
+	}
+	for _, topic := range t.topics {
+		needed := 0
+		for _, f := range t.feedsOf(topic.Name) {
+			needed = max(needed, f.partitions())
+		}
+		if topic.Partitions = cmp.Or(topic.Partitions, max(enough, needed)); topic.Partitions < needed {
+			return fmt.Errorf("the feed of %s names partition %d; give --topic %[1]s:%[3]d or more", topic.Name, needed-1, needed)
+		}
+		t.config.Topics = append(t.config.Topics, topic)
+	}
+	return within("the number of topics", len(t.topics), 0, maxTopics)
+}
+
+// Preface says how the feeds were understood, and whether anything judges the programs.
+func (t *Trial) Preface() string {
+	var b strings.Builder
+	for _, f := range t.feeds {
+		fmt.Fprintln(&b, f)
+	}
+	if !t.isJudged() {
+		b.WriteString(unjudged)
+	}
+	return b.String()
+}
+
+const unjudged = "Nothing judges the program's results: without --expect or --check, lost and double records pass.\n"
+
+func (t *Trial) isJudged() bool { return len(t.rules) > 0 || t.check.line != "" }
+
+func (t *Trial) name() string {
+	var names []string
+	for _, p := range t.programs {
+		names = append(names, p.name)
+	}
+	return strings.Join(names, "+")
+}
