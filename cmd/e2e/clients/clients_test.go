@@ -6,7 +6,8 @@
 // idempotence, and picks a codec, so that all codecs are covered. Tests that need Python, Node.js or
 // Java, or take minutes, run only by "make clients".
 //
-// Clients with transactions, ours among them, also run a pipeline under faults; see runPipeline.
+// Our client, franz-go and Kafka Streams also run a pipeline of transactions while real nodes are killed
+// and frozen; see runPipeline. Every library meets all faults of the simulator; see TestLibrariesUnderFaults.
 package clients
 
 import (
@@ -30,6 +31,9 @@ func TestMain(m *testing.M) {
 	}
 	if name := os.Getenv(copierVariable); name != "" {
 		runCopier(name, os.Args[1:])
+	}
+	if name := os.Getenv(relayVariable); name != "" {
+		os.Exit(runRelay(name, mode(os.Args[1])))
 	}
 	os.Exit(processtest.Main(m))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/client"
 )
 
-// These times stand in the copiers under testdata, too. The timeouts are far below the clients'
+// These times stand in testdata/Copier.java, too. The timeouts are far below the clients'
 // defaults, so that a fault takes seconds.
 const (
 	requestTimeout     = 2 * time.Second

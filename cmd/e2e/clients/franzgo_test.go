@@ -86,3 +86,51 @@ func (franzGo) print(m *kgo.Record) {
 	}
 	r.print()
 }
+
+func (r relay) withFranzGo(ctx context.Context) error {
+	options := []kgo.Opt{kgo.ConsumerGroup(relayGroup), kgo.ConsumeTopics(relayInput)}
+	switch r.mode {
+	case plain:
+		options = []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{relayInput: {0: kgo.NewOffset().At(r.loadPosition())}})}
+	case kip848Group:
+		options = append(options, kgo.ServerSideBalancer())
+	case transactions:
+		return r.transactWithFranzGo(ctx, append(options, kgo.TransactionalID(r.id), kgo.FetchIsolationLevel(kgo.ReadCommitted())))
+	}
+	cl, err := kgo.NewClient(franzOptions(r.brokers, options...)...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for err == nil && ctx.Err() == nil {
+		copies, next := franzCopies(cl.PollFetches(ctx))
+		if err = cl.ProduceSync(context.WithoutCancel(ctx), copies...).FirstErr(); err == nil && r.mode == plain && len(copies) > 0 {
+			err = r.savePosition(next)
+		}
+	}
+	return err
+}
+
+func (r relay) transactWithFranzGo(ctx context.Context, options []kgo.Opt) error {
+	session, err := kgo.NewGroupTransactSession(franzOptions(r.brokers, options...)...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for work := context.WithoutCancel(ctx); err == nil && ctx.Err() == nil; {
+		copies, _ := franzCopies(session.PollFetches(ctx))
+		if err = session.Begin(); err == nil {
+			_, err = session.End(work, session.ProduceSync(work, copies...).FirstErr() == nil)
+		}
+	}
+	return err
+}
+
+// franzCopies returns a relay's output for a poll, and the offset after the poll's last record.
+func franzCopies(fetches kgo.Fetches) (copies []*kgo.Record, next int64) {
+	fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
+	for m := range fetches.RecordsAll() {
+		copies, next = append(copies, &kgo.Record{Topic: relayOutput, Key: m.Key, Value: m.Value}), m.Offset+1
+	}
+	return copies, next
+}

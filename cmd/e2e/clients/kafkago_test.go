@@ -72,3 +72,52 @@ func (kafkaGo) print(messages ...kafka.Message) {
 		r.print()
 	}
 }
+
+// withKafkaGo writes many records in a call, because each call waits a second for its batch to fill.
+func (r relay) withKafkaGo(ctx context.Context) error {
+	// By default the writer asks for no acknowledgement, and so promises nothing.
+	w := &kafka.Writer{Addr: kafka.TCP(r.brokers...), Topic: relayOutput, RequiredAcks: kafka.RequireAll, ErrorLogger: log.Default()}
+	reader, err := r.kafkaGoReader()
+	defer reader.Close()
+	if err != nil {
+		return err
+	}
+	fetched := make(chan kafka.Message, reader.Config().QueueCapacity)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	go func() {
+		m, err := reader.FetchMessage(ctx)
+		for ; err == nil; m, err = reader.FetchMessage(ctx) {
+			fetched <- m
+		}
+		fail(err)
+	}()
+	for batch := range batches(ctx, fetched) {
+		var copies []kafka.Message
+		for _, m := range batch {
+			copies = append(copies, kafka.Message{Key: m.Key, Value: m.Value})
+		}
+		if err := w.WriteMessages(context.WithoutCancel(ctx), copies...); err != nil {
+			return err
+		}
+		if r.mode == plain {
+			err = r.savePosition(batch[len(batch)-1].Offset + 1)
+		} else {
+			err = reader.CommitMessages(context.WithoutCancel(ctx), batch...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (r relay) kafkaGoReader() (*kafka.Reader, error) {
+	config := kafka.ReaderConfig{Brokers: r.brokers, Topic: relayInput, ErrorLogger: log.Default()}
+	if r.mode == plain {
+		reader := kafka.NewReader(config)
+		return reader, reader.SetOffset(r.loadPosition())
+	}
+	config.GroupID = relayGroup
+	return kafka.NewReader(config), nil
+}

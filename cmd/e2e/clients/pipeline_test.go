@@ -39,16 +39,6 @@ func TestExactlyOnceInGo(t *testing.T) {
 	all.Wait()
 }
 
-func TestExactlyOnceInPython(t *testing.T) {
-	t.Parallel()
-	runPipeline(t, "PYTHONPATH="+installed(t, "python"), "python3", "-u", "testdata/copier.py")
-}
-
-func TestExactlyOnceInKafkaJS(t *testing.T) {
-	t.Parallel()
-	runPipeline(t, "NODE_PATH="+installed(t, "node_modules"), "node", "testdata/copier.js")
-}
-
 // This test runs alone, because its JVMs need the cores.
 func TestExactlyOnceInStreams(t *testing.T) {
 	j, folder := newJava(t), t.TempDir()

@@ -101,3 +101,90 @@ func (s saramaClient) seek(_ context.Context, brokers []string, timestamp int64)
 	}
 	return nil
 }
+
+// saramaRelay is the handler of a relay's group.
+type saramaRelay struct {
+	relay
+	producer sarama.SyncProducer
+	// turn is held during a transaction, because each partition has a goroutine.
+	turn sync.Mutex
+}
+
+func (r relay) withSarama(ctx context.Context) error {
+	c := saramaClient{}.config()
+	if r.mode == transactions {
+		c.Producer.Transaction.ID = r.id
+		c.Producer.Idempotent, c.Producer.RequiredAcks, c.Net.MaxOpenRequests = true, sarama.WaitForAll, 1
+		c.Consumer.IsolationLevel, c.Consumer.Offsets.AutoCommit.Enable = sarama.ReadCommitted, false
+	}
+	producer, err := sarama.NewSyncProducer(r.brokers, c)
+	if err != nil {
+		return err
+	}
+	s := &saramaRelay{relay: r, producer: producer}
+	if r.mode == plain {
+		return s.readPartition(ctx, c)
+	}
+	member, err := sarama.NewConsumerGroup(r.brokers, relayGroup, c)
+	if err != nil {
+		return err
+	}
+	defer member.Close()
+	for err == nil && ctx.Err() == nil { // Consume returns at each rebalance
+		err = member.Consume(ctx, []string{relayInput}, s)
+	}
+	return err
+}
+
+func (s *saramaRelay) readPartition(ctx context.Context, c *sarama.Config) error {
+	consumer, err := sarama.NewConsumer(s.brokers, c)
+	if err != nil {
+		return err
+	}
+	partition, err := consumer.ConsumePartition(relayInput, 0, s.loadPosition())
+	if err != nil {
+		return err
+	}
+	for batch := range batches(ctx, partition.Messages()) {
+		if err := s.send(batch); err != nil {
+			return err
+		}
+		if err := s.savePosition(batch[len(batch)-1].Offset + 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (*saramaRelay) Setup(sarama.ConsumerGroupSession) error   { return nil }
+func (*saramaRelay) Cleanup(sarama.ConsumerGroupSession) error { return nil }
+
+func (s *saramaRelay) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	for batch := range batches(session.Context(), claim.Messages()) {
+		if s.mode == transactions {
+			s.transact(session, batch)
+			continue
+		}
+		exitOn(s.send(batch))
+		session.MarkMessage(batch[len(batch)-1], "")
+	}
+	return nil
+}
+
+func (s *saramaRelay) transact(session sarama.ConsumerGroupSession, batch []*sarama.ConsumerMessage) {
+	s.turn.Lock()
+	defer s.turn.Unlock()
+	member := sarama.NewConsumerGroupMetadataFromSession(session, relayGroup, nil)
+	exitOn(s.producer.BeginTxn())
+	exitOn(s.send(batch))
+	exitOn(s.producer.AddMessageToTxnWithGroupMetadata(batch[len(batch)-1], member, nil))
+	exitOn(s.producer.CommitTxn())
+}
+
+func (s *saramaRelay) send(batch []*sarama.ConsumerMessage) error {
+	var copies []*sarama.ProducerMessage
+	for _, m := range batch {
+		copies = append(copies, &sarama.ProducerMessage{Topic: relayOutput, Key: sarama.ByteEncoder(m.Key), Value: sarama.ByteEncoder(m.Value)})
+	}
+	return s.producer.SendMessages(copies)
+}
