@@ -1,5 +1,10 @@
 package story
 
+import (
+	"fmt"
+	"strings"
+)
+
 // Application is what a user's program did in a run, in the user's terms. A page shows it. All of its texts
 // are printable, and all of its times are in microseconds since the cluster was ready.
 type Application struct {
@@ -52,4 +57,41 @@ type Span struct {
 	Text string `json:"text"`
 	// Process is "" for a fault.
 	Process string `json:"process,omitempty"`
+}
+
+const (
+	applicationColumns = 120
+	// LineColumns is the width that the story of an application has for the text of a Line.
+	LineColumns = applicationColumns - len("> 1234567.8 ms  ")
+)
+
+// ofApplication returns the text of an application's story. Detail and commands are not wrapped, because
+// they are stack traces, a program's output, or text to copy.
+func (s *Story) ofApplication() string {
+	var b strings.Builder
+	writeWrapped(&b, fmt.Sprintf("%s: %s: %s", s.Verdict, s.Name, s.Headline))
+	if s.Detail != "" {
+		fmt.Fprintln(&b, s.Detail)
+	}
+	for _, l := range s.Lines {
+		writeLine(&b, l)
+	}
+	if s.Cause != "" {
+		writeWrapped(&b, "Cause: "+s.Cause+"\nFix: "+s.Fix)
+	}
+	writeWrapped(&b, s.Also)
+	for _, c := range s.Commands {
+		fmt.Fprintf(&b, "%s: %s\n", c.For, c.Line)
+	}
+	return b.String()
+}
+
+func writeWrapped(b *strings.Builder, text string) {
+	const indent = "  "
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSuffix(line, "\n"); len(line) > applicationColumns {
+			line = strings.ReplaceAll(wrap(line, applicationColumns-len(indent)), "\n", "\n"+indent)
+		}
+		fmt.Fprintln(b, line)
+	}
 }

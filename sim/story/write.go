@@ -7,8 +7,12 @@ import (
 )
 
 // Write prints the story. Its first and its last line are the verdict, so that it is seen wherever
-// the reader looks first.
+// the reader looks first. The story of an application is shorter, and has the verdict once.
 func (s *Story) Write(w io.Writer) error {
+	if s.Application != nil {
+		_, err := io.WriteString(w, s.ofApplication())
+		return err
+	}
 	var b strings.Builder
 	verdict := string(s.Verdict)
 	if s.Name != "" {
@@ -16,10 +20,10 @@ func (s *Story) Write(w io.Writer) error {
 	}
 	fmt.Fprintf(&b, "%s\n%s\n", verdict, s.Headline)
 	if s.Detail != "" {
-		fmt.Fprintf(&b, "%s\n", wrap(s.Detail))
+		fmt.Fprintf(&b, "%s\n", wrap(s.Detail, columns))
 	}
 	if s.Legend != "" {
-		fmt.Fprintf(&b, "%s\n", wrap(s.Legend))
+		fmt.Fprintf(&b, "%s\n", wrap(s.Legend, columns))
 	}
 	fmt.Fprintf(&b, "(%s)\n", strings.Join(s.Facts, ", "))
 	if s.FaultsTitle != "" {
@@ -35,7 +39,7 @@ func (s *Story) Write(w io.Writer) error {
 		fmt.Fprintf(&b, "    %s\n", function)
 	}
 	if s.Also != "" {
-		fmt.Fprintf(&b, "\n%s\n", wrap(s.Also))
+		fmt.Fprintf(&b, "\n%s\n", wrap(s.Also, columns))
 	}
 	if s.LookAt != "" {
 		fmt.Fprintf(&b, "\nThe cause is often here: %s.\n", s.LookAt)
@@ -54,12 +58,16 @@ func (s *Story) Write(w io.Writer) error {
 func writeLines(b *strings.Builder, title string, lines []Line) {
 	fmt.Fprintf(b, "\n%s\n", title)
 	for _, l := range lines {
-		mark := " "
-		if l.Wrong {
-			mark = ">"
-		}
-		fmt.Fprintf(b, "%s %12s  %s\n", mark, millis(l.Micros), l.Text)
+		writeLine(b, l)
 	}
+}
+
+func writeLine(b *strings.Builder, l Line) {
+	mark := " "
+	if l.Wrong {
+		mark = ">"
+	}
+	fmt.Fprintf(b, "%s %12s  %s\n", mark, millis(l.Micros), l.Text)
 }
 
 // millis writes microseconds as milliseconds with one decimal.
@@ -75,10 +83,10 @@ func millis(micros int64) string {
 const columns = 100
 
 // wrap breaks a text into lines at its spaces. A word that is longer than a line stays whole.
-func wrap(text string) string {
+func wrap(text string, width int) string {
 	var lines []string
 	for word := range strings.FieldsSeq(text) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= columns {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= width {
 			lines[last] += " " + word
 		} else {
 			lines = append(lines, word)
