@@ -256,6 +256,59 @@ func TestPageOpens(t *testing.T) {
 	b.checkSilent()
 }
 
+// The page of a user's program opens on the blamed step, which alone is red. It finds a record by its key
+// or value and shows its steps. The user's text never becomes markup.
+func TestPageOfApplication(t *testing.T) {
+	const markup = `</script><img src="x.png">`
+	a := &story.Application{
+		Records: []story.Record{{Place: "orders/0 offset 0", Key: "order-10", Value: markup, Followed: true}, {Place: "orders/0 offset 1", Key: "order-1", Value: "Tea"}},
+		Rows:    []story.Row{{Name: "ann"}, {Name: markup}, {Name: "orders/0", Spans: []story.Span{{To: 9000, Text: "ann owns it", Process: "ann"}}}},
+		Steps: []story.Step{
+			{Micros: 1000, Row: "ann", Text: "ann receives " + markup, Records: []int{0, 1}, Told: true},
+			{Micros: 2000, Row: "ann", Text: "ann commits", Records: []int{0}, Told: true, Wrong: true},
+			{Micros: 2000, Row: "ann", Text: "ann is killed", Told: true, Fault: true},
+		},
+	}
+	for i := range int64(500) {
+		a.Steps = append(a.Steps, story.Step{Micros: 3000 + i, Row: "ann", Text: fmt.Sprint("line ", i)})
+	}
+	b := newBrowser(t)
+	p, _ := simulatePage(t)
+	p.Story = &story.Story{Verdict: checker.Fail, Name: "lost-result", Cause: markup, Fix: "Commit later.", Application: a}
+	b.open(p)
+	has := func(id, want string) {
+		t.Helper()
+		if got := b.text(id); !strings.Contains(got, want) {
+			t.Errorf("#%s lacks %q: %q", id, want, got)
+		}
+	}
+	count := func(selector string, want float64) {
+		t.Helper()
+		if got := b.number(fmt.Sprintf("document.querySelectorAll(%q).length", selector)); got != want {
+			t.Errorf("there are %v of %s, want %v", got, selector, want)
+		}
+	}
+	has("steps .now.wrong", "ann commits")
+	has("next", "Fix: Commit later.")
+	has("timeline .band-text", "ann owns it")
+	has("records", markup)
+	count("img", 0)
+	count(".wrong", 2) // in the list and on the timeline
+
+	b.do(chromedp.SendKeys(chromedp.CSS("#record-search"), "order-1"+kb.Enter))
+	has("step-scopes [aria-pressed=true]", "offset 1")
+	count("#steps li", 1)
+	b.do(chromedp.SendKeys(chromedp.CSS("#record-search"), strings.Repeat(kb.Backspace, len("order-1"))+"tea"))
+	has("records-found", "1 of 2")
+
+	b.do(chromedp.Click(chromedp.CSS("#step-scopes [data-scope=all]")), chromedp.Click(chromedp.CSS("#steps .more button")))
+	has("steps .now", "line 197")
+	b.do(chromedp.Click(chromedp.CSS("#cluster summary")))
+	count("#cluster[open] #diagram svg", 1)
+	count("#diagram .wrong", 0)
+	b.checkSilent()
+}
+
 // An empty report opens and handles keys without errors, and a search in it finds nothing.
 func TestPageOfNothing(t *testing.T) {
 	b := newBrowser(t)

@@ -36,7 +36,10 @@ type Run struct {
 	Minimal bool
 }
 
-// Note is a line of the program's log.
+// Logs begins the text of a Note that the program itself has written.
+const Logs = "logs: "
+
+// Note is a line of the program's log, or of its supervisor's.
 type Note struct {
 	At env.Time
 	// Text continues a sentence that begins with Process.
@@ -87,7 +90,7 @@ func Tell(run Run) *story.Story {
 // addEnd adds the step at which the failure showed. The harm was done earlier, so it is not blamed.
 func (t *teller) addEnd() {
 	if len(t.steps) > 0 {
-		message := strings.Join(strings.Fields(t.Message), " ")
+		message, _, _ := strings.Cut(t.Message, "\n")
 		t.steps = append(t.steps, &step{at: t.End, note: &Note{Text: "the test fails: " + message}, rank: essential})
 	}
 }

@@ -3,6 +3,7 @@ package appstory
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/applog"
@@ -48,12 +49,18 @@ func (t *teller) choose() []*step {
 	if t.finding == nil || len(t.followed) == 0 {
 		t.rankUpsets()
 	}
-	ranked := t.filter(func(s *step) bool { return s.rank > 0 })
+	ranked := t.filter(func(s *step) bool { return s.rank > 0 && !t.quotes(s) })
 	slices.SortStableFunc(ranked, func(a, b *step) int { return cmp.Compare(b.rank, a.rank) })
 	for _, s := range ranked[:min(len(ranked), limit)] {
 		s.told = true
 	}
 	return t.filter(func(s *step) bool { return s.told })
+}
+
+// quotes reports whether the failure's message has a log line already, among a command's last output.
+func (t *teller) quotes(s *step) bool {
+	_, output, _ := strings.Cut(t.Message, "\n")
+	return s.note != nil && strings.Contains(output+"\n", " "+strings.TrimPrefix(s.note.Text, Logs)+"\n")
 }
 
 // rankCircumstances ranks what happened between the first and the last ranked step of a followed record.
@@ -69,7 +76,7 @@ func (t *teller) rankCircumstances() {
 	faults = slices.DeleteFunc(faults, func(s *step) bool { return s.at > to || s.fault.until < from })
 	raiseAll(faults, background)
 	raiseAll(slices.DeleteFunc(faults, func(s *step) bool { return !involved[s.who] || s.at < from }), direct)
-	raiseAll(t.filter(func(s *step) bool { return s.isWarning() && involved[s.who] && from <= s.at && s.at <= to }), repetition)
+	raiseAll(t.filter(func(s *step) bool { return s.isWarning() && involved[s.who] && from <= s.at && s.at <= to }), repetition) // the first one
 }
 
 // rankUpsets ranks all that departs from a quiet run.
