@@ -39,6 +39,7 @@ const (
 	ZombieWrite     = "zombie-write"
 	StalledGroup    = "stalled-group"
 	OpenTransaction = "open-transaction"
+	Unjudged        = "unjudged-records"
 )
 
 // String returns the message, the cause and the fix, on a line each.

@@ -25,6 +25,10 @@ type Log struct {
 	// Groups and Transactions are in the order of their first appearance.
 	Groups       []*Group
 	Transactions []*Transaction
+	// Compacted has the partitions in which compaction has been on.
+	Compacted map[Partition]bool
+	// Now is the time up to which the account goes.
+	Now env.Time
 	// Truncated: the run has exceeded a limit of the account, which ends there.
 	Truncated bool
 }
@@ -82,6 +86,8 @@ type Instance struct {
 	Nth int
 	// Harness: this is the test that feeds and checks the application, and no part of it.
 	Harness bool
+	// NoAcks: it has produced with acks=0. Failed: it has exited with an error.
+	NoAcks, Failed bool
 	// Stopping and End are nil until they happen. End is Exited or Killed.
 	Stopping, End *Event
 }
@@ -107,6 +113,8 @@ type Record struct {
 	// Offset is -1 unless the record is stored.
 	Offset api.Offset
 	Batch  *Batch
+	// RetryOf is the first attempt, if the record is sent again without idempotence.
+	RetryOf *Record
 	// Deliveries has the fetches that brought it to the application.
 	Deliveries []*Event
 }
@@ -129,7 +137,6 @@ type Batch struct {
 	Sent, Stored, Acknowledged, Refused *Event
 	Transaction                         *Transaction
 	Idempotent                          bool
-	Acks                                api.Acks
 	// RetryOf is the first batch in which the same instance has sent these records without idempotence.
 	RetryOf *Batch
 }
@@ -141,6 +148,8 @@ type Transaction struct {
 	// Begin is its first write or commit of offsets. End is nil while it is open.
 	Begin, End *Event
 	Committed  bool
+	// Offsets has the CommitSent events that take effect with it.
+	Offsets []*Event
 }
 
 // Group is a consumer group.
@@ -160,4 +169,6 @@ type Member struct {
 	By      *Instance
 	// Partitions has what the member was last told that it owns, in order.
 	Partitions []Partition
+	// known: the oracle has had the member. leaving: it has asked to leave.
+	known, leaving bool
 }

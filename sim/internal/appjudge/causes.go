@@ -1,0 +1,130 @@
+package appjudge
+
+// cause is a mistake and its fix. In the text, {} stands for the process.
+type cause struct{ text, fix string }
+
+const useTransactions = "write results and offsets in one transaction, or expect 'at least once' and deduplicate downstream"
+
+// Causes of missing results and early commits.
+var (
+	commitFirst = cause{
+		"commit before the work: {} committed the offset while the result was not yet acknowledged",
+		"produce, flush, then commit; turn auto-commit off (enable.auto.commit=false)",
+	}
+	commitFirstNoFlush = cause{
+		"commit before the work, and no flush at shutdown: {} exited with a committed record's result unsent",
+		"turn auto-commit off (enable.auto.commit=false); flush before each commit, also on SIGTERM",
+	}
+	commitPastUnfinished = cause{
+		"commit past unfinished work: {} finished a later record first, and committed that one's offset",
+		"in a pool, commit each partition only up to its oldest unfinished record",
+	}
+	commitOutsideTransaction = cause{
+		"offsets outside the transaction: {} committed the offset apart from the result's transaction",
+		"commit offsets only in the result's transaction (sendOffsetsToTransaction); turn auto-commit off",
+	}
+	commitUnread = cause{
+		"commit of unread records: {} committed an offset beyond what the group had fetched",
+		"commit the offset of the last finished record plus one, for its own partition; check any seek",
+	}
+	noFlush = cause{
+		"no flush at shutdown: {} was told to stop, and committed without waiting for the result",
+		"on SIGTERM, finish the work and flush the producer before the consumer commits or closes",
+	}
+	noAcks = cause{
+		"acks=0: {} does not learn whether a write is stored",
+		"set acks=all, and wait for each acknowledgement",
+	}
+	ignoredError = cause{
+		"ignored produce error: the write failed, and {} went on without it",
+		"check the outcome of each produce; after an error, retry or exit without a commit",
+	}
+	noRewind = cause{
+		"no rewind after an abort: the result's transaction failed, and {} went on with later records",
+		"after an abort, seek back to the committed offsets",
+	}
+	dropped = cause{
+		"dropped record: {} went past it, and no result reached a node",
+		"look for an ignored produce error, a swallowed exception or a missing flush; a filter needs 'at most once'",
+	}
+	startAtLatest = cause{
+		"start at the latest offset: {} began at the end of the partition, after this record",
+		"set auto.offset.reset=earliest (KafkaJS: fromBeginning)",
+	}
+	stuck = cause{
+		"stalled consumer: {} fetched the record, but nobody finished or committed it",
+		"look in the program's output for a hang or a repeated error; a Go test must Settle before it ends",
+	}
+	unread = cause{
+		"stalled consumer: no process fetched the record",
+		"check the subscription; keep polling after errors and rebalances, or exit with an error to be restarted",
+	}
+	leftOpen = cause{
+		"open transaction: {} neither committed nor aborted, so read_committed consumers wait for its timeout",
+		"end the transaction on every path, also at shutdown; keep the transactional.id across restarts",
+	}
+)
+
+// Causes of surplus and reordered results.
+var (
+	retry = cause{
+		"retry without idempotence: {} got no acknowledgement, and sent a stored batch again",
+		"set enable.idempotence=true",
+	}
+	overtakenRetry = cause{
+		"retry without idempotence: a write of {} failed or was delayed, and a later one overtook it",
+		"set enable.idempotence=true, or max.in.flight.requests.per.connection=1",
+	}
+	zombie = cause{
+		"zombie writer: {} was expelled from its group, and still wrote",
+		"write results and offsets in one transaction, with the consumer's current group metadata",
+	}
+	staleState = cause{
+		"state kept across a rebalance: {} wrote a result for a record from before it lost the partition",
+		"when partitions are revoked or lost, finish or drop their buffered records and state",
+	}
+	uncommittedRead = cause{
+		"uncommitted read: {} fetches with read_uncommitted, which delivers aborted records",
+		"set isolation.level=read_committed",
+	}
+	redeliveryAfterCrash = cause{
+		"redelivery after a crash: {} wrote the result, and died before the offset was committed",
+		useTransactions,
+	}
+	redeliveryAfterStop = cause{
+		"redelivery after a shutdown: {} wrote the result, and stopped without committing the offset",
+		"on SIGTERM, flush and commit; against crashes, write results and offsets in one transaction",
+	}
+	redelivery = cause{
+		"redelivery after a rebalance or seek: {} wrote the result, but had not committed the offset",
+		useTransactions,
+	}
+	rewound = cause{
+		"redelivery of a committed record: {} began below an offset that the group had committed",
+		"resume at the committed offset; never commit an older one, such as one kept across a rebalance",
+	}
+	twoReaders = cause{
+		"no common group: {} and another consumer read the partition independently",
+		"give all instances the same group.id, also across restarts",
+	}
+	restarted = cause{
+		"repeat after a restart: {} wrote what an earlier process had written; idempotence ends with a process",
+		"save the progress in the same transaction, or expect 'at least once' and deduplicate downstream",
+	}
+	sentAgain = cause{
+		"repeated send: {} sent it again as a new record, which idempotence cannot recognize",
+		"leave retries to an idempotent producer; if the records are meant to differ, identify them by another part",
+	}
+	concurrent = cause{
+		"work out of order: {} sent the later record's result first",
+		"handle the records of a partition one after the other, retries included",
+	}
+)
+
+// Causes in the rule.
+var (
+	noIdentity = cause{
+		"the rule ignores records that lack the part which it compares",
+		"identify records by a part that all of them have",
+	}
+)

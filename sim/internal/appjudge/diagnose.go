@@ -1,0 +1,181 @@
+package appjudge
+
+import (
+	"cmp"
+
+	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/applog"
+)
+
+// workTime is how long a process is taken to hold unfinished work. It affects causes, never verdicts.
+const workTime = 10 * env.Second
+
+// blame is a cause with its evidence. The instance and the culprit may be nil.
+type blame struct {
+	cause
+	instance *applog.Instance
+	culprit  *event
+}
+
+func blameWrite(c cause, r *record) blame { return blame{c, writer(r), r.Batch.Sent} }
+
+func blameCommit(c cause, commit *event) blame { return blame{c, commit.By, commit} }
+
+func crashed(in *applog.Instance) bool {
+	return in.End != nil && (in.End.Kind == applog.Killed || in.Failed)
+}
+
+func (m *matching) whyEarly(input, result *record, commit *event) blame {
+	switch {
+	case result.Batch.Transaction != nil:
+		return blameCommit(commitOutsideTransaction, commit)
+	case writer(result).NoAcks:
+		return blameCommit(noAcks, commit)
+	case commit.By.Stopping.Before(commit.Request):
+		return blameCommit(noFlush, commit)
+	case !cmp.Or(result.RetryOf, result).Batch.Sent.Before(m.overtaking(input, commit)):
+		return blameCommit(commitPastUnfinished, commit)
+	}
+	return blameCommit(commitFirst, commit)
+}
+
+// overtaking returns the Sent event of a later input's result for which a commit has waited, or nil.
+func (m *matching) overtaking(input *record, commit *event) *event {
+	inputs := m.inputs[input.Partition]
+	newest := last(inputs[:len(inputs)-len(applog.From(inputs, commit.Offset))])
+	if r := m.resultOf[newest]; newest != input && r != nil && secured(r).Before(decided(commit)) {
+		return r.Batch.Sent
+	}
+	return nil
+}
+
+// whyMissing tells a lost input from one that is still to be processed. The attempt at its result may be
+// nil. habit is the usual cause of the run's early commits, if it has any.
+func (m *matching) whyMissing(input, attempt *record, habit cause) (name string, _ blame) {
+	commit, jump, delivery := m.commitOf(input), m.jumpOver(input), last(input.Deliveries)
+	switch {
+	case jump.Before(commit) && (delivery == nil || m.writers[jump.By.Process] && len(received(input, jump)) == 0):
+		return LostResult, blame{startAtLatest, jump.By, jump}
+	case commit != nil:
+		return LostResult, m.whyLost(input, attempt, commit, habit)
+	case attempt != nil && attempt.Batch.Stored != nil && !attempt.Aborted():
+		return NotProcessed, blameWrite(leftOpen, attempt)
+	case delivery == nil:
+		return NotProcessed, m.whyUnread(input)
+	case m.resultOf[last(m.inputs[input.Partition])] == nil || crashed(delivery.By):
+		return NotProcessed, blame{cause: stuck, instance: delivery.By}
+	case attempt != nil:
+		return LostResult, whyUnstored(attempt)
+	}
+	return LostResult, blame{cause: dropped, instance: delivery.By}
+}
+
+func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) blame {
+	in := commit.By
+	cutShort := in.End != nil && in.End.At-commit.At < workTime
+	overtaken := m.overtaking(input, commit) != nil
+	switch {
+	case len(input.Deliveries) == 0:
+		return blameCommit(commitUnread, commit)
+	case in.NoAcks:
+		return blameCommit(noAcks, commit)
+	case attempt != nil && attempt.Batch.Transaction != nil && commit.Transaction == nil:
+		return blameCommit(commitOutsideTransaction, commit)
+	case attempt != nil && writer(attempt) == in && (attempt.Aborted() || m.wentOn(attempt) || habit == cause{} && commit.Before(in.Stopping)):
+		return whyUnstored(attempt)
+	case in.Stopping.Before(commit.Request) && in.End != nil && in.End.Kind == applog.Exited && !overtaken:
+		return blameCommit(noFlush, commit)
+	case habit == commitFirst && cutShort && in.Stopping != nil && !crashed(in):
+		return blameCommit(commitFirstNoFlush, commit)
+	case habit != cause{} && (cutShort || crashed(in)):
+		return blameCommit(habit, commit)
+	case cutShort && crashed(in) && overtaken:
+		return blameCommit(commitPastUnfinished, commit)
+	case cutShort && crashed(in):
+		return blameCommit(commitFirst, commit)
+	}
+	return blameCommit(dropped, commit)
+}
+
+func whyUnstored(attempt *record) blame {
+	switch b := attempt.Batch; {
+	case b.Transaction != nil:
+		return blame{noRewind, writer(attempt), b.Transaction.End}
+	case writer(attempt).NoAcks:
+		return blameWrite(noAcks, attempt)
+	default:
+		return blame{ignoredError, writer(attempt), cmp.Or(b.Refused, b.Sent)}
+	}
+}
+
+func (v *evidence) whyUnread(r *record) blame {
+	if open := v.firstOpen[r.Partition]; open != nil && open.Offset < r.Offset {
+		return blameWrite(leftOpen, open)
+	}
+	return blame{cause: unread}
+}
+
+func (m *matching) whyDouble(input, earlier, later *record) blame {
+	before, again := received(input, earlier.Batch.Sent), received(input, later.Batch.Sent)
+	sameDelivery := last(before) == last(again)
+	if later.RetryOf != nil && (sameDelivery || later.Timestamp == earlier.Timestamp) {
+		return blameWrite(retry, later)
+	}
+	for _, r := range []*record{later, earlier} {
+		if why, found := m.afterLoss(input, r); found {
+			return why
+		}
+	}
+	switch in := writer(earlier); {
+	case sameDelivery && m.revokedBetween(first(before), earlier.Batch.Sent):
+		return blameWrite(staleState, earlier) // it has held both deliveries
+	case sameDelivery || len(again) == 0 || len(before) == 0:
+		return whyRepeated(earlier, later)
+	case last(before).Group != last(again).Group || last(again).Group == nil && in != writer(later) && !in.End.Before(last(again)):
+		return blame{twoReaders, in, last(again)}
+	case m.commitOf(input).Before(last(again)):
+		return blame{rewound, writer(later), last(again)}
+	case in.End.Before(last(again)) && crashed(in):
+		return blame{redeliveryAfterCrash, in, last(again)}
+	case in.Stopping.Before(last(again)):
+		return blame{redeliveryAfterStop, in, last(again)}
+	default:
+		return blame{redelivery, in, last(again)}
+	}
+}
+
+// afterLoss blames a result whose writer had lost the input's partition since it received the input.
+func (m *matching) afterLoss(input, result *record) (_ blame, found bool) {
+	sent := result.Batch.Sent
+	delivery := last(received(input, sent))
+	switch {
+	case delivery == nil:
+	case m.expulsion(sent) != nil:
+		return blameWrite(zombie, result), true
+	case result.Batch.Transaction != nil && m.expulsion(secured(result)) != nil:
+		return blame{zombie, sent.By, secured(result)}, true
+	case m.revokedBetween(delivery, sent), result.Batch.Transaction != nil && m.revokedBetween(delivery, secured(result)):
+		return blameWrite(staleState, result), true
+	}
+	return blame{}, false
+}
+
+func whyRepeated(earlier, later *record) blame {
+	switch {
+	case later.RetryOf != nil:
+		return blameWrite(retry, later)
+	case writer(earlier).End.Before(later.Batch.Sent):
+		return blameWrite(restarted, later)
+	}
+	return blameWrite(sentAgain, later)
+}
+
+func (m *matching) whyReordered(late pair, ahead *record) blame {
+	if r := late.result; r.RetryOf != nil || !r.Batch.Idempotent && r.Batch.Sent.Before(ahead.Batch.Sent) {
+		return blameWrite(overtakenRetry, r)
+	}
+	if why, found := m.afterLoss(late.input, late.result); found {
+		return why
+	}
+	return blameWrite(concurrent, late.result)
+}

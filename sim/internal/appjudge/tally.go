@@ -1,0 +1,106 @@
+package appjudge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// The limits of what a finding shows.
+const (
+	maxQuotedRunes = 40
+	maxListed      = 8
+)
+
+// tally counts cases by name and cause, and keeps the first of each.
+type tally []sample
+
+type sample struct {
+	Finding
+	cause cause
+	count int
+}
+
+// add counts a case. It calls message only for the first of its kind. Records may be nil.
+func (t *tally) add(name string, why blame, message func() string, records ...*record) {
+	if i := slices.IndexFunc(*t, func(s sample) bool { return s.Name == name && s.cause == why.cause }); i >= 0 {
+		(*t)[i].count++
+		return
+	}
+	f := Finding{Name: name, Message: message(), Cause: why.text, Fix: why.fix, Records: present(records...), Culprit: why.culprit}
+	if why.instance != nil {
+		f.Cause = strings.Replace(why.text, "{}", why.instance.Process, 1)
+	}
+	*t = append(*t, sample{f, why.cause, 1})
+}
+
+// usual returns the sample of a name's most frequent cause, with the count of all its causes.
+func (t tally) usual(name string) (best sample) {
+	total := 0
+	for _, s := range t {
+		if s.Name != name {
+			continue
+		}
+		if total += s.count; s.count > best.count {
+			best = s
+		}
+	}
+	best.count = total
+	return best
+}
+
+// findings returns one finding for each name.
+func (t tally) findings() (findings []Finding) {
+	for _, s := range t {
+		if slices.ContainsFunc(findings, func(f Finding) bool { return f.Name == s.Name }) {
+			continue
+		}
+		if s = t.usual(s.Name); s.count > 1 {
+			s.Message += fmt.Sprintf(" (and %d more)", s.count-1)
+		}
+		findings = append(findings, s.Finding)
+	}
+	return findings
+}
+
+func present(records ...*record) []*record {
+	return slices.DeleteFunc(records, func(r *record) bool { return r == nil })
+}
+
+func describe(r *record) string {
+	if r.Key == nil {
+		return fmt.Sprintf("%s (value %s)", place(r), quote(r.Value))
+	}
+	return fmt.Sprintf("%s (key %s, value %s)", place(r), quote(r.Key), quote(r.Value))
+}
+
+func place(r *record) string {
+	if r.Offset < 0 {
+		return "a record for " + r.Partition.String()
+	}
+	return fmt.Sprintf("%v@%d", r.Partition, r.Offset)
+}
+
+// quote returns the beginning of a user's bytes as printable text. JSON stays readable in single quotes.
+func quote(data []byte) string {
+	if data == nil {
+		return "null"
+	}
+	text := fmt.Sprintf("%.*q", maxQuotedRunes, data)
+	if inner := text[1 : len(text)-1]; strings.Contains(inner, `"`) && !strings.Contains(inner, "'") {
+		text = "'" + strings.ReplaceAll(inner, `\"`, `"`) + "'"
+	}
+	if utf8.RuneCount(data) > maxQuotedRunes {
+		text += "..."
+	}
+	return text
+}
+
+func list(names []string) string {
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", list(names[:maxListed]), len(names)-maxListed)
+	}
+	return cmp.Or(strings.Join(names, ", "), "none")
+}
