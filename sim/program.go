@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-mq/reprise/broker"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/plan"
+	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/testbed"
 	"github.com/reprise-mq/reprise/sim/tracehash"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -42,4 +43,12 @@ func (r *run) beginProgram() {
 	r.BeginFaults()
 	r.inspectRegularly()
 	r.availability.Watch()
+}
+
+// details returns the recorder of messages, writes and states of replicas, which may be nil.
+func (r *run) details() *recording.Recorder {
+	if r.program != nil && r.program.Brief() {
+		return nil
+	}
+	return r.Recording
 }

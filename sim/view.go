@@ -30,7 +30,7 @@ type watcher struct{ *run }
 
 // Called implements world.Watcher.
 func (w watcher) Called(host env.Endpoint, op disk.Operation) {
-	w.Recording.Called(host, op)
+	w.details().Called(host, op)
 	if d := w.nemesis.Disaster; d.Recovering() {
 		d.Called(host, op)
 		w.nemesis.Recovering(host)
@@ -43,7 +43,7 @@ func (w watcher) Called(host env.Endpoint, op disk.Operation) {
 
 // Durable implements world.Watcher.
 func (w watcher) Durable(host env.Endpoint, op disk.Operation) {
-	w.Recording.Durable(host, op)
+	w.details().Durable(host, op)
 	if !w.nemesis.Disaster.Recovering() {
 		w.Oracle.Durable(host, op)
 	}
@@ -60,7 +60,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 	if w.program != nil {
 		w.program.Sent(from, to, m) // first, because it numbers the records that the recording names
 	}
-	w.Recording.Sent(from, to, m, number)
+	w.details().Sent(from, to, m, number)
 	if d := w.nemesis.Disaster; d == nil {
 		w.producers.Sent(m)
 	} else if d.Sent(from, to, m) {
@@ -78,7 +78,7 @@ func (w watcher) Sent(from, to env.Endpoint, m *api.Message, number uint64) {
 
 // Delivered implements world.Watcher.
 func (w watcher) Delivered(from, to env.Endpoint, frame []byte, number uint64) {
-	w.Recording.Delivered(to, number)
+	w.details().Delivered(to, number)
 	if sender := w.cluster.Sender(from); sender != nil {
 		w.Oracle.Delivered(sender.Host.Name, to)
 	}
@@ -126,6 +126,9 @@ func (w watcher) recordStates(host env.Endpoint) {
 	}
 	_, id := node.Broker().Identity()
 	w.Recording.Identified(host, id)
+	if w.details() == nil {
+		return
+	}
 	for _, v := range node.Broker().Replicas() {
 		w.Recording.Replica(host, w.stateOf(host, v))
 	}

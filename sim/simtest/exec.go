@@ -17,6 +17,7 @@ import (
 //
 // The program finds the cluster at the loopback addresses in KAFKA_BOOTSTRAP_SERVERS. They also replace
 // "{brokers}" in Args and Env. REPRISE_SEED has the seed, and REPRISE_PROCESS the name of the process.
+// The program may send up to 128 MiB in a run.
 type Command struct {
 	// Args has the program and its arguments. No shell reads them.
 	Args []string
@@ -63,7 +64,8 @@ func (c *Cluster) Exec(name string, cmd Command) {
 }
 
 // RunCommand runs a command once on the body's machine, and waits for it. The faults of processes do not
-// hit it, and it need not connect. If its exit status is not 0, the error has its last output.
+// hit it, and it need not connect. If its exit status is not 0, the error has its last output. What it
+// leaves running in the background is killed.
 func (c *Cluster) RunCommand(cmd Command) error {
 	x := c.prepare(bodyName, cmd)
 	err := x.execute(c.self)

@@ -13,6 +13,9 @@ import (
 	"github.com/reprise-mq/reprise/sim/simtest/internal/child"
 )
 
+// maxSentBytes bounds the requests of a command in one run.
+const maxSentBytes = 128 << 20
+
 // executable is a Command in a run, across its restarts.
 type executable struct {
 	Command
@@ -24,6 +27,7 @@ type executable struct {
 	running sync.Mutex
 	// connected: one of its processes has sent a request.
 	connected atomic.Bool
+	sentBytes atomic.Int64
 	// supervised: Exec has started it. Only the world's goroutine may use this field.
 	supervised bool
 }
@@ -53,7 +57,7 @@ func (x *executable) execute(in *instance) error {
 	if in.ctx.Err() != nil || isClosed(x.run.scheduler.over) {
 		return nil
 	}
-	session := x.ports.Serve(bridge.Hooks{Dial: Dialer(in.ctx), Requested: func() { x.connected.Store(true) }, Failed: x.refuse})
+	session := x.ports.Serve(bridge.Hooks{Dial: Dialer(in.ctx), Requested: x.requested, Failed: x.refuse})
 	defer session.Close(in.dead)
 	x.output.reset()
 	process, err := child.Start(x.command(), func(line []byte) {
@@ -70,6 +74,13 @@ func (x *executable) execute(in *instance) error {
 		in.unlessDown(func() { in.adopt(process) })
 	}
 	return x.supervise(in, process)
+}
+
+func (x *executable) requested(bytes int) {
+	x.connected.Store(true)
+	if x.sentBytes.Add(int64(bytes)) > maxSentBytes {
+		x.refuse(fmt.Errorf("has sent more than %d MiB, and the simulated cluster keeps all in memory; give it less work", maxSentBytes>>20))
+	}
 }
 
 func (x *executable) command() *exec.Cmd {
@@ -93,13 +104,7 @@ func (x *executable) command() *exec.Cmd {
 // adopt lets faults signal a process from the world's goroutine. So a killed process is dead before its
 // connections break, and cannot react to that.
 func (in *instance) adopt(process *child.Process) {
-	cancel := in.cancel
-	in.cancel = func() {
-		if in.down.Load() {
-			process.Kill()
-		}
-		cancel()
-	}
+	in.destroy = process.Kill
 	if in.freeze = process.Freeze; in.pauses > 0 {
 		in.freeze(true)
 	}

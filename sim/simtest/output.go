@@ -6,13 +6,15 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
 
-// Limits of a command's output, from one start to its end.
+// Limits of a command's output.
 const (
-	// maxLoggedLines go to the run's log.
-	maxLoggedLines = 2_000
+	// A command may add burstLines to the run's log at once, and then one line for each lineEvery.
+	burstLines = 1_000
+	lineEvery  = 20 * env.Millisecond
 	// maxLastLines go into an error.
 	maxLastLines = 20
 )
@@ -24,15 +26,19 @@ var (
 
 // output keeps what a command prints. Any goroutine may use it.
 type output struct {
-	mu    sync.Mutex
-	count int
-	last  []string
+	mu sync.Mutex
+	// last has the last lines of the latest process.
+	last []string
+	// paidUntil advances by lineEvery with each line that is logged.
+	paidUntil env.Time
+	// omitted counts the lines since then.
+	omitted int
 }
 
 func (o *output) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.count, o.last = 0, nil
+	o.last = nil
 }
 
 func (o *output) add(in *instance, line string) {
@@ -42,13 +48,17 @@ func (o *output) add(in *instance, line string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last = append(o.last[max(len(o.last)+1-maxLastLines, 0):], line)
-	name := recording.Logged
-	switch o.count++; {
-	case o.count > maxLoggedLines+1:
+	now := in.run.scheduler.now()
+	if o.paidUntil >= now+burstLines*lineEvery {
+		o.omitted++
 		return
-	case o.count > maxLoggedLines:
-		line = fmt.Sprintf("(the output after %d lines is left out)", maxLoggedLines)
-	case warningLine.MatchString(line):
+	}
+	if o.omitted > 0 {
+		line = fmt.Sprintf("(%d lines are left out) %s", o.omitted, line)
+	}
+	o.paidUntil, o.omitted = max(o.paidUntil, now)+lineEvery, 0
+	name := recording.Logged
+	if warningLine.MatchString(line) {
 		name = recording.Warned
 	}
 	in.run.scheduler.post(func() { in.log(name, line) }) // also if it is down, because it printed this before
@@ -58,7 +68,7 @@ func (o *output) add(in *instance, line string) {
 func (o *output) explain(err error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if err == nil || o.count == 0 {
+	if err == nil || len(o.last) == 0 {
 		return err
 	}
 	return fmt.Errorf("%w\nIts last output:\n    %s", err, strings.Join(o.last, "\n    "))

@@ -15,6 +15,8 @@ const (
 	// maxLag is how much a world that has not had a processor catches up. The rest of that time never
 	// passes in it, because sessions would expire while their heartbeats wait in a socket.
 	maxLag = 200 * env.Millisecond
+	// maxRealTimeEvents is below the number at which the simulator blames the broker for an endless loop.
+	maxRealTimeEvents = 2_500_000
 )
 
 // wallClock ties a world to real time.
@@ -74,6 +76,17 @@ func (s *scheduler) hurry(f func()) {
 	s.wall.hurried = false
 	s.wall.set(s.world.Agenda.Now())
 }
+
+// limitWork ends a run whose programs make more requests than the simulator is made for.
+func (r *run) limitWork() {
+	if r.World.Agenda.Taken() > maxRealTimeEvents && !isClosed(r.scheduler.over) {
+		r.Fail(misuse, "the run needs more than %d simulated events; give the programs fewer records, or let them write in batches", maxRealTimeEvents)
+	}
+	r.World.Agenda.After(env.Time(pollEvery), r.limitWork)
+}
+
+// Brief implements program.Program.
+func (r *run) Brief() bool { return r.brief }
 
 // inRealTime is enclose without a bubble. No command outlives it, even if f panics.
 func (r *run) inRealTime(f func()) *breakdown {

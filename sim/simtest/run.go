@@ -17,6 +17,8 @@ import (
 	"github.com/reprise-mq/reprise/checker"
 	"github.com/reprise-mq/reprise/sim"
 	"github.com/reprise-mq/reprise/sim/cluster"
+	"github.com/reprise-mq/reprise/sim/internal/appjudge"
+	"github.com/reprise-mq/reprise/sim/internal/applog"
 	"github.com/reprise-mq/reprise/sim/internal/program"
 	"github.com/reprise-mq/reprise/sim/internal/wirehistory"
 	"github.com/reprise-mq/reprise/sim/plan"
@@ -47,6 +49,8 @@ type run struct {
 	// mayLeak: a fault has killed a process with a Kafka client. Such a client may retry a write for ever,
 	// whatever its context, so goroutines that are left are no bug of the program.
 	mayLeak bool
+	// brief: the recording has no messages and writes, which would double the cost of the run.
+	brief bool
 }
 
 // outcome is the result of a run.
@@ -64,6 +68,9 @@ type outcome struct {
 	tally             tally
 	trace             string
 	missed, warnings  []string
+	// account is what the program did, or nil. findings is what the judge has found in it.
+	account  *applog.Log
+	findings []appjudge.Finding
 }
 
 // summary returns what is needed to compare later runs with this one, without its large recording.
@@ -88,7 +95,7 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 		return &outcome{name: interrupted, final: true}
 	}
 	r := &run{ctx: ctx, config: &s.config, body: s.body, planned: faults, owners: map[goroutineID]*instance{}, traffic: newTraffic()}
-	r.faults.run = r
+	r.faults.run, r.brief = r, s.config.RealTime && !s.detailed
 	o, failedBefore := &outcome{faults: faults, plan: s.config.plan(s.seed)}, s.testFailed()
 	play := func() { o.result = runProgram(o.plan, sim.Options{Record: record}, r) }
 	var broken *breakdown
@@ -142,6 +149,7 @@ func (r *run) Play(stage program.Stage) {
 	r.Stage = stage
 	r.scheduler.attach(r.World, r.Plan.Seed)
 	if r.config.RealTime {
+		r.limitWork()
 		defer context.AfterFunc(r.ctx, func() { r.scheduler.post(func() { r.Fail(interrupted, "%v", r.ctx.Err()) }) })()
 	}
 	c := &Cluster{run: r, self: r.addProcess(bodyName, nil).boot()}

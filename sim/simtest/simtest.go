@@ -137,6 +137,8 @@ type search struct {
 	underRapid bool
 	// seed is the current seed.
 	seed uint64
+	// detailed: the broker has failed, so further runs in real time record what its nodes do.
+	detailed bool
 	// remarks counts the weak seeds and the warnings.
 	remarks int
 }

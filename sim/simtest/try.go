@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 )
 
 // Label is what the report of Try says in the place of a test's name and command.
@@ -65,10 +67,16 @@ func (s *search) try(ctx context.Context) (*Result, error) {
 	case misuse:
 		return nil, errors.New(o.message)
 	}
+	s.detailed = o.blamesBroker()
 	return &Result{
 		Seed: s.seed, Weak: o.name == "" && o.tally.planned != 0 && o.tally.count == 0,
 		Struck: o.tally.count, Missed: o.missed, Warnings: o.warnings, search: *s, first: o,
 	}, nil
+}
+
+func (o *outcome) blamesBroker() bool {
+	judged := slices.ContainsFunc(o.findings, func(f appjudge.Finding) bool { return string(f.Name) == o.name })
+	return o.name != "" && headlines[o.name] == "" && !judged
 }
 
 // Repeat runs a failed seed so many more times with the same faults, up to jobs at a time. It returns how

@@ -24,6 +24,8 @@ type Program interface {
 	Play(Stage)
 	// Sent is called with each message.
 	Sent(from, to env.Endpoint, m *api.Message)
+	// Brief reports whether a recording leaves out messages, writes and the states of replicas.
+	Brief() bool
 	// Logs is called once, before the checker. It returns the records of all partitions.
 	Logs() *checker.Facts
 }

@@ -65,8 +65,8 @@ func (p *Ports) translate(host *string, port *int32) {
 type Hooks struct {
 	// Dial opens a connection to a simulated node. It must bound the number of open connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Requested is called for each request.
-	Requested func()
+	// Requested is called with the size of each request.
+	Requested func(bytes int)
 	// Failed is called if the program cannot be served. The error reads well after the program's name.
 	Failed func(error)
 }

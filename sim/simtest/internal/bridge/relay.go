@@ -58,7 +58,7 @@ func (r *relay) forwardRequests() error {
 		if err != nil {
 			return err
 		}
-		r.hooks.Requested()
+		r.hooks.Requested(len(frame))
 		r.note(h)
 		if _, err := r.node.Write(frame); err != nil {
 			return err

@@ -2,7 +2,7 @@
 // and none outlives the command or this process, even if this process gets SIGKILL.
 //
 // The command gets its own session and process group. On Linux the package also follows descendants into
-// other process groups. It cannot follow a daemon that leaves both its group and its parent at once.
+// other process groups. A daemon escapes only if it leaves its group, its parent and its output behind.
 package child
 
 import (
@@ -19,7 +19,9 @@ const (
 	maxLineBytes = 16 << 10
 	// followEvery is the interval of the search for new process groups.
 	followEvery = time.Second
-	// drainTime bounds the wait for the end of the output after SIGKILL. A daemon may hold the pipe open.
+	// dyingTime is the time after SIGKILL from which an open output suggests a daemon.
+	dyingTime = 200 * time.Millisecond
+	// drainTime bounds the further wait for the end of the output.
 	drainTime = 5 * time.Second
 )
 
@@ -100,12 +102,21 @@ func (p *Process) supervise(cmd *exec.Cmd, pipe *os.File, output func([]byte)) {
 		}
 	}
 	p.family.close()
-	select {
-	case <-drained:
-	case <-time.After(drainTime):
+	if !closesWithin(drained, dyingTime) {
+		killWriters(pipe)
+		closesWithin(drained, drainTime)
 	}
 	pipe.Close()
 	<-drained
+}
+
+func closesWithin(c <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-c:
+		return true
+	case <-time.After(limit):
+		return false
+	}
 }
 
 func (p *Process) follow() {

@@ -74,10 +74,12 @@ func TestKillReachesOtherProcessGroups(t *testing.T) {
 	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
 		t.Skip("this system does not list children")
 	}
-	checkKills(t, func() func() {
-		p, _ := start(t, "setsid "+sleeper+" & wait")
-		return p.Kill
-	})
+	for _, script := range []string{"setsid " + sleeper + " 2>&- 3>&- & wait", "(setsid " + sleeper + " &); sleep 200"} {
+		checkKills(t, func() func() {
+			p, _ := start(t, script)
+			return p.Kill
+		})
+	}
 }
 
 func TestGrandchildrenEndWithTheCommand(t *testing.T) {

@@ -21,4 +21,6 @@ func (*family) kill()       {}
 func (*family) freeze(bool) {}
 func (*family) close()      {}
 
+func killWriters(*os.File) {}
+
 func diedOfTerminate(*os.ProcessState) bool { return false }

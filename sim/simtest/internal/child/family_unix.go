@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,6 +112,25 @@ func childrenOf(pid int) (children []int) {
 		}
 	}
 	return children
+}
+
+// killWriters kills the processes that have inherited a pipe as their output. It needs Linux's /proc.
+func killWriters(pipe *os.File) {
+	info, err := pipe.Stat()
+	if err != nil {
+		return
+	}
+	name := fmt.Sprintf("pipe:[%d]", info.Sys().(*syscall.Stat_t).Ino)
+	links, _ := filepath.Glob("/proc/[1-9]*/fd/[123]") // the pattern is valid
+	for _, link := range links {
+		if target, _ := os.Readlink(link); target != name {
+			continue
+		}
+		pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
+		if end, err := os.Lstat(link); err == nil && end.Mode()&syscall.S_IWUSR != 0 && pid > 0 && pid != os.Getpid() {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited by now
+		}
+	}
 }
 
 // diedOfTerminate also accepts the exit status by which shells and the JVM report SIGTERM.
