@@ -22,7 +22,7 @@ import (
 
 var (
 	faultTime = flag.Duration("faults", 0, "how long a pipeline is under faults; it gets each kind at least once")
-	faultSeed = flag.Uint64("seed", 1, "chooses the nodes and workers that the faults hit")
+	faultSeed = flag.Uint64("seed", 1, "the seed of the pipelines, and the first seed of the relays")
 )
 
 // stages are the topics of a pipeline. Each step copies one of them to the next.

@@ -1,0 +1,150 @@
+package clients
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/reprise-mq/reprise/cmd/internal/processtest"
+)
+
+var (
+	relaySeeds = flag.Uint64("seeds", 10, "how many seeds each library gets in each mode")
+	relayJobs  = flag.Int("jobs", 8*runtime.NumCPU(), "how many of these seeds run at the same time")
+)
+
+// seedSpacing is the distance between the first seeds of two rows, so that each row has other faults.
+const seedSpacing = 1000
+
+// Each library's relay runs in each mode through "reprise-sim exec". The test logs the table of docs/kafka.md.
+func TestLibrariesUnderFaults(t *testing.T) {
+	onlyByMakeClients(t)
+	rows := runRelays(t, append(goRelayLibraries(t), installedRelayLibraries(t)...), *relaySeeds)
+	table := "| library | version | mode | rule | seeds passed | faults struck |\n|---|---|---|---|--:|--:|\n"
+	for _, r := range rows {
+		if r.ran > 0 {
+			table += fmt.Sprintf("| %s | %s | %s | %s | %d of %d | %d |\n", r.name, r.version, r.mode, r.rule(), r.passed, r.ran, r.struck)
+		}
+	}
+	t.Log("\n" + table)
+	check(t, os.WriteFile(installed(t, "faults.md"), []byte(table), 0o666))
+}
+
+// This slice of TestLibrariesUnderFaults needs nothing but Go.
+func TestGoLibrariesUnderFaults(t *testing.T) {
+	t.Parallel()
+	runRelays(t, goRelayLibraries(t), 1)
+}
+
+// row is a library in one mode.
+type row struct {
+	relayLibrary
+	mode      mode
+	firstSeed uint64
+
+	mu sync.Mutex
+	// ran and passed count seeds, and struck counts faults.
+	ran, passed, struck int
+}
+
+// runRelays runs a subtest LIBRARY/MODE/SEED for each seed. Runs mostly wait, so many share a core.
+func runRelays(t *testing.T, libraries []relayLibrary, seeds uint64) (rows []*row) {
+	for _, l := range libraries {
+		for _, m := range l.modes {
+			rows = append(rows, &row{relayLibrary: l, mode: m, firstSeed: *faultSeed + seedSpacing*uint64(len(rows))})
+		}
+	}
+	processtest.Simulator.Path(t)
+	feed, slots := writeFeed(t), make(chan struct{}, max(1, *relayJobs))
+	var all sync.WaitGroup
+	for i := range seeds {
+		for _, r := range rows {
+			slots <- struct{}{}
+			all.Go(func() {
+				defer func() { <-slots }()
+				seed := r.firstSeed + i
+				t.Run(fmt.Sprintf("%s/%s/%d", r.name, r.mode, seed), func(t *testing.T) { r.run(t, seed, feed) })
+			})
+		}
+	}
+	all.Wait()
+	return rows
+}
+
+// writeFeed returns a file of records with a few keys and distinct values.
+func writeFeed(t *testing.T) string {
+	var lines []byte
+	for i := range 200 {
+		lines = fmt.Appendf(lines, `{"key": "key-%d", "value": "value-%d"}`+"\n", i%keys, i)
+	}
+	path := filepath.Join(t.TempDir(), "input.jsonl")
+	check(t, os.WriteFile(path, lines, 0o600))
+	return path
+}
+
+func (r *row) run(t *testing.T, seed uint64, feed string) {
+	args := []string{
+		"exec", "--seed", fmt.Sprint(seed), "--json", "--repeat=1", "--no-shrink", "--out", t.ArtifactDir(),
+		"--feed", relayInput + "=" + feed, "--expect", relayInput + " -> " + relayOutput + ": " + r.rule(),
+	}
+	out := processtest.Simulator.Run(t, "", slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)})...)
+	var outcome struct {
+		Verdict  string
+		Struck   int
+		Warnings []string
+	}
+	err := json.Unmarshal([]byte(out.Output), &outcome)
+	passed := err == nil && out.Code == 0 && outcome.Verdict == "pass" && !slices.ContainsFunc(outcome.Warnings, r.rulesOut)
+	t.Log(out.Errors)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ran++
+	r.struck += outcome.Struck
+	if !passed {
+		t.Fatalf("exit code %d, verdict %q, warnings %q", out.Code, outcome.Verdict, outcome.Warnings)
+	}
+	r.passed++
+}
+
+// flags returns the processes and faults of a seed. Drawn faults end before a default timeout does, so two
+// seeds of ten also lose a node for longer, and let sessions and transactions run out.
+func (r *row) flags(seed uint64) []string {
+	flags := []string{"--fault-time=15s", "--instances=2"}
+	if r.mode == plain {
+		flags = []string{"--fault-time=15s", "--topic=" + relayInput + ":1"}
+	}
+	if kind, long := map[uint64]string{3: "pause-node", 6: "crash"}[seed%10]; long {
+		flags = append(flags, "--full-timeouts", "--faults=any", "--fault="+kind+",target="+relayOutput+"/0,at=2s,for=40s")
+	}
+	return flags
+}
+
+// rule is what the relay's settings promise.
+func (r *row) rule() string {
+	switch {
+	case r.mode == transactions:
+		return "once by value, in order"
+	case r.idempotent:
+		return "at least once by value, in order"
+	}
+	return "at least once by value"
+}
+
+// rulesOut reports whether the relay's settings promise that a warning does not occur.
+func (r *row) rulesOut(warning string) bool {
+	switch name, _, _ := strings.Cut(warning, ":"); name {
+	case "stored-twice":
+		return r.idempotent || r.mode == transactions
+	case "zombie-write":
+		return r.mode == transactions
+	}
+	return true
+}
