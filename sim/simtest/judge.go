@@ -1,6 +1,12 @@
 package simtest
 
-import "github.com/reprise-mq/reprise/sim/internal/appjudge"
+import (
+	"fmt"
+
+	"github.com/reprise-mq/reprise/sim/internal/appjudge"
+	"github.com/reprise-mq/reprise/sim/internal/applog"
+	"github.com/reprise-mq/reprise/sim/oracle"
+)
 
 // Rule tells what a rule of Config.Expect is about.
 type Rule struct {
@@ -14,4 +20,91 @@ type Rule struct {
 func ParseRule(text string) (Rule, error) {
 	r, err := appjudge.ParseRule(text)
 	return Rule{Inputs: r.Inputs, Outputs: r.Outputs, ByKey: r.By.Part == "key"}, err
+}
+
+const maxRules = 100
+
+func parseRules(texts []string) (rules []appjudge.Rule, _ error) {
+	if len(texts) > maxRules {
+		return nil, fmt.Errorf("there are %d rules; at most %d are possible", len(texts), maxRules)
+	}
+	for _, text := range texts {
+		rule, err := appjudge.ParseRule(text)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// judge keeps the account of what the program does, and has the findings on it.
+type judge struct {
+	applog.Recorder
+	rules []appjudge.Rule
+	// starts counts the instances of each process.
+	starts map[string]int
+	// misses is the last answer of missesResults, when the account had missesAt events.
+	misses   bool
+	missesAt int
+	// account and findings are set by judgeProgram.
+	account  *applog.Log
+	findings []appjudge.Finding
+}
+
+func (r *run) beginJudging() {
+	rules, _ := parseRules(r.config.Expect) // Config.check has seen them
+	r.judge = judge{Recorder: applog.NewRecorder(r.Run), rules: rules, starts: map[string]int{}}
+}
+
+func (j *judge) started(process string) *applog.Instance {
+	j.starts[process]++
+	in := &applog.Instance{Process: process, Nth: j.starts[process], Harness: process == bodyName}
+	j.Note(in, applog.Started)
+	return in
+}
+
+func (j *judge) exited(in *applog.Instance, err error) {
+	in.Failed = err != nil
+	j.Note(in, applog.Exited)
+}
+
+// missesResults reports whether a rule still waits for a result.
+func (r *run) missesResults() bool {
+	j := &r.judge
+	if log := j.Log(); len(j.rules) > 0 && len(log.Events) != j.missesAt {
+		j.misses, j.missesAt = appjudge.MissesResults(log, j.rules), len(log.Events)
+	}
+	return j.misses
+}
+
+// judgeProgram fails the run with the gravest broken rule. If the run has failed already, all findings are
+// warnings, and the rules count only if the program has had the time to finish.
+func (r *run) judgeProgram() {
+	j, failure := &r.judge, r.Violation()
+	if j.account = j.Close(); failure != nil && (failure.Name == misuse || failure.Name == interrupted) {
+		return
+	}
+	rules := j.rules
+	if failure != nil && (!r.Healed() || failure.Name == processError || failure.Name == programPanic) {
+		rules = nil
+	}
+	j.findings = appjudge.Judge(j.account, rules)
+	for i := range j.findings {
+		if f := &j.findings[i]; failure != nil {
+			f.Warning = true
+		} else if i == 0 && !f.Warning {
+			r.Fail(oracle.Name(f.Name), "%s", f.Message)
+		}
+	}
+}
+
+// warnings returns the findings that are warnings, each after its name.
+func (j *judge) warnings() (texts []string) {
+	for _, f := range j.findings {
+		if f.Warning {
+			texts = append(texts, f.Name+": "+f.String())
+		}
+	}
+	return texts
 }

@@ -36,6 +36,7 @@ type run struct {
 	planned   []Fault
 	scheduler scheduler
 	faults    injector
+	judge     judge
 	history   *wirehistory.Recorder
 	// processes has the latest process of each name, in the order of their starts. The first is the body's.
 	processes []*process
@@ -110,6 +111,7 @@ func (s *search) run(ctx context.Context, faults []Fault, record bool) *outcome 
 	s.passOnEnd(r.panicked)
 	o.plan.Faults, o.scripted, o.tally = r.faults.struck, r.faults.scripted, r.faults.tally
 	o.trace, o.missed = o.result.Trace, r.faults.missed()
+	o.account, o.findings, o.warnings = r.judge.account, r.judge.findings, r.judge.warnings()
 	switch findings := o.result.Findings(); {
 	case s.testFailed() && !failedBefore:
 		o.name, o.message = outerFailure, "see the test's messages above"
@@ -147,6 +149,7 @@ func (r *run) Configure(c *broker.Config) {
 // Play implements program.Program.
 func (r *run) Play(stage program.Stage) {
 	r.Stage = stage
+	r.beginJudging()
 	r.scheduler.attach(r.World, r.Plan.Seed)
 	if r.config.RealTime {
 		r.limitWork()
@@ -166,6 +169,7 @@ func (r *run) Play(stage program.Stage) {
 			break
 		}
 	}
+	r.judgeProgram()
 	r.tearDown()
 }
 

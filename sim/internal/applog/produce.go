@@ -103,7 +103,7 @@ func (r *Recorder) produced(p *partition, sent *Event, a *api.Response) {
 
 // readTail takes in the batches that the oracle has learned of. It may lag behind a node's answers.
 func (r *Recorder) readTail(p *partition) {
-	if r.log.Truncated {
+	if r.closed {
 		return
 	}
 	r.run.Oracle.Tail(p.group, p.tail, func(base api.Offset, data []byte, id oracle.Transaction) {

@@ -23,6 +23,7 @@ type Recorder struct {
 	run            *testbed.Run
 	log            Log
 	entries, bytes int
+	closed         bool
 	// asked has what to do with the answer to each request.
 	asked map[testbed.RequestKey]func(*api.Response)
 	// partitions has the values of byGroup, oldest first.
@@ -41,8 +42,8 @@ type Recorder struct {
 }
 
 // NewRecorder begins the account of a run.
-func NewRecorder(run *testbed.Run) *Recorder {
-	return &Recorder{
+func NewRecorder(run *testbed.Run) Recorder {
+	return Recorder{
 		run: run, log: Log{Stored: map[Partition][]*Record{}, Compacted: map[Partition]bool{}},
 		asked: map[testbed.RequestKey]func(*api.Response){}, byGroup: map[api.GroupID]*partition{},
 		groups: map[string]*Group{}, transactions: map[oracle.Transaction]*Transaction{},
@@ -60,9 +61,16 @@ func (r *Recorder) Log() *Log {
 	return &r.log
 }
 
+// Close is Log, but ends the account.
+func (r *Recorder) Close() *Log {
+	log := r.Log()
+	r.closed = true
+	return log
+}
+
 // Note adds Started, Stopping, Exited or Killed. It ignores an instance that has ended.
 func (r *Recorder) Note(in *Instance, kind Kind) {
-	if in.End != nil || kind == Stopping && in.Stopping != nil {
+	if r.closed || in.End != nil || kind == Stopping && in.Stopping != nil {
 		return
 	}
 	switch e := r.add(Event{Kind: kind, By: in}); kind {
@@ -75,7 +83,7 @@ func (r *Recorder) Note(in *Instance, kind Kind) {
 
 // Request is called when an instance sends a request on a connection.
 func (r *Recorder) Request(in *Instance, connection env.Endpoint, q *api.Request) {
-	if r.log.Truncated {
+	if r.closed {
 		return
 	}
 	var then func(*api.Response)
@@ -104,19 +112,20 @@ func (r *Recorder) Request(in *Instance, connection env.Endpoint, q *api.Request
 // Response is called when a node sends an answer on a connection.
 func (r *Recorder) Response(connection env.Endpoint, a *api.Response) {
 	key := testbed.RequestKey{Client: connection, ID: a.Id}
-	if then := r.asked[key]; then != nil && !r.log.Truncated {
+	if then := r.asked[key]; then != nil && !r.closed {
 		then(a)
 	}
 	delete(r.asked, key)
 }
 
 // Sync adds what the oracle has learned since the last call. Call it before each message of the run.
+// It does nothing on the zero Recorder.
 func (r *Recorder) Sync() {
 	r.lagging = slices.DeleteFunc(r.lagging, func(p *partition) bool {
 		r.readTail(p)
 		return p.tail > p.newest
 	})
-	if len(r.groups)+len(r.open) == 0 || r.log.Truncated || r.coordinator() == nil {
+	if len(r.groups)+len(r.open) == 0 || r.closed || r.coordinator() == nil {
 		return
 	}
 	if last := r.run.Oracle.LastCommitted(r.shard); last != r.applied {
@@ -143,7 +152,9 @@ func (r *Recorder) follow(request *Event, kind Kind, offset api.Offset) *Event {
 
 func (r *Recorder) spend(entries, bytes int) {
 	r.entries, r.bytes = r.entries+entries, r.bytes+bytes
-	r.log.Truncated = r.entries > MaxEntries || r.bytes > MaxBytes
+	if r.entries > MaxEntries || r.bytes > MaxBytes {
+		r.log.Truncated, r.closed = true, true
+	}
 }
 
 // partition is what the recorder keeps for a partition.
