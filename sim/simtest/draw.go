@@ -55,9 +55,13 @@ func (c *Config) drawFaults(seed uint64) (faults []Fault) {
 		return nil
 	}
 	s, fewest, expelling := prng.New(seed).Split("faults"), c.timing().fewest, 0
-	urn := c.drawKinds(s)
-	for range s.Between(fewest, max(fewest, 2+int64(c.FaultTime/spacing))) {
-		f := c.drawFault(s, pick(s, urn))
+	urn, first := c.drawKinds(s, seed)
+	for i := range s.Between(fewest, max(fewest, 2+int64(c.FaultTime/spacing))) {
+		kind := first
+		if i > 0 {
+			kind = pick(s, urn)
+		}
+		f := c.drawFault(s, kind)
 		if f.Kind&expulsions != 0 {
 			if expelling++; expelling > maxExpulsions {
 				continue
@@ -70,19 +74,24 @@ func (c *Config) drawFaults(seed uint64) (faults []Fault) {
 }
 
 // drawKinds returns the kinds of a seed, each as often as its weight. A seed uses only some of the kinds,
-// because one kind of fault can hide the effect of another (swarm testing).
-func (c *Config) drawKinds(s *prng.Stream) (urn []Kind) {
+// because one kind of fault can hide the effect of another (swarm testing). One kind is sure to be drawn.
+// The heavy kinds take turns at that, so a few consecutive seeds have them all.
+func (c *Config) drawKinds(s *prng.Stream, seed uint64) (urn []Kind, sure Kind) {
+	const heavy = 4
 	all := c.Faults.Kinds()
 	if c.Faults == AnyFaults {
 		all = append(all, AbortedInput)
 	}
-	sure := pick(s, all)
+	sure = pick(s, all)
+	if turns := slices.DeleteFunc(slices.Clone(all), func(k Kind) bool { return kinds[k].weight < heavy }); len(turns) > 1 {
+		sure = turns[(seed-1)%uint64(len(turns))]
+	}
 	for _, k := range all {
 		if k == sure || s.Chance(2, 3) {
 			urn = append(urn, slices.Repeat([]Kind{k}, kinds[k].weight)...)
 		}
 	}
-	return urn
+	return urn, sure
 }
 
 func (c *Config) drawFault(s *prng.Stream, kind Kind) Fault {

@@ -106,7 +106,7 @@ func (p *process) start() {
 func (p *process) restart() {
 	if !p.stopping && p.current == nil {
 		p.hitAt = p.run.worldTime()
-		p.run.LogEventAs(recording.Warned, p.name, "starts again")
+		p.run.LogEvent(p.name, "starts again")
 		p.start()
 	}
 }
@@ -181,9 +181,9 @@ func (in *instance) exited(err error) {
 	r, p := in.run, in.process
 	switch {
 	case in.deployed && !p.stopping:
-		r.LogEventAs(recording.Logged, p.name, "has stopped")
+		r.LogEvent(p.name, "has stopped")
 	case err == nil || p.stopping:
-		r.LogEventAs(recording.Logged, p.name, "has finished")
+		r.LogEvent(p.name, "has finished")
 		p.stopping = true
 	case in.calm || len(r.faults.struck) == 0:
 		r.Fail(processError, "process %s returned an error: %v", p.name, err)
