@@ -131,6 +131,9 @@ func (c *Config) check() error {
 	case len(c.Schedule) > maxSchedule:
 		return fmt.Errorf("Config.Schedule has %d faults; at most %d are possible", len(c.Schedule), maxSchedule)
 	}
+	if _, err := parseRules(c.Expect); err != nil {
+		return fmt.Errorf("Config.Expect: %w", err)
+	}
 	for _, t := range c.Topics {
 		if t.Partitions < 0 || t.Partitions > maxPartitions {
 			return fmt.Errorf("topic %q has %d partitions; from 1 to %d are possible", t.Name, t.Partitions, maxPartitions)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/applog"
 	"github.com/reprise-mq/reprise/sim/recording"
 	"github.com/reprise-mq/reprise/sim/simtest/internal/memconn"
 	"github.com/reprise-mq/reprise/sim/world"
@@ -62,6 +63,8 @@ type instance struct {
 	delays moment
 	gate   gate
 	activity
+	// account stands for the instance in the judge's account.
+	account *applog.Instance
 }
 
 const (
@@ -82,6 +85,7 @@ func instanceOf(ctx context.Context) *instance {
 // boot starts the machine and a new client. It returns nil if that fails the run.
 func (p *process) boot() *instance {
 	in := &instance{run: p.run, process: p, host: p.host, dead: make(chan struct{}), calm: p.run.Healed() && p.run.Recovered()}
+	in.account = p.run.judge.started(p.name)
 	in.ctx, in.cancel = context.WithCancel(context.WithValue(context.Background(), instanceKey{}, in))
 	in.dialer = memconn.NewDialer(p.host, connOwner{in, p.run.scheduler.newRank()})
 	in.activity, p.latest, p.run.faults.startingAt = newActivity(), in, p.run.worldTime()
@@ -121,6 +125,7 @@ func (p *process) stop() {
 		close(p.done)
 		return
 	}
+	p.run.judge.Note(p.current.account, applog.Stopping)
 	p.current.cancel()
 	p.run.scheduler.yield()
 	p.awaitStop()
@@ -179,6 +184,7 @@ func (in *instance) unlessDown(f func()) bool {
 // exited is called when the process's function has returned.
 func (in *instance) exited(err error) {
 	r, p := in.run, in.process
+	r.judge.exited(in.account, err)
 	switch {
 	case in.deployed && !p.stopping:
 		r.LogEvent(p.name, "has stopped")
@@ -205,6 +211,7 @@ func (in *instance) crash() {
 // kill cuts the instance off for good, and then asks its goroutines to return. The context ends before
 // any call fails, so a program that sees such an error also sees that its context has ended.
 func (in *instance) kill() {
+	in.run.judge.Note(in.account, applog.Killed)
 	in.host.Kill()
 	in.down.Store(true)
 	if in.destroy != nil {

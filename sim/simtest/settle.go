@@ -92,7 +92,7 @@ func (r *run) patience() env.Time {
 	if len(r.running()) == 0 {
 		return 0
 	}
-	switch progress, misses := r.progress(), len(r.config.Expect) > 0; {
+	switch progress, misses := r.progress(), r.missesResults(); {
 	case progress == unread, progress == fetched && misses:
 		return retryTime
 	case misses:

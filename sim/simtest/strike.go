@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/netsim"
+	"github.com/reprise-mq/reprise/sim/internal/applog"
 	"github.com/reprise-mq/reprise/sim/plan"
 	"github.com/reprise-mq/reprise/sim/recording"
 )
@@ -95,6 +96,7 @@ func (j *injector) apply(kind Kind, in *instance) effect {
 		})
 	case Deploy:
 		in.deployed = true
+		in.run.judge.Note(in.account, applog.Stopping)
 		in.cancel()
 		in.Yield()
 		restart := func() {

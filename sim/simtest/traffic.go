@@ -71,14 +71,16 @@ func newActivity() activity {
 
 // Sent implements program.Program.
 func (r *run) Sent(from, to env.Endpoint, m *api.Message) {
-	if r.history == nil || m.GetPeer() != nil {
+	if r.judge.Sync(); r.history == nil || m.GetPeer() != nil {
 		return
 	}
 	if q, in := m.GetRequest(), r.senderOn(from); q != nil && in != nil {
 		r.history.Request(from, q)
+		r.judge.Request(in.account, from, q)
 		in.requested(from, q)
 	} else if a, in := m.GetResponse(), r.senderOn(to); a != nil && in != nil {
 		r.history.Response(to, a)
+		r.judge.Response(to, a)
 		in.answered(to, a)
 	}
 	if isClosed(r.scheduler.over) {
@@ -108,7 +110,7 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 	}
 	switch q := q.Body.(type) {
 	case *api.Request_Produce:
-		if r.busyAt = r.worldTime(); q.Produce.Acks != api.Acks_NONE {
+		if r.busyAt = r.worldTime(); q.Produce.Acks != api.Acks_NONE && !in.account.NoAcks {
 			r.asked[key] = question{answer: afterProduce}
 		}
 	case *api.Request_Fetch:
