@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-mq/reprise/cmd/cli"
 	"github.com/reprise-mq/reprise/cmd/reprise-sim/internal/trial"
@@ -38,6 +39,14 @@ const execExamples = `  reprise-sim exec --seeds 1..20 --instances 2 --feed orde
       -- java -jar ledger.jar
   reprise-sim exec --file shop.yaml --keep-going --junit report.xml --out failures`
 
+// execHeadings groups the flags in the help text.
+var execHeadings = map[string][]string{
+	"Input and results": {"topic", "feed", "feed-format", "feed-key", "expect", "before", "check"},
+	"Faults":            {"faults", "fault", "fault-time", "full-timeouts"},
+	"Seeds":             {"seed", "seeds", "jobs", "time-limit", "keep-going", "repeat", "no-shrink", "shrink-time"},
+	"Reports":           {"json", "junit", "out"},
+}
+
 type execFlags struct {
 	settings *trial.Settings
 	seed     uint64
@@ -66,6 +75,13 @@ func newExec() *cobra.Command {
 	flags.BoolVar(&f.json, "json", false, "print one JSON object per seed; the text goes to standard error")
 	flags.StringVar(&f.junit, "junit", "", "write JUnit XML to this `file`")
 	cmd.MarkFlagsMutuallyExclusive("seed", "seeds")
+	for heading, names := range execHeadings {
+		group := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+		for _, name := range names {
+			group.AddFlag(flags.Lookup(name))
+		}
+		cli.AddFlags(cmd, heading, group)
+	}
 	return cmd
 }
 

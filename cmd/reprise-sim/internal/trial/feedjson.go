@@ -30,7 +30,7 @@ func parseJSON(text []byte, areRecords bool) (records []simtest.FeedRecord, err 
 		if err := values.Decode(&value); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, fmt.Errorf("line %d: invalid JSON: %w", lineAt(text, start), err)
+			return nil, invalidJSON(text, start, err)
 		}
 		record, fields := simtest.FeedRecord{Record: client.Record{Value: inOneLine(value)}}, objectOf(value)
 		switch {
@@ -48,6 +48,16 @@ func parseJSON(text []byte, areRecords bool) (records []simtest.FeedRecord, err 
 		}
 	}
 	return records, nil
+}
+
+// invalidJSON names the line at which a broken value begins. In an array, which may be the whole file, it
+// names the line of the mistake.
+func invalidJSON(text []byte, start int, err error) error {
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text[start:], new(json.RawMessage)))
+	if ok && bytes.HasPrefix(text[start:], []byte("[")) {
+		start += int(syntax.Offset) - 1
+	}
+	return fmt.Errorf("line %d: invalid JSON: %w", lineAt(text, start), err)
 }
 
 func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
@@ -106,9 +116,10 @@ func (o object) record() (simtest.FeedRecord, error) {
 	return simtest.FeedRecord{Record: record, Partition: partition}, err
 }
 
-// fieldOf returns the text of the field at a path such as "order.id", or nil.
+// fieldOf returns the text of the field at a path such as "order.id", or nil. As in a rule, the path may
+// begin like one of JSONPath or jq.
 func fieldOf(value []byte, path string) []byte {
-	for name := range strings.SplitSeq(path, ".") {
+	for name := range strings.SplitSeq(strings.TrimPrefix(strings.TrimPrefix(path, "$."), "."), ".") {
 		value = objectOf(value)[name]
 	}
 	return textOf(value)

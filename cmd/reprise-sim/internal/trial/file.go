@@ -101,23 +101,10 @@ func commandLine(args *[]string) reader {
 			return words(args)(n)
 		}
 		return scalar(func(line string) error {
-			*args = programArgs(line)
+			*args = shell(line)
 			return nil
 		})(n)
 	}
-}
-
-// programArgs returns the arguments that run a line. A single command replaces the shell, because SIGTERM
-// would end the shell while the program still flushes its output.
-func programArgs(line string) []string {
-	line = strings.TrimSpace(line)
-	switch first, _, _ := strings.Cut(line, " "); {
-	case line == "":
-		return nil
-	case first == "exec" || strings.ContainsAny(line, ";&|(\n"):
-		return shell(line)
-	}
-	return shell("exec env " + line) // env takes leading assignments
 }
 
 func shell(line string) []string { return []string{"sh", "-c", line} }
