@@ -54,9 +54,6 @@ func (s *search) report(first, shown *outcome, repetition string) *Failure {
 		}
 		told.Commands = append(told.Commands, story.Command{For: "Its page", Line: path})
 	}
-	if headlines[f.Name] != "" || !shown.isRecorded() {
-		told.Headline, told.Detail = told.Headline+"\n"+told.Detail, "" // a Detail would lose its line breaks
-	}
 	_ = told.Write(&b) // a Builder never fails
 	f.Report = b.String()
 	return f

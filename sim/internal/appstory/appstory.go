@@ -95,11 +95,12 @@ func (t *teller) addEnd() {
 	}
 }
 
-// warnings lists the judge's warnings. They come with their fixes unless a finding has given one.
+// warnings lists the judge's warnings, except those that repeat the finding. Without a finding they are the
+// best clue, so they come with cause and fix.
 func (t *teller) warnings() string {
 	var lines []string
 	for _, f := range t.Findings {
-		if !f.Warning {
+		if !f.Warning || t.finding != nil && f.Fix == t.finding.Fix {
 			continue
 		}
 		if lines = append(lines, "Warning: "+f.Message); t.finding == nil {

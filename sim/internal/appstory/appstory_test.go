@@ -72,7 +72,7 @@ func TestRetryIsTold(t *testing.T) {
 	first := s.write(s.ann, orders, "\x00\xff", "\x1b[2J\n")
 	s.fault("ann", "the answer is lost", histories.Point)
 	second := s.write(s.ann, orders, "\x00\xff", "\x1b[2J\n")
-	second.Batch.RetryOf = first.Batch
+	second.RetryOf = first
 	s.find(appjudge.DoubleResult, second.Batch.Stored, second, first)
 	s.mustTell(t, `
         4.0 ms  ann writes "\x00\xff" = "\x1b[2J\n" to orders/0 offset 0

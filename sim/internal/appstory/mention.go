@@ -53,7 +53,7 @@ func mentioned(log *applog.Log, text string) []*applog.Record {
 			}
 			switch {
 			case found.strength == 0 || found != best:
-			case len(r.Deliveries) > 1 || !r.Visible() || r.Batch.RetryOf != nil:
+			case len(r.Deliveries) > 1 || !r.Visible() || r.RetryOf != nil:
 				unusual = append(unusual, r)
 			default:
 				usual = append(usual, r)

@@ -73,9 +73,9 @@ func sayRecord(s *step, r *applog.Record) string {
 		verb, rest = "receives", "from "+place(r)
 	case b.Stored == nil:
 		verb, rest = "sends", rest+", but it is never stored"
-	case b.RetryOf != nil && s.is(applog.Stored):
+	case r.RetryOf != nil && s.is(applog.Stored):
 		verb = "retries, and writes"
-	case b.RetryOf != nil || s.is(applog.Sent) && b.Sent != s.event:
+	case r.RetryOf != nil || s.is(applog.Sent) && b.Sent != s.event:
 		verb = "retries, and sends"
 	case s.is(applog.Sent):
 		verb = "sends"
