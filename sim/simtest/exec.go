@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/client"
@@ -106,6 +107,9 @@ func (cmd Command) check(config *Config) error {
 		return fmt.Errorf("the start time is %v; up to %v is possible", cmd.StartTime, maxTime)
 	case cmd.StopTime < 0 || cmd.StopTime > maxStopTime:
 		return fmt.Errorf("the stop time is %v; up to %v is possible", cmd.StopTime, maxStopTime)
+	}
+	if _, err := os.Stat(cmp.Or(cmd.Dir, ".")); err != nil { // a failed start would blame the program
+		return fmt.Errorf("the working directory: %w", err)
 	}
 	return nil
 }

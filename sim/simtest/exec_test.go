@@ -171,8 +171,9 @@ func passInRealTime(t *testing.T, body func(*simtest.Cluster)) {
 func TestACommandThatCannotBeTestedIsAnError(t *testing.T) {
 	t.Parallel()
 	for want, cmd := range map[string]simtest.Command{
-		"Args is empty": {},
-		"cannot start":  {Args: []string{"./no such program"}},
+		"working directory": {Args: []string{"true"}, Dir: "no such folder"},
+		"Args is empty":     {},
+		"cannot start":      {Args: []string{"./no such program"}},
 		"before it connected to the cluster (exit status 3)\nIts last output:\n    no module\\a": inShell(`printf '\033[31mno module\007' >&2; exit 3`),
 		"(exit status 0)": inShell("true"),
 		"has not connected to the cluster within 1ms": {Args: []string{"sleep", "1000"}, StartTime: time.Millisecond},

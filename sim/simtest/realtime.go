@@ -17,6 +17,8 @@ const (
 	maxLag = 200 * env.Millisecond
 	// maxRealTimeEvents is below the number at which the simulator blames the broker for an endless loop.
 	maxRealTimeEvents = 2_500_000
+	// unwindTime bounds the wait for the deferred calls of a body whose run has failed.
+	unwindTime = 10 * time.Second
 )
 
 // wallClock ties a world to real time.
@@ -91,6 +93,12 @@ func (r *run) Brief() bool { return r.brief }
 // inRealTime is enclose without a bubble. No command outlives it, even if f panics.
 func (r *run) inRealTime(f func()) *breakdown {
 	r.scheduler.wall = new(wallClock)
+	body, running := r.body, make(chan struct{}, 1)
+	r.body = func(c *Cluster) {
+		running <- struct{}{}
+		defer func() { <-running }()
+		body(c)
+	}
 	result := make(chan *breakdown, 1)
 	go guard(f, result)
 	broken := <-result
@@ -99,6 +107,11 @@ func (r *run) inRealTime(f func()) *breakdown {
 	}
 	for _, x := range r.executables {
 		x.close()
+	}
+	select {
+	case running <- struct{}{}:
+		<-running
+	case <-time.After(unwindTime):
 	}
 	return broken
 }
