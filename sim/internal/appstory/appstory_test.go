@@ -58,13 +58,54 @@ func TestAssertionFollowsItsRecordAndBlamesNothing(t *testing.T) {
         8.0 ms  ann receives "order-12" = "jam" from orders/0 offset 1
        10.0 ms  ann writes "bill for order-12" to invoices/0 offset 0
        11.0 ms  ann tries to commit offset 2 of orders/0, but that never takes effect
-       12.0 ms  FAULT ann: paused for 3 ms
+       12.0 ms  FAULT ann: paused (for 3 ms)
        12.0 ms  ann is expelled from group "billing", and loses its partitions
        14.0 ms  bob takes over orders/0 from ann
        15.0 ms  bob receives "order-12" again, from orders/0 offset 1
        17.0 ms  bob writes "bill for order-12" to invoices/0 offset 1
        18.0 ms  the test fails: order-12 has 2 invoices
 `)
+}
+
+func TestDoubleResultOmitsItsAftermath(t *testing.T) {
+	s := newScript()
+	order := s.write(s.feed, orders, "k", "tea")
+	s.deliver(s.ann, order)
+	s.handOver()
+	s.deliver(s.bob, order)
+	first := s.write(s.bob, invoices, "k", "bill")
+	s.add(s.ann, applog.Assigned)
+	second := s.write(s.ann, invoices, "k", "bill")
+	s.find(appjudge.DoubleResult, second.Batch.Sent, order, second, first)
+	s.handOver()
+	s.deliver(s.bob, order)
+	s.mustTell(t, `
+        2.0 ms  ann is assigned orders/0 in group "billing"
+        5.0 ms  ann receives "k" = "tea" from orders/0 offset 0
+        6.0 ms  FAULT ann: paused (for 3 ms)
+        6.0 ms  ann is expelled from group "billing", and loses its partitions
+        8.0 ms  bob takes over orders/0 from ann
+        9.0 ms  bob receives "k" again, from orders/0 offset 0
+       11.0 ms  bob writes "k" = "bill" to invoices/0 offset 0
+       12.0 ms  ann takes over orders/0 from bob
+>      13.0 ms  ann writes "k" = "bill" to invoices/0 offset 1
+Cause: why
+Fix: how
+`)
+}
+
+func TestOvertakenCommitShowsItsRequest(t *testing.T) {
+	s := newScript()
+	order := s.write(s.feed, orders, "k", "tea")
+	s.deliver(s.ann, order)
+	request := s.commit(s.ann, applog.CommitSent, 1)
+	result := s.write(s.ann, invoices, "k", "bill")
+	commit := s.commit(s.ann, applog.Committed, 1)
+	commit.Request = request
+	s.find(appjudge.EarlyCommit, commit, order, result)
+	if got := s.text(); !strings.Contains(got, "6.0 ms  ann asks to commit offset 1") {
+		t.Error(got)
+	}
 }
 
 func TestRetryIsTold(t *testing.T) {

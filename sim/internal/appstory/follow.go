@@ -1,8 +1,10 @@
 package appstory
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 	"github.com/reprise-mq/reprise/sim/internal/applog"
 )
@@ -10,25 +12,53 @@ import (
 // maxDeliveries is how many deliveries of a record are followed: the first one, and the last ones.
 const maxDeliveries = 3
 
+// workTime is how long after its commit a record may still be in the hands of a process.
+const workTime = 10 * env.Second
+
 // follow ranks the steps of a record from its writer to the commit that marks it as done.
 func (t *teller) follow(r *applog.Record) {
 	t.followWrite(r)
-	deliveries := t.filter(func(s *step) bool { return s.is(applog.Delivered) && s.has(r) && !s.event.By.Harness })
+	deliveries := t.filter(func(s *step) bool {
+		return s.is(applog.Delivered) && s.has(r) && !s.event.By.Harness && !t.isAftermath(s.event)
+	})
 	if extra := len(deliveries) - maxDeliveries; extra > 0 {
 		deliveries = slices.Delete(deliveries, 1, 1+extra)
 	}
 	raiseAll(deliveries, direct)
-	for _, d := range deliveries {
-		t.followReader(r, d)
-	}
 	commit := t.after(nil, func(s *step) bool { return s.is(applog.Committed) && s.has(r) })
-	if t.finding != nil && t.finding.Culprit != nil && commit != nil && commit.event.Request == t.finding.Culprit {
-		return // the request is told
+	for _, d := range deliveries {
+		t.before(d, func(s *step) bool { return s.moves(applog.Assigned, d) && s.event.By == d.event.By }).raise(notable)
+		switch loss := t.lossAfter(d); {
+		case loss == nil:
+		case loss.event.Before(deliveries[len(deliveries)-1].event):
+			t.followLoss(r, d, loss)
+		case t.mayBeLost(r) && loss.at < t.End && (commit == nil || loss.at-commit.at < workTime):
+			t.followLoss(r, d, loss)
+			t.followSuccessor(r, d, loss)
+		}
 	}
+	if commit != nil {
+		t.followCommit(r, commit)
+	}
+}
+
+// isAftermath reports whether an event comes after the blamed one, and after the writes of all followed records.
+func (t *teller) isAftermath(e *applog.Event) bool {
+	return t.finding != nil && t.finding.Culprit.Before(e) &&
+		!slices.ContainsFunc(t.followed, func(r *applog.Record) bool { return e.Before(r.Batch.Sent) })
+}
+
+func (t *teller) followCommit(r *applog.Record, commit *step) {
+	e := commit.event
 	if t.mayBeLost(r) {
 		commit.raise(direct)
-	} else {
+	} else if !t.isAftermath(e) {
 		commit.raise(routine)
+	}
+	// If a result overtakes an early commit, only the request shows that the commit was early.
+	overtakes := func(r *applog.Record) bool { return e.Request.Before(r.Batch.Stored) && r.Batch.Stored.Before(e) }
+	if t.blames(commit) && slices.ContainsFunc(t.followed, overtakes) {
+		t.stepOf(e.Request).raise(direct)
 	}
 }
 
@@ -52,40 +82,43 @@ func (t *teller) followWrite(r *applog.Record) {
 	}
 }
 
-// followReader ranks how the receiver of a record got the partition, and how it lost it with the record in hand.
-func (t *teller) followReader(r *applog.Record, delivery *step) {
-	reader, group := delivery.event.By, delivery.event.Group
-	moves := func(s *step, kind applog.Kind) bool {
-		return s.is(kind) && s.event.Group == group && slices.Contains(s.partitions, r.Partition)
-	}
-	gains := func(s *step) bool { return moves(s, applog.Assigned) && s.event.By == reader }
-	t.before(delivery, gains).raise(notable + rank(count(delivery.redelivers(r))))
+// moves reports whether a step assigns or revokes the partition of a delivery.
+func (s *step) moves(kind applog.Kind, delivery *step) bool {
+	return s.is(kind) && s.event.Group == delivery.event.Group && slices.Contains(s.partitions, delivery.event.Partition)
+}
+
+// lossAfter returns the step at which the receiver of a delivery loses the partition, or nil. For a process
+// that shuts down, that is its end.
+func (t *teller) lossAfter(delivery *step) *step {
+	reader := delivery.event.By
 	loss := t.after(delivery, func(s *step) bool {
-		return (s.is(applog.Exited, applog.Killed) || moves(s, applog.Revoked)) && s.event.By == reader
+		return (s.is(applog.Exited, applog.Killed) || s.moves(applog.Revoked, delivery)) && s.event.By == reader
 	})
-	if loss == nil || !t.matters(loss, r) {
+	if loss != nil && reader.Stopping.Before(loss.event) && t.mayBeLost(t.subject(delivery)) {
+		return cmp.Or(t.stepOf(reader.End), loss)
+	}
+	return loss
+}
+
+// followSuccessor ranks the next reader of a partition, if it begins behind a record.
+func (t *teller) followSuccessor(r *applog.Record, delivery, loss *step) {
+	next := t.after(loss, func(s *step) bool {
+		return s.is(applog.Delivered) && s.event.Group == delivery.event.Group && s.event.Partition == r.Partition && !s.event.By.Harness
+	})
+	if next == nil || next.event.Offset <= r.Offset || next.skips != nil {
 		return
 	}
-	t.followLoss(r, delivery, loss)
-	if back := t.after(loss, gains); back != nil && t.finding != nil && t.finding.Culprit != nil && back.event.Before(t.finding.Culprit) {
-		back.raise(major)
-	}
-	next := t.after(loss, func(s *step) bool {
-		return s.is(applog.Delivered) && s.event.Group == group && s.event.Partition == r.Partition && !s.event.By.Harness
-	})
-	if next != nil && next.event.Offset > r.Offset && next.skips == nil && t.mayBeLost(r) {
-		next.skips = r
-		next.raise(major - 1) // the faults until then are not about the record
-		t.before(next, func(s *step) bool { return moves(s, applog.Assigned) }).raise(background)
-	}
+	next.skips = r
+	next.raise(major - 1) // the faults until then are not about the record
+	t.before(next, func(s *step) bool {
+		if next.who == loss.who && next.event.By != loss.event.By {
+			return s.is(applog.Started) && s.who == next.who
+		}
+		return s.moves(applog.Assigned, delivery)
+	}).raise(background)
 }
 
-// matters reports whether the loss of a partition can explain what became of a record.
-func (t *teller) matters(loss *step, r *applog.Record) bool {
-	return loss.at < t.End && t.mayBeLost(r) || slices.ContainsFunc(r.Deliveries, loss.event.Before)
-}
-
-// followLoss ranks the reasons why a reader has lost a partition.
+// followLoss ranks the reasons why a reader has lost a partition, and its return if the harm follows.
 func (t *teller) followLoss(r *applog.Record, delivery, loss *step) {
 	meanwhile := func(test func(*step) bool) (last *step) {
 		for _, s := range t.steps {
@@ -104,6 +137,10 @@ func (t *teller) followLoss(r *applog.Record, delivery, loss *step) {
 		expelled.raise(major)
 	} else if fault == nil || fault.at < loss.at { // or else the fault says it all
 		loss.raise(major)
+	}
+	back := t.after(loss, func(s *step) bool { return s.moves(applog.Assigned, delivery) && s.event.By == loss.event.By })
+	if back != nil && t.after(back, t.blames) != nil {
+		back.raise(major)
 	}
 }
 

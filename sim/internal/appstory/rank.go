@@ -75,14 +75,14 @@ func (t *teller) rankCircumstances() {
 	}
 	faults = slices.DeleteFunc(faults, func(s *step) bool { return s.at > to || s.fault.until < from })
 	raiseAll(faults, background)
-	raiseAll(slices.DeleteFunc(faults, func(s *step) bool { return !involved[s.who] || s.at < from }), direct)
+	raiseAll(slices.DeleteFunc(faults, func(s *step) bool { return !involved[s.who] }), direct)
 	raiseAll(t.filter(func(s *step) bool { return s.isWarning() && involved[s.who] && from <= s.at && s.at <= to }), repetition) // the first one
 }
 
 // rankUpsets ranks all that departs from a quiet run.
 func (t *teller) rankUpsets() {
 	raiseAll(t.filter(func(s *step) bool { return s.fault != nil }), major+repetition)
-	raiseAll(t.filter(func(s *step) bool { return s.is(applog.Expelled) }), major)
+	raiseAll(t.filter(func(s *step) bool { return s.is(applog.Expelled) && s.event.Before(s.event.By.End) }), major)
 	raiseAll(t.filter(func(s *step) bool { return s.event != nil && t.isCulprit(s.event) }), major)
 	for _, upset := range []func(*step) bool{
 		func(s *step) bool { return s.former != "" },

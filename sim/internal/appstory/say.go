@@ -29,7 +29,7 @@ func (t *teller) say(s *step) string {
 
 func (t *teller) sayFault(s *step) string {
 	if length := (s.fault.until - s.at) / env.Millisecond; length > 0 && s.fault.until < t.End {
-		return fmt.Sprintf("%s for %d ms", s.fault.name, length)
+		return fmt.Sprintf("%s (for %d ms)", s.fault.name, length)
 	}
 	return s.fault.name
 }
@@ -54,7 +54,7 @@ func sayCommit(s *step, r *applog.Record) string {
 		what += ", which marks " + name(r) + others(s) + " as done"
 	}
 	if s.is(applog.CommitSent) {
-		return "commits " + what
+		return "asks to commit " + what
 	}
 	return "has committed " + what
 }
@@ -73,12 +73,10 @@ func sayRecord(s *step, r *applog.Record) string {
 		verb, rest = "receives", "from "+place(r)
 	case b.Stored == nil:
 		verb, rest = "sends", rest+", but it is never stored"
-	case r.RetryOf != nil && s.is(applog.Stored):
+	case r.RetryOf != nil:
 		verb = "retries, and writes"
-	case r.RetryOf != nil || s.is(applog.Sent) && b.Sent != s.event:
+	case s.is(applog.Sent) && b.Sent != s.event:
 		verb = "retries, and sends"
-	case s.is(applog.Sent):
-		verb = "sends"
 	case !r.Visible():
 		rest += ", in a transaction"
 	}
@@ -109,6 +107,9 @@ func sayEvent(s *step) string {
 	case applog.Stopping:
 		return "is asked to stop"
 	case applog.Exited:
+		if e.By.Failed {
+			return "has failed"
+		}
 		return "exits"
 	case applog.Killed:
 		return "is killed"
