@@ -18,7 +18,7 @@ import (
 //
 // The program finds the cluster at the loopback addresses in KAFKA_BOOTSTRAP_SERVERS. They also replace
 // "{brokers}" in Args and Env. REPRISE_SEED has the seed, and REPRISE_PROCESS the name of the process.
-// The program may send up to 128 MiB in a run.
+// The program may send up to 128 MiB in a run, and the topics may hold 400,000 records.
 type Command struct {
 	// Args has the program and its arguments. No shell reads them.
 	Args []string

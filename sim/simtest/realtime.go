@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/sim/world"
 )
@@ -17,6 +18,8 @@ const (
 	maxLag = 200 * env.Millisecond
 	// maxRealTimeEvents is below the number at which the simulator blames the broker for an endless loop.
 	maxRealTimeEvents = 2_500_000
+	// maxRealTimeRecords bounds the memory of the oracles and the judge.
+	maxRealTimeRecords = 400_000
 	// unwindTime bounds the wait for the deferred calls of a body whose run has failed.
 	unwindTime = 10 * time.Second
 )
@@ -79,12 +82,33 @@ func (s *scheduler) hurry(f func()) {
 	s.wall.set(s.world.Agenda.Now())
 }
 
-// limitWork ends a run whose programs make more requests than the simulator is made for.
+// limitWork ends a run whose programs do more than the simulator is made for.
 func (r *run) limitWork() {
-	if r.World.Agenda.Taken() > maxRealTimeEvents && !isClosed(r.scheduler.over) {
+	switch {
+	case isClosed(r.scheduler.over):
+		return
+	case r.storedRecords() > maxRealTimeRecords:
+		r.Fail(misuse, "the topics have more than %d records, and the simulated cluster keeps all in memory; write fewer, or more slowly", maxRealTimeRecords)
+	case r.World.Agenda.Taken() > maxRealTimeEvents:
 		r.Fail(misuse, "the run needs more than %d simulated events; give the programs fewer records, or let them write in batches", maxRealTimeEvents)
 	}
 	r.World.Agenda.After(env.Time(pollEvery), r.limitWork)
+}
+
+// storedRecords returns the sum of the partitions' end offsets, as the nodes that are up know them.
+func (r *run) storedRecords() (sum api.Offset) {
+	ends := map[api.GroupID]api.Offset{}
+	for _, n := range r.Cluster.Nodes {
+		if !n.Host.Up() || n.Broker() == nil {
+			continue
+		}
+		for _, v := range n.Broker().Replicas() {
+			if more := v.Offset - ends[v.Group]; more > 0 {
+				sum, ends[v.Group] = sum+more, v.Offset
+			}
+		}
+	}
+	return sum
 }
 
 // Brief implements program.Program.

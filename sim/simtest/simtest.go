@@ -23,6 +23,11 @@
 // bubble. So use no real sockets, take [Cluster.Context] instead of t.Context, and hold no contended
 // mutex during a sleep or a call of the client.
 //
+// # Real time
+//
+// With Config.RealTime there is no bubble, and [Cluster.Exec] runs programs in any language. A seed then
+// repeats its faults, but not its trace. [Try] runs one seed without a test.
+//
 // # Repeating
 //
 // A seed repeats if the program's behavior depends only on the clock, its clients and [Cluster.Seed].
@@ -63,8 +68,8 @@ type T interface {
 type Failure struct {
 	Seed uint64
 	// Name is the kind of failure. The program's are "assertion", "process-error", "program-panic",
-	// "time-limit", "ignored-context", "goroutine-leak", "frozen", and "test-failed" if t itself failed.
-	// Other names are failures of the broker.
+	// "time-limit", "ignored-context", "goroutine-leak", "frozen", "check-failed", and "test-failed" if t itself
+	// failed. The findings of Config.Expect have names of their own. Other names are failures of the broker.
 	Name    string
 	Message string
 	// Trace is a digest of all that happened in the seed's first run.
