@@ -14,6 +14,9 @@ type moment uint8
 
 const (
 	beforeProduce moment = 1 << iota
+	// beforeEnlist: a transaction announces a write. A pause at the produce itself may be too late for a
+	// zombie, because the transaction's offsets can overtake it on another connection.
+	beforeEnlist
 	beforeCommit
 	beforeHeartbeat
 	beforeJoin
@@ -25,6 +28,7 @@ const (
 // kafkaMoments has the moment at which a Kafka client sends a request.
 var kafkaMoments = map[kmsg.Key]moment{
 	kmsg.Produce: beforeProduce, kmsg.OffsetCommit: beforeCommit, kmsg.EndTxn: beforeCommit,
+	kmsg.AddPartitionsToTxn: beforeEnlist, kmsg.AddOffsetsToTxn: beforeEnlist,
 	kmsg.Heartbeat: beforeHeartbeat, kmsg.JoinGroup: beforeJoin, kmsg.ConsumerGroupHeartbeat: beforeHeartbeat | beforeJoin,
 }
 

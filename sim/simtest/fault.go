@@ -147,7 +147,7 @@ var kinds = map[Kind]struct {
 	Slow:             {"Slow", 1, 0, plan.Fault{Kind: "slow links", Worse: netsim.Profile{Latency: 100 * millisecond, Jitter: 400 * millisecond}}},
 
 	KillBeforeProduce:  {"KillBeforeProduce", 2, beforeProduce, plan.Fault{Kind: "killed just before a produce, and down"}},
-	PauseBeforeProduce: {"PauseBeforeProduce", 5, beforeProduce, plan.Fault{Kind: "paused just before a produce"}},
+	PauseBeforeProduce: {"PauseBeforeProduce", 5, beforeProduce | beforeEnlist, plan.Fault{Kind: "paused just before a produce"}},
 	PauseBeforeCommit:  {"PauseBeforeCommit", 1, beforeCommit, plan.Fault{Kind: "paused just before a commit"}},
 	ExpireSession:      {"ExpireSession", 2, afterDelivery, plan.Fault{Kind: "paused beyond its session"}},
 	Deploy:             {"Deploy", 6, afterDelivery, plan.Fault{Kind: "stopped for a deploy"}},

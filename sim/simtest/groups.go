@@ -128,8 +128,8 @@ func (j *injector) cutTimeoutsShort() {
 	}
 	for _, t := range j.open {
 		// A zombie keeps its transaction, unless that has offsets, for which the successor would wait.
-		in := j.run.transactors[t.Name]
-		if t.Phase == transaction.Ongoing && in != nil && j.isOverdue(in, shortSession) && (in.down.Load() || slices.Contains(t.Participants, j.shard)) {
+		in, hasOffsets := j.run.transactors[t.Name], j.run.Oracle.Shard(j.shard).OpenTransaction(t.Holder) != 0
+		if t.Phase == transaction.Ongoing && in != nil && j.isOverdue(in, shortSession) && (in.down.Load() || hasOffsets) {
 			j.ask(&api.AbortTransactionRequest{Shard: groupsTopic(), TransactionalId: t.Name, Number: uint64(t.Number)})
 		}
 	}
@@ -174,7 +174,8 @@ func (j *injector) handover(in *instance, expelled func()) []step {
 	}
 	hasWritten := func(heir *instance) bool { return heir.wroteAt > deliveredAt }
 	return []step{
-		{limit: env.Time(maxTime), until: func() bool { return in.down.Load() || !j.isMember(in) }, then: expelled},
+		// The limit is for a coordinator that stays down until Settle.
+		{limit: env.Time(r.config.TimeLimit) / 3, until: func() bool { return in.down.Load() || !j.isMember(in) }, then: expelled},
 		{limit: recoveryTime, until: func() bool { return in.down.Load() || !j.disturbed }, then: func() { heirs = j.ownersOf(lost) }},
 		{limit: successorTime, until: func() bool {
 			deliveredAt = r.worldTime() - patrolEvery

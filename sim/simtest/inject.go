@@ -228,7 +228,7 @@ func (k Kind) obstacle() string {
 		return "no feed had records left for it"
 	case k&(ExpireSession|Rebalance) != 0:
 		return "no process owned a partition in a stable group from its time on"
-	case m == beforeProduce:
+	case m&beforeProduce != 0:
 		return "no process produced from its time on"
 	case m == afterProduce:
 		return "no produce was acknowledged from its time on"

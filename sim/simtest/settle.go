@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"slices"
-	"time"
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
@@ -18,8 +17,16 @@ const (
 	recoveryTime = 70 * env.Second
 )
 
-// settleLimit is how long Settle waits for a program that never rests.
-const settleLimit = 120 * env.Second
+// settleLimit returns how long Settle waits for a program that never rests. Rules can judge a program that
+// only produces wherever it is stopped, so it gets less real time.
+func (r *run) settleLimit() env.Time {
+	consumes := func(p *process) bool { return p.hasJoined || len(p.latest.positions) > 0 }
+	if r.config.RealTime && len(r.config.Expect) > 0 && len(r.faults.feeds) == 0 && !slices.ContainsFunc(r.processes[1:], consumes) &&
+		!r.faults.disturbed && r.since(r.busyAt) < env.Second {
+		return 20 * env.Second
+	}
+	return 120 * env.Second
+}
 
 // Settle brings the run to rest, so that the body can check its results. It lets all faults run their
 // course, and ends those without a length. No fault can follow. Then it waits until
@@ -38,7 +45,7 @@ func (c *Cluster) Settle() {
 	var s settling
 	c.do(func(r *run) { s.since, r.busyAt = r.worldTime(), r.worldTime() })
 	if c.poll(s.isOver); s.restless {
-		c.Logf("Settle returns, although the run has not come to rest within %v", time.Duration(settleLimit))
+		c.Logf("Settle returns, although the run has not come to rest")
 	}
 }
 
@@ -68,7 +75,7 @@ func (s *settling) isOver(r *run) bool {
 	if j.awaitsTimeout() && r.since(j.healedAt) < env.Time(r.config.TimeLimit)/2 {
 		s.since, r.busyAt = now, now
 	}
-	s.restless = r.since(max(s.since, r.advancedAt)) > settleLimit
+	s.restless = r.since(max(s.since, r.advancedAt)) > r.settleLimit()
 	quiet := r.since(r.busyAt)
 	if s.restless || quiet < r.config.timing().quiet || now < s.lookAt {
 		return s.restless

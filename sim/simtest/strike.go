@@ -3,7 +3,6 @@ package simtest
 import (
 	"slices"
 
-	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/histories"
 	"github.com/reprise-mq/reprise/netsim"
@@ -70,9 +69,6 @@ func (j *injector) strikeProcess(f Fault, in *instance) {
 	}
 	j.note(f.Kind, p)
 	j.noteVictim(f, in)
-	if f.Kind == KillAfterCommit {
-		in.logCommit()
-	}
 	r.LogFault(p, name, histories.Begin)
 	if f.Kind&lostAnswers != 0 {
 		r.LogFault(p, name, histories.End) // instance.answered has broken the connection
@@ -168,13 +164,4 @@ func (j *injector) follow(steps []step, begun env.Time, done func()) {
 		}
 	}
 	done()
-}
-
-// logCommit adds the instance's latest commit to the story.
-func (in *instance) logCommit() {
-	for _, o := range in.commit {
-		if t := in.run.Oracle.Meta().TopicByID(api.TopicID(o.Partition.GetTopicId())); t != nil {
-			in.run.LogEventAs(recording.Logged, in.process.name, "has committed offset %d of %s/%d", o.Offset, t.Name, o.Partition.GetPartition())
-		}
-	}
 }

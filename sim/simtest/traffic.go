@@ -54,8 +54,6 @@ type activity struct {
 	deliveredAt map[partition]env.Time
 	// wroteAt is when a produce or a commit last succeeded, and committedAt when it last sent offsets.
 	wroteAt, committedAt env.Time
-	// commit has these offsets.
-	commit []*api.GroupOffset
 }
 
 func newTraffic() traffic {
@@ -143,7 +141,7 @@ func (in *instance) fetches(p partition, from int64) {
 
 func (in *instance) commits(q *api.CommitOffsetsRequest) {
 	r := in.run
-	in.commit, in.committedAt = q.Offsets, r.worldTime()
+	in.committedAt = r.worldTime()
 	for _, o := range q.Offsets {
 		key := groupPartition{q.Group, r.partitionOf(&api.TopicRef{Id: o.Partition.GetTopicId()}, o.Partition.GetPartition())}
 		if o.Offset > r.committed[key] && r.faults.isFed(key.Topic) {
