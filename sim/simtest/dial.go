@@ -54,3 +54,5 @@ func (o connOwner) Wake() {
 }
 
 func (o connOwner) Sending(key kmsg.Key) bool { return o.in.sends(kafkaMoments[key]) }
+
+func (o connOwner) ForgoesAcks() { o.in.account.NoAcks = true }

@@ -166,7 +166,9 @@ func (c *conn) flush() {
 		c.stream.Write(c.unsent[:c.scanned])
 		c.unsent = c.unsent[c.scanned:]
 		c.requests.scan(c.unsent, func(key kmsg.Key) { c.held = c.held || c.dialer.owner.Sending(key) })
-		c.scanned = len(c.unsent)
+		if c.scanned = len(c.unsent); c.requests.noAcks {
+			c.dialer.owner.ForgoesAcks()
+		}
 	}
 	if !c.held {
 		c.stream.Write(c.unsent)

@@ -25,6 +25,7 @@ import (
 type idle struct{ env.Process }
 
 func (idle) Flush()                {}
+func (idle) ForgoesAcks()          {}
 func (idle) Wake()                 {}
 func (idle) Sending(kmsg.Key) bool { return false }
 

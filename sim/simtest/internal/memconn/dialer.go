@@ -30,6 +30,8 @@ type Owner interface {
 	// Sending is called during Flush with the API key of each Kafka request that is about to set out. If it
 	// returns true, the connection sends nothing until Release.
 	Sending(kmsg.Key) (hold bool)
+	// ForgoesAcks is called during Flush once a produce has had acks=0.
+	ForgoesAcks()
 }
 
 // Dialer has the connections of one process, from its start to its end.
