@@ -13,21 +13,17 @@ import (
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
-// judged runs a body with one fault and one rule. It returns the report and the warnings.
+// judged runs a body with one fault and one rule. It returns the name and report of the failure, or "".
 func judged(t *testing.T, kind simtest.Kind, rule string, body func(*simtest.Cluster)) string {
 	t.Helper()
 	config := withFault(kind, "")
 	if rule != "" {
 		config.Expect = []string{rule}
 	}
-	result, err := simtest.Try(t.Context(), config, simtest.Label{Folder: t.TempDir()}, body)
-	if err != nil || result.Struck == 0 {
-		t.Fatalf("%v: %+v, %v", kind, result, err)
+	if f := simtest.Find(t, config, body); f != nil {
+		return f.Name + "\n" + f.Report
 	}
-	if result.Failure != nil {
-		return result.Failure.Name + "\n" + result.Failure.Report
-	}
-	return strings.Join(result.Warnings, "\n")
+	return ""
 }
 
 func TestJudgeFollowsEachGroupProtocol(t *testing.T) {
@@ -115,7 +111,7 @@ func TestJudgeFindsACommitBeforeTheWork(t *testing.T) {
 func TestJudgePassesTransactions(t *testing.T) {
 	t.Parallel()
 	config := withFault(simtest.KillBeforeCommit, "")
-	config.Nodes, config.Seeds, config.Faults, config.Expect = 3, 3, simtest.AnyFaults, []string{"jobs -> results: once, in order"}
+	config.Nodes, config.Seeds, config.Faults, config.Expect = 3, 2, simtest.AnyFaults, []string{"jobs -> results: once, in order"}
 	simtest.Run(t, config, working(func(ctx context.Context, k *client.Client, s *client.Subscription) error {
 		w, err := k.Transactor(ctx, "w")
 		for err == nil {

@@ -10,8 +10,9 @@ import (
 
 // The limits of what a finding shows.
 const (
-	maxQuotedRunes = 40
-	maxListed      = 8
+	maxQuotedRunes   = 40
+	maxRunesAfterKey = 20
+	maxListed        = 8
 )
 
 // tally counts cases by name and cause, and keeps the first of each.
@@ -73,26 +74,28 @@ func describe(r *record) string {
 	if r.Key == nil {
 		return fmt.Sprintf("%s (value %s)", place(r), quote(r.Value))
 	}
-	return fmt.Sprintf("%s (key %s, value %s)", place(r), quote(r.Key), quote(r.Value))
+	return fmt.Sprintf("%s (%s, value %s)", quote(r.Key), place(r), excerpt(r.Value, maxRunesAfterKey))
 }
 
 func place(r *record) string {
 	if r.Offset < 0 {
 		return "a record for " + r.Partition.String()
 	}
-	return fmt.Sprintf("%v@%d", r.Partition, r.Offset)
+	return fmt.Sprintf("%v offset %d", r.Partition, r.Offset)
 }
 
-// quote returns the beginning of a user's bytes as printable text. JSON stays readable in single quotes.
-func quote(data []byte) string {
+func quote(data []byte) string { return excerpt(data, maxQuotedRunes) }
+
+// excerpt returns the beginning of a user's bytes as printable text. JSON stays readable in single quotes.
+func excerpt(data []byte, runes int) string {
 	if data == nil {
 		return "null"
 	}
-	text := fmt.Sprintf("%.*q", maxQuotedRunes, data)
+	text := fmt.Sprintf("%.*q", runes, data)
 	if inner := text[1 : len(text)-1]; strings.Contains(inner, `"`) && !strings.Contains(inner, "'") {
 		text = "'" + strings.ReplaceAll(inner, `\"`, `"`) + "'"
 	}
-	if utf8.RuneCount(data) > maxQuotedRunes {
+	if utf8.RuneCount(data) > runes {
 		text += "..."
 	}
 	return text

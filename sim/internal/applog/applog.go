@@ -137,8 +137,6 @@ type Batch struct {
 	Sent, Stored, Acknowledged, Refused *Event
 	Transaction                         *Transaction
 	Idempotent                          bool
-	// RetryOf is the first batch in which the same instance has sent these records without idempotence.
-	RetryOf *Batch
 }
 
 // Transaction is one transaction of a producer.

@@ -167,7 +167,7 @@ type attempt struct {
 	common bool
 }
 
-// noteAttempt sets b.RetryOf. A client retries only after an error or on a new connection. It may batch
+// noteAttempt sets RetryOf. A client retries only after an error or on a new connection. It may batch
 // the records differently then, and some clients renew the timestamps.
 func (p *partition) noteAttempt(in *Instance, connection env.Endpoint, b *Batch) {
 	for _, record := range b.Records {
@@ -176,7 +176,7 @@ func (p *partition) noteAttempt(in *Instance, connection env.Endpoint, b *Batch)
 		retry := seen && (last.Batch.Refused != nil || last.connection != connection) &&
 			(last.Timestamp == record.Timestamp || !last.common && p.lastOn[last.connection] == last.Batch)
 		if retry {
-			b.RetryOf, record.RetryOf = cmp.Or(b.RetryOf, last.Batch.RetryOf, last.Batch), cmp.Or(last.RetryOf, last.Record)
+			record.RetryOf = cmp.Or(last.RetryOf, last.Record)
 		}
 		p.attempts[key] = attempt{record, connection, last.common || seen && !retry}
 	}
