@@ -91,7 +91,7 @@ func writeFeed(t *testing.T) string {
 
 func (r *row) run(t *testing.T, seed uint64, feed string) {
 	args := []string{
-		"exec", "--seed", fmt.Sprint(seed), "--json", "--repeat=1", "--no-shrink", "--out", t.ArtifactDir(),
+		"exec", "--seed", fmt.Sprint(seed), "--json", "--repeat=1", "--no-shrink", "--fault-time=15s", "--out", t.ArtifactDir(),
 		"--feed", relayInput + "=" + feed, "--expect", relayInput + " -> " + relayOutput + ": " + r.rule(),
 	}
 	out := processtest.Simulator.Run(t, "", slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)})...)
@@ -114,15 +114,18 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 	r.passed++
 }
 
+// plainFaults are all kinds that need neither a commit nor a group.
+const plainFaults = "any,-kill-before-commit,-kill-after-commit,-pause-before-commit,-lose-commit-answer,-expire-session,-rebalance"
+
 // flags returns the processes and faults of a seed. Drawn faults end before a default timeout does, so two
 // seeds of ten also lose a node for longer, and let sessions and transactions run out.
 func (r *row) flags(seed uint64) []string {
-	flags := []string{"--fault-time=15s", "--instances=2"}
+	flags := []string{"--instances=2", "--faults=any"}
 	if r.mode == plain {
-		flags = []string{"--fault-time=15s", "--topic=" + relayInput + ":1"}
+		flags = []string{"--topic=" + relayInput + ":1", "--faults=" + plainFaults}
 	}
 	if kind, long := map[uint64]string{3: "pause-node", 6: "crash"}[seed%10]; long {
-		flags = append(flags, "--full-timeouts", "--faults=any", "--fault="+kind+",target="+relayOutput+"/0,at=2s,for=40s")
+		flags = append(flags, "--full-timeouts", "--fault="+kind+",target="+relayOutput+"/0,at=2s,for=40s")
 	}
 	return flags
 }
