@@ -35,7 +35,9 @@ func Judge(log *applog.Log, rules []Rule) []Finding {
 		broken, unjudged = append(broken, m.findings()...), append(unjudged, m.unjudged()...)
 	}
 	slices.SortStableFunc(broken, func(a, b Finding) int { return slices.Index(gravity, a.Name) - slices.Index(gravity, b.Name) })
-	warnings := append(v.warnings(rules), unjudged...)
+	warnings := slices.DeleteFunc(append(v.warnings(rules), unjudged...), func(w Finding) bool {
+		return len(broken) > 0 && w.Fix == broken[0].Fix // it would repeat the failure
+	})
 	for i := range warnings {
 		warnings[i].Warning = true
 	}
@@ -152,9 +154,13 @@ func (v *evidence) expected(p applog.Partition) (records []*record) {
 	return records
 }
 
-// received returns the deliveries of a record to the author of e before e.
+// maxRedeliveries is how far back a diagnosis looks, because a program may fetch one record without end.
+const maxRedeliveries = 100
+
+// received returns the recent deliveries of a record to the author of e before e.
 func received(r *record, e *event) []*event {
-	return slices.DeleteFunc(slices.Clone(until(r.Deliveries, e)), func(d *event) bool { return d.By != e.By })
+	all := until(r.Deliveries, e)
+	return slices.DeleteFunc(slices.Clone(all[max(len(all)-maxRedeliveries, 0):]), func(d *event) bool { return d.By != e.By })
 }
 
 // secured returns the event from which on a visible record would outlive its writer.

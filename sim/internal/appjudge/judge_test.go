@@ -74,6 +74,7 @@ var wrongPrograms = []struct{ rule, input, steps, name, says string }{
 	{once, "a", "A gets 0; A begins; A writes a; A is-expelled; B gets 0; B writes a; A ends 1", DoubleResult, "zombie writer: A"},
 	{once, "a", "A gets 0; A is-expelled; B gets 0; B writes a; A rejoins; A writes a", DoubleResult, "state kept"},
 	{once, "a", "A gets 0; A rejoins; A gets 0; A writes aa", DoubleResult, "state kept"},
+	{once, "abc", "A gets 0; A is-expelled; B gets 012; B writes abc; B commits 3; A writes a; A commits 1; B gets 12; B writes bc", DoubleResult, "zombie"},
 	{atLeast, "Aa", "A gets 01; A writes aa", AbortedResult, "read_committed"},
 	{atMost, "A", "A gets 0; A writes a", AbortedResult, "in/0 offset 0"},
 	{atLeast, "ab", "A gets 01; A writes ba", ReorderedResult, "out of order"},
@@ -104,6 +105,12 @@ func TestWrongPrograms(t *testing.T) {
 		if len(findings) == 0 || findings[0].Name != test.name || findings[0].Warning != warning || !strings.Contains(findings[0].String(), test.says) {
 			t.Errorf("%+v: got %v", test, findings)
 		}
+	}
+}
+
+func TestNoWarningRepeatsTheFailure(t *testing.T) {
+	if f := Judge(play("", "A writes a; A retries a"), rulesOf(alone)); len(f) != 1 {
+		t.Errorf("got %v", f)
 	}
 }
 

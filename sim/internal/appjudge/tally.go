@@ -37,19 +37,29 @@ func (t *tally) add(name string, why blame, message func() string, records ...*r
 	*t = append(*t, sample{f, why.cause, 1})
 }
 
-// usual returns the sample of a name's most frequent cause, with the count of all its causes.
+// usual returns the sample of a name's main cause, with the count of all its causes.
 func (t tally) usual(name string) (best sample) {
 	total := 0
 	for _, s := range t {
 		if s.Name != name {
 			continue
 		}
-		if total += s.count; s.count > best.count {
+		if total += s.count; s.outweighs(best) {
 			best = s
 		}
 	}
 	best.count = total
 	return best
+}
+
+// outweighs prefers the more frequent cause. But a redelivery yields to any other, because one late commit
+// of a zombie can bring many records back.
+func (s sample) outweighs(other sample) bool {
+	follows := func(c cause) bool { return c == rewound || c == redelivery }
+	if other.count > 0 && follows(s.cause) != follows(other.cause) {
+		return follows(other.cause)
+	}
+	return s.count > other.count
 }
 
 // findings returns one finding for each name.
