@@ -94,6 +94,9 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 		"exec", "--seed", fmt.Sprint(seed), "--json", "--repeat=1", "--no-shrink", "--fault-time=15s", "--out", t.ArtifactDir(),
 		"--feed", relayInput + "=" + feed, "--expect", relayInput + " -> " + relayOutput + ": " + r.rule(),
 	}
+	if r.idempotent {
+		args = append(args, "--expect", relayOutput+": at most once by header "+sendHeader)
+	}
 	out := processtest.Simulator.Run(t, "", slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)})...)
 	var outcome struct {
 		Verdict  string
@@ -143,11 +146,5 @@ func (r *row) rule() string {
 
 // rulesOut reports whether the relay's settings promise that a warning does not occur.
 func (r *row) rulesOut(warning string) bool {
-	switch name, _, _ := strings.Cut(warning, ":"); name {
-	case "stored-twice":
-		return r.idempotent || r.mode == transactions
-	case "zombie-write":
-		return r.mode == transactions
-	}
-	return true
+	return !r.commitsAsNoMember || !strings.HasPrefix(warning, "zombie-write:")
 }

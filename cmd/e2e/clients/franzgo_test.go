@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
@@ -130,7 +131,9 @@ func (r relay) transactWithFranzGo(ctx context.Context, options []kgo.Opt) error
 func franzCopies(fetches kgo.Fetches) (copies []*kgo.Record, next int64) {
 	fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
 	for m := range fetches.RecordsAll() {
-		copies, next = append(copies, &kgo.Record{Topic: relayOutput, Key: m.Key, Value: m.Value}), m.Offset+1
+		headers := []kgo.RecordHeader{{Key: sendHeader, Value: []byte(rand.Text())}}
+		copies = append(copies, &kgo.Record{Topic: relayOutput, Key: m.Key, Value: m.Value, Headers: headers})
+		next = m.Offset + 1
 	}
 	return copies, next
 }

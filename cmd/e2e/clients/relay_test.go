@@ -39,7 +39,11 @@ const (
 )
 
 // These names stand in the relays under testdata, too.
-const relayInput, relayOutput, relayGroup = "input", "output", "relays"
+const (
+	relayInput, relayOutput, relayGroup = "input", "output", "relays"
+	// sendHeader differs in each record that a relay sends, so only the library's retries can repeat it.
+	sendHeader = "send"
+)
 
 // relayVariable names the library whose relay a process of the test binary runs.
 const relayVariable = "RELAY_LIBRARY"

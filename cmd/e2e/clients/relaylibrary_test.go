@@ -17,8 +17,11 @@ type relayLibrary struct {
 	// command lacks only the mode.
 	command []string
 	modes   []mode
-	// idempotent says that the library's producer is so by default.
+	// idempotent says that the library's producer is so by default. Its relay sets sendHeader.
 	idempotent bool
+	// commitsAsNoMember says that a transaction's offsets name no member. So an expelled member can commit
+	// until its successor takes the transactional id.
+	commitsAsNoMember bool
 }
 
 var (
@@ -52,7 +55,7 @@ func installedRelayLibraries(t *testing.T) []relayLibrary {
 		command: append(python, "testdata/relay_kafka_python.py"), modes: classicModes, idempotent: true,
 	}, {
 		name: "KafkaJS", version: printedBy(t, node, "-p", "require('kafkajs/package.json').version"),
-		command: append(node, "testdata/relay.js"), modes: classicModes,
+		command: append(node, "testdata/relay.js"), modes: classicModes, commitsAsNoMember: true,
 	}, javaRelayLibrary(t)}
 }
 

@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
@@ -109,7 +110,11 @@ public class Relay {
 
     private void send(ConsumerRecords<String, String> records) throws ExecutionException, InterruptedException {
         var results = new ArrayList<Future<?>>();
-        records.forEach(r -> results.add(producer.send(new ProducerRecord<>("output", r.key(), r.value()))));
+        for (var r : records) {
+            var copy = new ProducerRecord<>("output", r.key(), r.value());
+            copy.headers().add("send", UUID.randomUUID().toString().getBytes());
+            results.add(producer.send(copy));
+        }
         for (var result : results) {
             result.get();
         }

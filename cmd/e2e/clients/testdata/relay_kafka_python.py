@@ -5,6 +5,7 @@ import os
 import signal
 import sys
 import threading
+import uuid
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 
@@ -25,7 +26,7 @@ def batches(consumer):
 
 
 def send(producer, batch):
-    for result in [producer.send("output", r.value, r.key) for r in batch]:
+    for result in [producer.send("output", r.value, r.key, [("send", uuid.uuid4().hex.encode())]) for r in batch]:
         result.get()
 
 
