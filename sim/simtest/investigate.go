@@ -22,7 +22,10 @@ const (
 
 // investigate repeats a test's failure, shrinks it, and describes it.
 func (s *search) investigate(ctx context.Context, r *Result) *Failure {
-	const causes = "\nLook for state from outside the body, unseeded random numbers, the order of a map, and goroutines that race."
+	causes := "\nLook for state from outside the body, such as globals and files."
+	if overlay == nil {
+		causes += "\nUse \"reprise-sim test\" in place of \"go test\": goroutines, maps and random numbers then follow the seed."
+	}
 	first := r.first
 	switch {
 	case first.final:

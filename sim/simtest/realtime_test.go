@@ -83,3 +83,9 @@ func TestARunWhoseFaultsMissIsWeak(t *testing.T) {
 		t.Errorf("weak: %v; missed: %q; failure: %+v", r.Weak, r.Missed, r.Failure)
 	}
 }
+
+func TestTryRefusesVirtualTime(t *testing.T) {
+	if _, err := simtest.Try(t.Context(), simtest.Config{}, simtest.Label{}, nil); err == nil || !strings.Contains(err.Error(), "RealTime") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -20,8 +20,7 @@
 //
 // The body runs in a bubble of [testing/synctest]. Sleeps, timers and deadlines take no real time. The
 // clock moves only while every goroutine is blocked on a channel, timer, WaitGroup or Cond of the
-// bubble. So use no real sockets, take [Cluster.Context] instead of t.Context, and hold no contended
-// mutex during a sleep or a call of the client.
+// bubble. So use no real sockets, and take [Cluster.Context] instead of t.Context.
 //
 // # Real time
 //
@@ -30,9 +29,10 @@
 //
 // # Repeating
 //
-// A seed repeats if the program's behavior depends only on the clock, its clients and [Cluster.Seed].
-// Unseeded random numbers, the order of a map, a select with several ready cases, and goroutines that
-// race for shared state all break that. The report of a failure says whether it repeated.
+// Run the tests with "reprise-sim test" in place of "go test". A wait for a mutex then lets the clock move
+// too, which Kafka clients need, and goroutines, selects, timers, maps and random numbers follow the seed.
+// Under plain go test, a seed repeats only if the program depends on none of those. The report of a
+// failure says whether it repeated.
 //
 // # Flags
 //

@@ -37,12 +37,15 @@ type Result struct {
 	first  *outcome
 }
 
-// Try runs body once, with Config.Seed. It serves tools that have no test, and ignores the flags for
-// seeds. Calls may run side by side.
+// Try runs body once, with Config.Seed. It serves tools that have no test. It needs Config.RealTime, and
+// ignores the flags for seeds. Calls may run side by side.
 //
 // An error means that there is no verdict: this package was used wrongly, a command could not start or
-// never connected, or ctx has ended. Only a run in real time ends early with ctx.
+// never connected, or ctx has ended.
 func Try(ctx context.Context, config Config, label Label, body func(*Cluster)) (*Result, error) {
+	if !config.RealTime {
+		return nil, errors.New("virtual time needs a test; set Config.RealTime, or call Find")
+	}
 	if err := config.complete(true); err != nil {
 		return nil, err
 	}
@@ -60,7 +63,7 @@ func Try(ctx context.Context, config Config, label Label, body func(*Cluster)) (
 
 // try runs the current seed for the first time. A test in virtual time records only when it repeats a failure.
 func (s *search) try(ctx context.Context) (*Result, error) {
-	o := s.run(ctx, slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), s.config.RealTime || s.t == nil)
+	o := s.run(ctx, slices.Concat(s.config.Schedule, s.config.drawFaults(s.seed)), s.config.RealTime)
 	switch o.name {
 	case interrupted:
 		return nil, ctx.Err()
