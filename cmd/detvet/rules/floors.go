@@ -94,8 +94,6 @@ var plan = map[string]int{
 
 	"broker/internal/kafkaserver": 7,
 
-	"sim/internal/applog":   9,
-	"sim/internal/appjudge": 10,
 	"sim/internal/appstory": 15,
 
 	"sim/simtest/internal/bridge":   7,
