@@ -130,11 +130,14 @@ func parseLines(text []byte, format string) (records []simtest.FeedRecord, err e
 
 // String shows how the file was understood.
 func (f *feed) String() string {
-	first, key := f.records[0], "no key"
+	first, key, value := f.records[0], "no key", "a null value"
 	if first.Key != nil {
 		key = fmt.Sprintf("key %#.40q", first.Key)
 	}
-	return fmt.Sprintf("%s gets %s; the first has %s and value %#.60q", f.topic, count(len(f.records), "record"), key, first.Value)
+	if first.Value != nil {
+		value = fmt.Sprintf("value %#.60q", first.Value)
+	}
+	return fmt.Sprintf("%s gets %s; the first has %s and %s", f.topic, count(len(f.records), "record"), key, value)
 }
 
 // partitions returns how many partitions the records need that name theirs.

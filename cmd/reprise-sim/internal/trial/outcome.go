@@ -107,7 +107,7 @@ func (o *Outcome) shrinking() string {
 	if len(s.Faults) == 0 {
 		text = "It also fails without any fault.\n"
 	}
-	return text + indented(s.Faults...) + "The page now shows that run. To repeat it:\n" + indented(s.Command)
+	return text + indented(s.Faults...) + "To repeat that run:\n" + indented(s.Command) + "The page now shows it:\n" + indented(o.Page)
 }
 
 func indented(lines ...string) string {

@@ -71,6 +71,9 @@ func TestBadFlags(t *testing.T) {
 
 		"--feed a=in.jsonl --feed-key a=id w":    `record 1 has no field "id"`,
 		"--feed a=in.jsonl --feed-format a=%k w": "no %v",
+		"--feed a/b=in.jsonl w":                  "cannot name a topic",
+		"--fault kill,target=worker w":           "one of worker-1",
+		"--fault crash,target=n4 w":              "one of n1, n2, n3",
 		"--feed a=in.jsonl --topic a:2 w":        "--topic a:8",
 		"--feed a=in.jsonl --expect a->b:once w": "--feed-key a=FIELD",
 	} {

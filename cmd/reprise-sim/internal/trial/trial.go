@@ -117,12 +117,31 @@ func (t *Trial) parseFaults() (err error) {
 	}
 	for _, text := range t.faults {
 		f, err := simtest.ParseFault(text)
-		if err != nil {
+		if err := cmp.Or(err, t.checkTarget(f)); err != nil {
 			return fmt.Errorf("--fault: %w", err)
 		}
 		t.config.Schedule = append(t.config.Schedule, f)
 	}
 	return nil
+}
+
+// checkTarget refuses an unknown process or node now. A run would find that out only at the fault's time.
+func (t *Trial) checkTarget(f simtest.Fault) error {
+	var names []string
+	switch {
+	case f.Kind&simtest.ProcessFaults != 0:
+		for _, p := range t.programs {
+			names = append(names, p.processes()...)
+		}
+	case f.Kind&simtest.NodeFaults != 0 && !strings.Contains(f.Target, "/"):
+		for i := range t.nodes {
+			names = append(names, fmt.Sprint("n", i+1))
+		}
+	}
+	if f.Target == "" || names == nil || slices.Contains(names, f.Target) {
+		return nil
+	}
+	return fmt.Errorf("%s cannot hit %q; give one of %s", f.Kind.Text(), f.Target, strings.Join(names, ", "))
 }
 
 func (t *Trial) loadFeeds() error {
@@ -160,6 +179,8 @@ const noKey = `the rule %q matches records by key, but record %d of %s has no ke
   take them from the start of each line:   --feed-format '%[4]s=%%k,%%v'
   match 'by field FIELD' or 'by value' in the rule`
 
+var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+
 // planTopics gives a topic without a number of partitions enough for each instance and for its feeds.
 func (t *Trial) planTopics() error {
 	enough := defaultPartitions
@@ -167,6 +188,9 @@ func (t *Trial) planTopics() error {
 		enough = max(enough, p.instances)
 	}
 	for _, topic := range t.topics {
+		if !topicName.MatchString(topic.Name) {
+			return fmt.Errorf("%q cannot name a topic: use 1 to 249 letters, digits, dots, dashes and underscores", topic.Name)
+		}
 		needed := 0
 		for _, f := range t.feedsOf(topic.Name) {
 			needed = max(needed, f.partitions())
