@@ -1,6 +1,7 @@
 import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -12,6 +13,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /** Writes an invoice for each order, in one transaction with the orders' offsets. */
 public class ReadUncommitted {
+    private static volatile boolean stopping;
+
     public static void main(String[] args) {
         var config = new Properties();
         config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
@@ -21,13 +24,20 @@ public class ReadUncommitted {
         config.put("enable.auto.commit", false);
         // BUG: by default, the consumer also gets the records of aborted transactions.
 
+        var closed = new CompletableFuture<Void>();
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            stopping = true;
+            closed.join();
+        }));
         try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
                 var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
             producer.initTransactions();
             consumer.subscribe(List.of("orders"));
-            while (true) {
+            while (!stopping) {
                 bill(consumer, producer);
             }
+        } finally {
+            closed.complete(null);
         }
     }
 

@@ -1,6 +1,8 @@
 """Collects orders for a second, and then writes their invoices and offsets in one transaction."""
 
 import os
+import signal
+import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -9,6 +11,8 @@ brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 producer = Producer(brokers | {"transactional.id": "billing-" + os.environ["REPRISE_INSTANCE"]})
 consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
 orders = []
+stopping = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
 
 def retry(call, *arguments):
@@ -32,7 +36,7 @@ def bill():
 
 retry(producer.init_transactions)
 consumer.subscribe(["orders"], on_revoke=lambda *_: orders.clear())
-while True:
+while not stopping.is_set():
     due = time.monotonic() + 1
     while time.monotonic() < due:
         order = consumer.poll(0.1)
@@ -45,3 +49,4 @@ while True:
         if not e.args[0].txn_requires_abort():
             raise
         retry(producer.abort_transaction)  # The orders go into the next transaction.
+consumer.close()

@@ -1,6 +1,8 @@
 """Collects orders for a second, and then writes their invoices and offsets in one transaction."""
 
 import os
+import signal
+import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -10,6 +12,8 @@ producer = Producer(brokers | {"transactional.id": "billing-" + os.environ["REPR
 consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
 group = consumer.consumer_group_metadata()  # BUG: it names no member yet, so an expelled worker is not fenced.
 orders = []
+stopping = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
 
 def retry(call, *arguments):
@@ -33,7 +37,7 @@ def bill():
 
 retry(producer.init_transactions)
 consumer.subscribe(["orders"], on_revoke=lambda *_: orders.clear())
-while True:
+while not stopping.is_set():
     due = time.monotonic() + 1
     while time.monotonic() < due:
         order = consumer.poll(0.1)
@@ -46,3 +50,4 @@ while True:
         if not e.args[0].txn_requires_abort():
             raise
         retry(producer.abort_transaction)  # The orders go into the next transaction.
+consumer.close()
