@@ -49,7 +49,7 @@ type Config struct {
 	// TimeLimit is the virtual time after which a body that has not returned fails, at most an hour (10 min).
 	TimeLimit time.Duration
 	// FreezeLimit is the real time for which the program may keep virtual time from advancing, by computing
-	// or by waiting for a mutex or real I/O (10 s). A busy machine gets longer.
+	// or by waiting for real I/O or, under plain go test, for a mutex (10 s). A busy machine gets longer.
 	FreezeLimit time.Duration
 	// NoShrink reports a failure with all its faults, which is faster.
 	NoShrink bool

@@ -25,7 +25,7 @@ func (d DialFunc) Dial(network, address string) (net.Conn, error) {
 //
 //	kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(simtest.Dialer(ctx)))
 //
-// Run such a test with -tags synctests, or a wait for one of franz-go's mutexes may freeze virtual time.
+// Run such a test with "reprise-sim test", or a wait for one of the client's mutexes may freeze virtual time.
 //
 // Dialer panics unless ctx derives from [Cluster.Context] or from the context of a process.
 func Dialer(ctx context.Context) DialFunc {

@@ -69,7 +69,26 @@ func (c *Config) drawFaults(seed uint64) (faults []Fault) {
 		}
 		faults = append(faults, f)
 	}
+	if c.RealTime {
+		faults = c.ensureStrike(s, faults)
+	}
 	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	return faults
+}
+
+// ensureStrike keeps a seed from being wasted on a short program, or on one without a group. It lets a fault
+// that can hit any program begin early, and adds one if there is none.
+func (c *Config) ensureStrike(s *prng.Stream, faults []Fault) []Fault {
+	const earlyShare = 8
+	universal := c.Faults & (NodeFaults | Kill | Pause | CutOff | Slow | Deploy)
+	if universal == 0 {
+		return faults
+	}
+	at := slices.IndexFunc(faults, func(f Fault) bool { return f.Kind&universal != 0 })
+	if at < 0 {
+		at, faults = len(faults), append(faults, c.drawFault(s, pick(s, universal.Kinds())))
+	}
+	faults[at].At = (faults[at].At / earlyShare).Truncate(time.Millisecond)
 	return faults
 }
 

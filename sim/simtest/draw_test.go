@@ -3,6 +3,7 @@ package simtest
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestFirstSeedsDrawTheKindsOfCommonBugs(t *testing.T) {
@@ -35,6 +36,18 @@ func TestAbortedInputIsUnconditionalOnlyIfNamed(t *testing.T) {
 		}
 		if targets = slices.Compact(targets); !slices.Equal(targets, want) {
 			t.Errorf("%s draws the targets %q, want %q", set.Text(), targets, want)
+		}
+	}
+}
+
+func TestEachSeedInRealTimeHitsAShortProducer(t *testing.T) {
+	c := Config{Faults: AnyFaults, RealTime: true, FaultTime: realTiming.faultTime}
+	hits := func(f Fault) bool {
+		return f.At < time.Second && f.Kind&(aimedKills|expulsions|lostAnswers|AbortedInput) == 0
+	}
+	for seed := range uint64(200) {
+		if faults := c.drawFaults(seed); !slices.ContainsFunc(faults, hits) {
+			t.Errorf("seed %d draws %#v", seed, faults)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (b Biller) Run(ctx context.Context, options ...kgo.Opt) error {
 	}
 	defer c.CloseAllowingRebalance()
 	// The first writes would wait for this id on a mutex, which stops virtual time. With
-	// go test -tags synctests, a program needs no such care.
+	// reprise-sim test, a program needs no such care.
 	if _, _, err := c.ProducerID(ctx); err != nil {
 		return err
 	}
