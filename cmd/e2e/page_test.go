@@ -128,6 +128,9 @@ func (b *browser) open(p page.Page) {
 
 func (b *browser) ready() {
 	b.t.Helper()
+	if b.number("+(typeof readRun == 'function')") == 0 {
+		b.t.Fatal("the page's script does not compile")
+	}
 	b.do(chromedp.WaitReady(chromedp.CSS("#diagram svg")))
 }
 

@@ -2,7 +2,7 @@
 
 const mostListed = 200; // steps or records in a list at a time
 const mostNumbered = 40; // with more steps in sight, the timeline has ticks
-const rowHeight = 26;
+const timelineHeight = 26;
 const processColours = 6;
 
 class ApplicationView {
@@ -10,7 +10,8 @@ class ApplicationView {
   constructor({ steps, records, rows, limits }, onSelect) {
     Object.assign(this, { steps: steps ?? [], records: records ?? [], rows: rows ?? [], onSelect });
     this.record = -1;
-    this.step = this.steps.find((s) => s.wrong) ?? this.steps.findLast((s) => s.told);
+    const told = this.steps.filter((s) => s.told);
+    this.step = told.find((s) => s.wrong) ?? told.find((s) => s.fault) ?? told.at(-1);
     $("limits").textContent = limits;
     $("step-scopes").onclick = (e) => e.target.dataset.scope && this.show(e.target.dataset.scope);
     $("record-search").oninput = () => this.listRecords();
@@ -117,7 +118,7 @@ class Timeline {
     this.unit = (this.width - this.left - 80) / Math.max(this.numbered ? shown.length - 1 : this.times.at(-1) - this.times[0], 1);
     this.places = this.times.map((at, i) => this.left + 40 + this.unit * (this.numbered ? i : at - this.times[0]));
     this.numbers = new Map(rows.map((row, i) => [row.name, i]));
-    this.bottom = rows.length * rowHeight + 4;
+    this.bottom = rows.length * timelineHeight + 4;
     this.root = svg("svg", { viewBox: `0 0 ${this.width} ${this.bottom + 22}`, role: "img", "aria-label": "processes and their partitions" });
     for (const row of rows) this.drawRow(row);
     this.drawSteps();
@@ -129,7 +130,7 @@ class Timeline {
   }
 
   y(row) {
-    return this.numbers.has(row) ? (this.numbers.get(row) + 0.5) * rowHeight : this.bottom - 6;
+    return this.numbers.has(row) ? (this.numbers.get(row) + 0.5) * timelineHeight : this.bottom - 6;
   }
 
   drawRow({ name, spans }) {

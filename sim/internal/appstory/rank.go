@@ -84,8 +84,9 @@ func (t *teller) rankUpsets() {
 	raiseAll(t.filter(func(s *step) bool { return s.fault != nil }), major+repetition)
 	raiseAll(t.filter(func(s *step) bool { return s.is(applog.Expelled) && s.event.Before(s.event.By.End) }), major)
 	raiseAll(t.filter(func(s *step) bool { return s.event != nil && t.isCulprit(s.event) }), major)
+	work := t.after(nil, func(s *step) bool { return s.is(applog.Delivered) || s.fault != nil }) // until then a group only forms
+	raiseAll(t.filter(func(s *step) bool { return s.former != "" && work != nil && s.at >= work.at }), notable+repetition)
 	for _, upset := range []func(*step) bool{
-		func(s *step) bool { return s.former != "" },
 		func(s *step) bool { return s.is(applog.Delivered) && len(s.records) > 0 && s.redelivers(s.records[0]) },
 		func(s *step) bool { return s.is(applog.Ended) && !s.event.Transaction.Committed },
 		(*step).isWarning,
@@ -98,17 +99,18 @@ func (t *teller) rankUpsets() {
 	}
 }
 
-// rankLog ranks the log lines that name a followed record, and a few before the faults and the failure.
+// rankLog ranks the log lines before faults. It adds those that name the followed record, or else the last ones.
 func (t *teller) rankLog() {
 	isNote := func(s *step) bool { return s.note != nil && s.who != "" }
-	last := t.filter(isNote)
-	slices.Reverse(last)
-	raiseAll(last, routine+repetition)
 	raiseAll(t.beforeFaults(isNote), routine)
 	if len(t.followed) > 0 {
 		r := t.followed[0]
 		raiseAll(t.filter(func(s *step) bool { return isNote(s) && newMessage(s.note.Text).mentions(r).strength == byID }), major)
+		return
 	}
+	last := t.filter(isNote)
+	slices.Reverse(last)
+	raiseAll(last, routine+repetition)
 }
 
 // beforeFaults returns, for each fault, its target's last step that passes a test.
