@@ -172,7 +172,9 @@ func newData(p Page) *data {
 	d.Faults = packer.faults(p.History)
 	d.Story = newAccount(p.Story, moved, name)
 	d.Findings = newFindings(p.Report, name, rename)
-	d.Plan, d.Picture = encodePlan(p.Plan), picture(p)
+	if d.Plan = encodePlan(p.Plan); p.Story.Application == nil {
+		d.Picture = picture(p)
+	}
 	d.Omitted, d.Application = r.Omitted, p.Story.Application
 	if p.Plan != nil {
 		d.Kafka = story.KafkaClients(p.Plan, r)
