@@ -50,12 +50,18 @@ func (v *evidence) warnOfDuplicates(t *tally, p applog.Partition) {
 			t.add(StoredTwice, blameWrite(retry, r), func() string { return describe(earlier) + " is stored again at " + place(r) }, earlier, r)
 		}
 		copies[cmp.Or(r.RetryOf, r)] = r
-		if e := v.expulsion(r.Batch.Sent); e != nil {
+		if e := v.expulsion(r.Batch.Sent); e != nil && !holdsOffsets(r.Batch.Transaction, e) {
 			t.add(ZombieWrite, blameWrite(zombie, r), func() string {
 				return fmt.Sprintf("%s was written after an expulsion from group %s", describe(r), quote([]byte(e.Group.Name)))
 			}, r)
 		}
 	}
+}
+
+// holdsOffsets reports whether a transaction had offsets before its writer's expulsion. It may then finish,
+// because the successor waits for those offsets. Java's producer sends them ahead of buffered records.
+func holdsOffsets(t *applog.Transaction, expelled *event) bool {
+	return t != nil && first(t.Offsets).Before(expelled)
 }
 
 // span is a stretch of time. It is empty unless from is below to.
