@@ -23,6 +23,7 @@ var (
 
 const (
 	examplesFolder = "../../../docs/examples"
+	readmeExample  = "zombie.py"
 	// seedsToFind is the number of seeds within which each bug has to show.
 	seedsToFind = 20
 )
@@ -88,6 +89,22 @@ func findExampleBug(t *testing.T, file, cause string, flags []string) {
 	}
 	if !strings.Contains(story, "\nCause: "+cause) {
 		t.Errorf("the report does not give the cause %q", cause)
+	}
+	if file == readmeExample {
+		checkReadmeQuotes(t, outcomes[i].Report)
+	}
+}
+
+// checkReadmeQuotes looks for a report's finding, cause and fix in the README. The rest varies between runs.
+func checkReadmeQuotes(t *testing.T, report string) {
+	readme, err := os.ReadFile("../../../README.md")
+	check(t, err)
+	verdict := func(text string) []string {
+		text = strings.ReplaceAll(text, "worker-2", "worker-1")
+		return regexp.MustCompile(`(?m)^(fail: [a-z-]+:|Cause: .*|Fix: .*)`).FindAllString(text, 3)
+	}
+	if got, want := verdict(string(readme)), verdict(report); !slices.Equal(got, want) {
+		t.Errorf("the README quotes %q, but exec prints %q", got, want)
 	}
 }
 
