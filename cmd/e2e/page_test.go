@@ -276,7 +276,9 @@ func TestPageOfApplication(t *testing.T) {
 		a.Steps = append(a.Steps, story.Step{Micros: 3000 + i, Row: "ann", Text: fmt.Sprint("line ", i)})
 	}
 	b := newBrowser(t)
-	p, _ := simulatePage(t)
+	p := page.Page{Recording: &recording.Recording{Events: []recording.Event{
+		{Kind: recording.Sent, Host: "ann", Peer: "n1", Message: 1}, {Kind: recording.Arrived, Host: "n1", Peer: "ann", Message: 1},
+	}}}
 	p.Story = &story.Story{Verdict: checker.Fail, Name: "lost-result", Cause: markup, Fix: "Commit later.", Application: a}
 	b.open(p)
 	has := func(id, want string) {
