@@ -24,7 +24,7 @@ and crashes brokers. A seed has the same faults each time, but not the same timi
 A feed has a record on each line, such as {"key": "order-1", "value": "3 pears"}.
 A rule says what must become of each record:
 
-  'IN -> OUT: once|at least once|at most once [by WHAT][, in order]'
+  'IN -> OUT: once|at least once|at most once [by WHAT][, in order][, via outbox]'
 
 WHAT is key, value, header NAME or field PATH. Without 'IN ->' the rule is about a
 producer's output alone. For results in a database, use --before and --check.

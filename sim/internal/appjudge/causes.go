@@ -5,6 +5,9 @@ type cause struct{ text, fix string }
 
 const useTransactions = "write results and offsets in one transaction, or expect 'at least once' and deduplicate downstream"
 
+// unlessOutbox follows the fix of an early commit, because the judge cannot see a database.
+const unlessOutbox = "; or, if the work is safe in a database by then, end the rule with ', via outbox'"
+
 // Causes of missing results and early commits.
 var (
 	commitFirst = cause{
@@ -46,6 +49,14 @@ var (
 	dropped = cause{
 		"dropped record: {} went past it, and no result reached a node",
 		"look for an ignored produce error, a swallowed exception or a missing flush; a filter needs 'at most once'",
+	}
+	skippedTombstone = cause{
+		"skipped tombstone: {} went past a record with a null value",
+		"if tombstones need no result, match 'by field PATH' or 'by value', which ignore them, or feed none",
+	}
+	lostInOutbox = cause{
+		"lost in the outbox: {} committed the offset, and the result never followed",
+		"save the entry before the commit, delete it only after the acknowledgement, and send the rest after a restart",
 	}
 	startAtLatest = cause{
 		"start at the latest offset: {} began at the end of the partition, after this record",

@@ -19,7 +19,7 @@ func (m *matching) findings() []Finding {
 		m.checkProducer(&t)
 		return t.findings()
 	}
-	if m.AtLeastOnce && len(m.groups) > 0 && !m.isRelayed() {
+	if m.AtLeastOnce && !m.ViaOutbox && len(m.groups) > 0 && !m.isRelayed() {
 		for _, s := range m.subjects {
 			m.checkCommits(&t, s)
 		}

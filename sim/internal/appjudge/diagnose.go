@@ -77,8 +77,12 @@ func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) b
 	switch {
 	case len(input.Deliveries) == 0:
 		return blameCommit(commitUnread, commit)
+	case input.Value == nil && m.skipsTombstones:
+		return blameCommit(skippedTombstone, commit)
 	case in.NoAcks:
 		return blameCommit(noAcks, commit)
+	case m.ViaOutbox:
+		return blameCommit(lostInOutbox, commit)
 	case attempt != nil && attempt.Batch.Transaction != nil && commit.Transaction == nil:
 		return blameCommit(commitOutsideTransaction, commit)
 	case attempt != nil && writer(attempt) == in && (attempt.Aborted() || m.wentOn(attempt) || habit == cause{} && commit.Before(in.Stopping)):

@@ -12,6 +12,7 @@ const (
 	once    = "in -> out: once, in order"
 	atLeast = "in -> out: at least once, in order"
 	atMost  = "in -> out: at most once"
+	outbox  = "in -> out: at least once, via outbox"
 	alone   = "out: once, in order"
 )
 
@@ -37,6 +38,7 @@ func TestRightPrograms(t *testing.T) {
 		{atLeast, "aba", "A gets 012; A writes a; A dies; B gets 012; B writes aba; B commits 3"},
 		{atLeast, "ab", "A gets 01; A is-expelled; B gets 01; B writes ab; B commits 2; A writes a; A retries a"},
 		{atLeast, "a", "A gets 0; A writes a; A dies; B gets 0; B commits 1; B writes a"},
+		{outbox, "ab", "A gets 01; A commits 2; A writes a; A dies; B writes ab"},
 		{atMost, "ab", "A gets 01; A commits 2; A writes a; A dies"},
 		{alone, "", "A fails a; A retries a; A fails b; A dies"},
 	} {
@@ -58,6 +60,8 @@ var wrongPrograms = []struct{ rule, input, steps, name, says string }{
 	{atLeast, "ab", "A gets 01; A writes b; A commits 2; A idles; A dies", LostResult, "dropped record"},
 	{atLeast, "ab", "A forgoes-acks; A gets 01; A writes b; A commits 2", LostResult, "acks=0"},
 	{atLeast, "ab", "A gets 0; A dies; B jumps 1; B gets 1; B writes b; B commits 2", LostResult, "latest offset: B"},
+	{outbox, "ab", "A gets 01; A commits 2; A writes a; A dies", LostResult, "lost in the outbox"},
+	{atLeast, "a", "A gets 0; A commits 1; A writes a", EarlyCommit, "', via outbox'"},
 	{atLeast, "a", "A jumps 1", LostResult, "latest offset"},
 	{once, "ab", "A gets 01; A begins; A writes a; A aborts; A begins; A writes b; A ends 2", LostResult, "no rewind"},
 	{once, "ab", "A gets 01; A commits 2; A writes ab", EarlyCommit, "(and 1 more)\ncause: commit before the work"},
@@ -105,6 +109,14 @@ func TestWrongPrograms(t *testing.T) {
 		if len(findings) == 0 || findings[0].Name != test.name || findings[0].Warning != warning || !strings.Contains(findings[0].String(), test.says) {
 			t.Errorf("%+v: got %v", test, findings)
 		}
+	}
+}
+
+func TestSkippedTombstoneIsNamed(t *testing.T) {
+	log := play("aa", "A gets 01; A writes a; A commits 2; A dies")
+	log.Stored[inTopic][1].Value = nil
+	if f := Judge(log, rulesOf(atLeast)); len(f) != 1 || f[0].Fix != skippedTombstone.fix {
+		t.Errorf("got %v", f)
 	}
 }
 

@@ -24,6 +24,8 @@ type matching struct {
 	sampleIn, sampleOut *record
 	// fetched: the application has received some input.
 	fetched bool
+	// skipsTombstones: some inputs have results, but none with a null value.
+	skipsTombstones bool
 	// writers has the processes that have sent results, and groups those of their groups that read the input.
 	writers map[string]bool
 	groups  []*applog.Group
@@ -77,6 +79,9 @@ func (v *evidence) match(rule Rule) *matching {
 			m.resultOf[p.input] = p.result
 		}
 	}
+	m.skipsTombstones = len(m.resultOf) > 0 && !slices.ContainsFunc(m.subjects, func(s *subject) bool {
+		return slices.ContainsFunc(s.pairs, func(p pair) bool { return p.input.Value == nil })
+	})
 	return m
 }
 

@@ -19,6 +19,8 @@ type Rule struct {
 	AtLeastOnce, AtMostOnce bool
 	By                      Identity
 	InOrder                 bool
+	// ViaOutbox: the program saves its work outside the cluster, so it may commit before it produces.
+	ViaOutbox bool
 }
 
 // Identity is the part of a record that an input and its result have in common.
@@ -37,11 +39,12 @@ var (
 	countPattern    = regexp.MustCompile(`(?i)^(?:exactly[ _-]|at[ _-](least|most)[ _-])?once\b`)
 	identityPattern = regexp.MustCompile(`(?i)^by (?:(key|value)\b|(header|field) ([^ ,]+))`)
 	orderPattern    = regexp.MustCompile(`(?i)^(?:and )?in[ _-]order\b`)
+	outboxPattern   = regexp.MustCompile(`(?i)^via[ _-]outbox\b`)
 )
 
 // ParseRule reads a rule of at most 1,000 bytes:
 //
-//	[IN ->] OUT: once|at least once|at most once [by key|value|header NAME|field PATH][, in order]
+//	[IN ->] OUT: once|at least once|at most once [by key|value|header NAME|field PATH][, in order][, via outbox]
 //
 // IN and OUT are topics, separated by commas. The default is "by key".
 func ParseRule(text string) (Rule, error) {
@@ -68,6 +71,9 @@ func (r Rule) String() string {
 	}
 	if text += "once by " + r.By.String(); r.InOrder {
 		text += ", in order"
+	}
+	if r.ViaOutbox {
+		text += ", via outbox"
 	}
 	return text
 }
@@ -128,8 +134,10 @@ func (r *Rule) parseClauses(rest string) error {
 	if by := take(identityPattern); by != nil {
 		r.By = Identity{Part: strings.ToLower(by[1] + by[2]), Name: by[3]}
 	}
-	if r.InOrder = r.InOrder || take(orderPattern) != nil; rest != "" {
-		return fmt.Errorf(`expected "by key", "by value", "by header NAME", "by field PATH" or "in order", but found %q`, rest)
+	r.ViaOutbox = take(outboxPattern) != nil
+	r.InOrder = r.InOrder || take(orderPattern) != nil
+	if r.ViaOutbox = r.ViaOutbox || take(outboxPattern) != nil; rest != "" {
+		return fmt.Errorf(`expected "by key", "by value", "by header NAME", "by field PATH", "in order" or "via outbox", but found %q`, rest)
 	}
 	if r.By.Part == "field" && slices.Contains(r.By.path(), "") {
 		return fmt.Errorf("%q is not a path such as order.id", r.By.Name)

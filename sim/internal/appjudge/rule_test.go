@@ -8,6 +8,7 @@ import (
 )
 
 var spellings = map[string]string{
+	"a -> b: once via outbox, in order":             "a -> b: once by key, in order, via outbox",
 	"a->b:once":                                     "a -> b: once by key",
 	" a-1 => b.2 :\tExactly-Once BY Value\n":        "a-1 -> b.2: once by value",
 	"a, b → c | d: at_least_once in order":          "a, b -> c, d: at least once by key, in order",

@@ -31,6 +31,9 @@ func (t *tally) add(name string, why blame, message func() string, records ...*r
 		return
 	}
 	f := Finding{Name: name, Message: message(), Cause: why.text, Fix: why.fix, Records: present(records...), Culprit: why.culprit}
+	if name == EarlyCommit {
+		f.Fix += unlessOutbox
+	}
 	if why.instance != nil {
 		f.Cause = strings.Replace(why.text, "{}", why.instance.Process, 1)
 	}
