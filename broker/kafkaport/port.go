@@ -28,6 +28,8 @@ type Port struct {
 	Level func() api.Level
 	// ServesACLs: the gateway works as on a node with --auth, at which every client is a superuser.
 	ServesACLs bool
+	// CreatesTopics: new connections work as on a node with --auto-create-topics.
+	CreatesTopics bool
 
 	network env.Network
 	random  *prng.Stream
@@ -65,7 +67,7 @@ func New(clock env.Clock, network env.Network, random *prng.Stream) *Port {
 
 // Accept serves a new connection. The node knows it by the name, which no other endpoint may have.
 func (p *Port) Accept(name env.Endpoint, s Socket) *Conn {
-	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, Random: prng.New(p.random.Uint64())}
+	config := kafka.Config{Host: string(name), Level: p.Level, EnforcesACLs: p.ServesACLs, AutoCreateTopics: p.CreatesTopics, Random: prng.New(p.random.Uint64())}
 	c := &Conn{port: p, name: name, socket: s, gateway: kafka.NewConn(config)}
 	c.timer.Do = func() {
 		c.gateway.Wake(p.Now())

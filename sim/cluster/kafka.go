@@ -15,6 +15,7 @@ func (n *Node) serveKafka(p world.Place) env.Process {
 	port.Level, port.ServesACLs = n.broker.Level, n.run.Plan.HasKafkaAdmin()
 	n.Host.Listen(func(s *world.Stream) world.Receiver {
 		n.run.Recording.SpeaksKafka(s.Name)
+		port.CreatesTopics = n.run.Program != nil && n.run.Program.CreatesTopics
 		return port.Accept(s.Name, socket{s, n})
 	})
 	return port

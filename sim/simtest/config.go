@@ -21,7 +21,7 @@ import (
 type Config struct {
 	// Nodes is the number of nodes, at most 9 (3). They are named n1, n2 and so on.
 	Nodes int
-	// Topics are created before the body runs.
+	// Topics are created before the body runs. In real time, a Kafka client also gets those that it asks for.
 	Topics []Topic
 
 	// Faults are the kinds from which each seed draws its faults, such as AnyFaults or Kill|Isolate (none).

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/client"
 	"github.com/reprise-mq/reprise/sim/simtest"
@@ -87,5 +89,19 @@ func TestARunWhoseFaultsMissIsWeak(t *testing.T) {
 func TestTryRefusesVirtualTime(t *testing.T) {
 	if _, err := simtest.Try(t.Context(), simtest.Config{}, simtest.Label{}, nil); err == nil || !strings.Contains(err.Error(), "RealTime") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestATopicIsCreatedOnDemand(t *testing.T) {
+	t.Parallel()
+	r := tryInRealTime(t, simtest.Config{}, func(c *simtest.Cluster) {
+		k := franz(c.Context(), c, kgo.AllowAutoTopicCreation())
+		defer k.Close()
+		if err := k.ProduceSync(c.Context(), &kgo.Record{Topic: "audit"}).FirstErr(); err != nil {
+			c.Fatal(err)
+		}
+	})
+	if r.Failure != nil {
+		t.Error(r.Failure.Report)
 	}
 }

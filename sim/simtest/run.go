@@ -152,6 +152,7 @@ func (r *run) Play(stage program.Stage) {
 	r.beginJudging()
 	r.scheduler.attach(r.World, r.Plan.Seed)
 	if r.config.RealTime {
+		r.Program.CreatesTopics = true
 		r.limitWork()
 		defer context.AfterFunc(r.ctx, func() { r.scheduler.post(func() { r.Fail(interrupted, "%v", r.ctx.Err()) }) })()
 	}

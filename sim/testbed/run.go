@@ -51,6 +51,8 @@ type Program struct {
 	Hosts []string
 	// Configure changes the settings of a node.
 	Configure func(*broker.Config)
+	// CreatesTopics: a topic is created when a Kafka client asks for it.
+	CreatesTopics bool
 }
 
 // New returns the shared state of a run. The clients' history also feeds the run's trace hash.
