@@ -74,13 +74,18 @@ func (c *Cluster) Wait(names ...string) {
 
 // Stop ends a process gracefully: its context ends, but its client works until it returns. Stop waits for
 // that. The run fails if it takes two minutes.
-func (c *Cluster) Stop(name string) {
+func (c *Cluster) Stop(name string) { c.stop([]string{name}) }
+
+// stop stops processes side by side.
+func (c *Cluster) stop(names []string) {
 	c.do(func(r *run) {
-		if p := r.mustFind(name); p != nil {
-			p.stop()
+		for _, name := range names {
+			if p := r.mustFind(name); p != nil {
+				p.stop()
+			}
 		}
 	})
-	c.Wait(name)
+	c.Wait(names...)
 }
 
 // Sleep lets the cluster's time pass. With Config.RealTime that takes longer than d on a starved machine.

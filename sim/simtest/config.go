@@ -34,6 +34,9 @@ type Config struct {
 
 	// Expect has rules from input to output, such as "orders -> invoices: once by key".
 	Expect []string
+	// QuietTime is how long the program may pause in its work, as between two batches. Settle then waits until
+	// it has been quiet for at least that long (2 s to 70 s, by what is left to do).
+	QuietTime time.Duration
 
 	// RealTime lets the wall clock pace the cluster, which Cluster.Exec needs. A seed then has the same
 	// faults in each run, but not the same trace.
@@ -124,6 +127,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("Config.Seeds is %d; it cannot be negative", c.Seeds)
 	case min(c.FaultTime, c.TimeLimit) < time.Millisecond || max(c.FaultTime, c.TimeLimit) > maxTime:
 		return fmt.Errorf("Config.FaultTime is %v and TimeLimit is %v; each must be from 1ms to %v", c.FaultTime, c.TimeLimit, maxTime)
+	case c.QuietTime < 0 || c.QuietTime > c.TimeLimit:
+		return fmt.Errorf("Config.QuietTime is %v; it must be from 0 to the TimeLimit of %v", c.QuietTime, c.TimeLimit)
 	case c.FreezeLimit < 100*time.Millisecond:
 		return fmt.Errorf("Config.FreezeLimit is %v; it must be at least 100ms", c.FreezeLimit)
 	case c.Faults&^allKinds != 0:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/reprise-mq/reprise/broker/client"
@@ -76,8 +77,13 @@ func (c *Cluster) RunCommand(cmd Command) error {
 }
 
 // Check is RunCommand for a command that judges the results, such as a query of the program's database.
-// If its exit status is not 0, the run fails as "check-failed".
+// Call it after Settle. It first stops all processes, because they may flush their last results then.
+// If the command's exit status is not 0, the run fails as "check-failed".
 func (c *Cluster) Check(cmd Command) {
+	var all []string
+	c.drain()
+	c.do(func(r *run) { all = slices.Clone(r.Program.Hosts[1:]) })
+	c.stop(all)
 	if err := c.RunCommand(cmd); err != nil {
 		c.do(func(r *run) { r.Fail(checkFailed, "the check has ended with %v", err) })
 	}

@@ -44,9 +44,8 @@ type judge struct {
 	rules []appjudge.Rule
 	// starts counts the instances of each process.
 	starts map[string]int
-	// misses is the last answer of missesResults, when the account had missesAt events.
-	misses   bool
-	missesAt int
+	// missing is the last answer of missingResults, when the account had missingAt events.
+	missing, missingAt int
 	// account and findings are set by judgeProgram.
 	account  *applog.Log
 	findings []appjudge.Finding
@@ -69,13 +68,13 @@ func (j *judge) exited(in *applog.Instance, err error) {
 	j.Note(in, applog.Exited)
 }
 
-// missesResults reports whether a rule still waits for a result.
-func (r *run) missesResults() bool {
+// missingResults returns the number of results for which the rules still wait.
+func (r *run) missingResults() int {
 	j := &r.judge
-	if log := j.Log(); len(j.rules) > 0 && len(log.Events) != j.missesAt {
-		j.misses, j.missesAt = appjudge.MissesResults(log, j.rules), len(log.Events)
+	if log := j.Log(); len(j.rules) > 0 && len(log.Events) != j.missingAt {
+		j.missing, j.missingAt = appjudge.MissingResults(log, j.rules), len(log.Events)
 	}
-	return j.misses
+	return j.missing
 }
 
 // judgeProgram fails the run with the gravest broken rule. If the run has failed already, all findings are

@@ -164,6 +164,11 @@ func (r *run) Play(stage program.Stage) {
 		r.scheduleFaults,
 		func() { r.perform(c, r.body, r.config.TimeLimit) },
 		r.requireConnections,
+		func() {
+			if r.Healed() && len(r.judge.rules) > 0 {
+				r.perform(c, (*Cluster).drain, r.config.TimeLimit)
+			}
+		},
 		r.stopProcesses,
 	} {
 		if phase(); r.Over() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-mq/reprise/broker/api"
 	"github.com/reprise-mq/reprise/broker/env"
+	"github.com/reprise-mq/reprise/sim/internal/appjudge"
 )
 
 // The times for which a program may be quiet, although it is not done.
@@ -36,16 +37,44 @@ func (r *run) settleLimit() env.Time {
 //     records are committed.
 //
 // Settle gives up on a program that is quiet for 70 s, or still busy after two minutes in which it has not
-// advanced in a feed. For a program that never rests, or that pauses for long, use Stop, Wait or Await as well.
+// advanced in a feed or a rule. For a program that pauses for longer, set Config.QuietTime. For one that never
+// rests, use Stop, Wait or Await as well.
 func (c *Cluster) Settle() {
 	c.do(func(r *run) { r.faults.settling = true })
-	c.poll(func(r *run) bool { return r.Healed() || r.faults.areOver() })
+	c.poll(func(r *run) bool {
+		return r.Healed() || r.faults.areOver() || r.isLate() && r.worldTime() > r.faults.until
+	})
 	c.do(func(r *run) { r.faults.heal() })
 	c.poll(func(r *run) bool { return !slices.ContainsFunc(r.faults.feeds, func(f *feed) bool { return !f.done }) })
+	c.do(func(r *run) { r.busyAt = r.worldTime() })
+	c.awaitRest()
+}
+
+func (c *Cluster) awaitRest() {
 	var s settling
-	c.do(func(r *run) { s.since, r.busyAt = r.worldTime(), r.worldTime() })
+	c.do(func(r *run) { s.since, s.missing = r.worldTime(), r.missingResults() })
 	if c.poll(s.isOver); s.restless {
-		c.Logf("Settle returns, although the run has not come to rest")
+		c.Logf("the run goes on, although the program has not come to rest")
+	}
+}
+
+// isLate reports whether a test that judges by itself has only the time left for one quiet period. Settle then
+// waits for nothing else, so that its patience is not what exceeds a short Config.TimeLimit.
+func (r *run) isLate() bool {
+	const margin = 5 * env.Second
+	c := r.config
+	return !c.RealTime && len(c.Expect) == 0 && env.Time(c.TimeLimit)-env.Time(r.Now()) < quietTime+margin
+}
+
+// drain stops a chain of processes from its source on, and lets each stage finish what the one before has
+// written. If all stopped at once, the last records would have no results.
+func (c *Cluster) drain() {
+	var stages [][]string
+	c.do(func(r *run) { stages = appjudge.Upstream(r.judge.Log(), r.judge.rules) })
+	for _, names := range stages {
+		if c.stop(names); c.holds(func(r *run) bool { return r.missingResults() > 0 }) {
+			c.awaitRest()
+		}
 	}
 }
 
@@ -57,8 +86,9 @@ func (c *Cluster) poll(cond func(*run) bool) {
 
 // settling is the last phase of Settle.
 type settling struct {
-	// since is when settleLimit began.
-	since env.Time
+	// since is when settleLimit began, and missing is how many results the rules missed then.
+	since   env.Time
+	missing int
 	// lookAt is the earliest time for the next call of patience, which reads the logs.
 	lookAt env.Time
 	// blocked: at the last poll, a process, a group or a transaction could hold the program up.
@@ -68,20 +98,23 @@ type settling struct {
 
 func (s *settling) isOver(r *run) bool {
 	j, now := &r.faults, r.worldTime()
-	blocked := j.disturbed || len(j.open) > 0
-	if blocked != s.blocked {
+	blocked, late := j.disturbed || len(j.open) > 0, r.isLate()
+	if blocked != s.blocked && !late {
 		s.blocked, r.busyAt = blocked, now
 	}
-	if j.awaitsTimeout() && r.since(j.healedAt) < env.Time(r.config.TimeLimit)/2 {
+	if j.awaitsTimeout() && !late && r.since(j.healedAt) < env.Time(r.config.TimeLimit)/2 {
 		s.since, r.busyAt = now, now
 	}
-	s.restless = r.since(max(s.since, r.advancedAt)) > r.settleLimit()
-	quiet := r.since(r.busyAt)
-	if s.restless || quiet < r.config.timing().quiet || now < s.lookAt {
+	quiet, asked := r.since(r.busyAt), env.Time(r.config.QuietTime)
+	if r.since(max(s.since, r.advancedAt)) > r.settleLimit()+asked {
+		missing := r.missingResults()
+		s.restless, s.since, s.missing = missing == 0 || missing >= s.missing, now, missing
+	}
+	if s.restless || quiet < max(r.config.timing().quiet, asked) || now < s.lookAt {
 		return s.restless
 	}
 	s.lookAt = now + env.Second
-	return r.Recovered() && (quiet >= recoveryTime || !blocked && quiet >= r.patience())
+	return r.Recovered() && (late || quiet >= recoveryTime || !blocked && quiet >= r.patience())
 }
 
 // awaitsTimeout reports whether a dead process still has a member or a transaction.
@@ -99,8 +132,9 @@ func (r *run) patience() env.Time {
 	if len(r.running()) == 0 {
 		return 0
 	}
-	switch progress, misses := r.progress(), r.missesResults(); {
-	case progress == unread, progress == fetched && misses:
+	outbox := slices.ContainsFunc(r.judge.rules, func(rule appjudge.Rule) bool { return rule.ViaOutbox })
+	switch progress, misses := r.progress(), r.missingResults() > 0; {
+	case progress == unread, misses && (progress < committed || outbox):
 		return retryTime
 	case misses:
 		return 2 * autoCommitEvery // a result may be in a producer's buffer, which a graceful stop flushes
@@ -108,6 +142,8 @@ func (r *run) patience() env.Time {
 		return 0
 	case len(r.config.Expect) > 0:
 		return autoCommitEvery + env.Second
+	case progress == uncommitted && r.config.RealTime:
+		return retryTime // it may be working through a long batch, with results in a database
 	}
 	return quietTime
 }
@@ -117,6 +153,9 @@ type progress int
 
 const (
 	unread progress = iota
+	// uncommitted: a member of a group has fetched more than it has committed.
+	uncommitted
+	// fetched: a process outside a group has all its input.
 	fetched
 	committed
 )
@@ -132,13 +171,13 @@ func (r *run) progress() progress {
 			case in.positions[p.partition] < end:
 				return unread
 			default:
-				least = fetched
+				least = uncommitted
 			}
 		}
 		if j.isMember(in) {
 			continue
 		}
-		least = fetched
+		least = min(least, fetched)
 		for p, at := range in.positions {
 			if j.isFed(p.Topic) && at < r.readableEnd(p) {
 				return unread

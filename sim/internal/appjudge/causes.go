@@ -64,7 +64,7 @@ var (
 	}
 	stuck = cause{
 		"stalled consumer: {} fetched the record, but nobody finished or committed it",
-		"look in the program's output for a hang or a repeated error; a Go test must Settle before it ends",
+		"look in the program's output for a hang or a repeated error; a program that pauses needs a longer quiet time",
 	}
 	unread = cause{
 		"stalled consumer: no process fetched the record",

@@ -44,17 +44,6 @@ func Judge(log *applog.Log, rules []Rule) []Finding {
 	return append(broken, warnings...)
 }
 
-// MissesResults reports whether a rule still waits for a result.
-func MissesResults(log *applog.Log, rules []Rule) bool {
-	v := gather(log)
-	return !log.Truncated && slices.ContainsFunc(rules, func(rule Rule) bool {
-		m := v.match(rule)
-		return !m.matches() || rule.AtLeastOnce && slices.ContainsFunc(m.subjects, func(s *subject) bool {
-			return len(s.missing) > 0 || len(rule.Inputs) == 0 && abandoned(s) != nil
-		})
-	})
-}
-
 // evidence is an account with indexes. All lists of events are in the order of time.
 type evidence struct {
 	*applog.Log

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-mq/reprise/sim/internal/applog"
 )
 
 const (
@@ -43,7 +45,7 @@ func TestRightPrograms(t *testing.T) {
 		{alone, "", "A fails a; A retries a; A fails b; A dies"},
 	} {
 		log, rules := play(test[1], test[2]), rulesOf(test[0])
-		if findings := Judge(log, rules); len(findings) > 0 || MissesResults(log, rules) {
+		if findings := Judge(log, rules); len(findings) > 0 || MissingResults(log, rules) > 0 {
 			t.Errorf("%q: results are missed, or there are findings: %v", test, findings)
 		}
 	}
@@ -117,6 +119,16 @@ func TestSkippedTombstoneIsNamed(t *testing.T) {
 	log.Stored[inTopic][1].Value = nil
 	if f := Judge(log, rulesOf(atLeast)); len(f) != 1 || f[0].Fix != skippedTombstone.fix {
 		t.Errorf("got %v", f)
+	}
+}
+
+func TestUpstream(t *testing.T) {
+	log := play("a", "A gets 0; A writes a; B writes a")
+	*log.Events[0].By = applog.Instance{Process: "source"}
+	for other, want := range map[string]string{alone: "[[source]]", "out -> last: once": "[[source] [A B]]", "out -> in: once": "[]"} {
+		if got := fmt.Sprint(Upstream(log, append(rulesOf(other), rulesOf(once)...))); got != want {
+			t.Errorf("with %q: %s, want %s", other, got, want)
+		}
 	}
 }
 

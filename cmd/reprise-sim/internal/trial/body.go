@@ -26,33 +26,27 @@ func (t *Trial) play(c *simtest.Cluster, scratch string, printed *outputs) error
 			return fmt.Errorf("--before failed: %w", err)
 		}
 	}
-	names := t.start(c, env, printed)
+	t.start(c, env, printed)
 	for _, f := range t.feeds {
 		c.Feed(f.topic, f.records)
 	}
 	c.Settle()
-	if t.check.line == "" {
-		return nil
+	if t.check.line != "" {
+		c.Check(command("check", t.check))
 	}
-	for _, name := range names {
-		c.Stop(name) // it may flush its last results
-	}
-	c.Check(command("check", t.check))
 	return nil
 }
 
-// start starts all processes, and returns their names.
-func (t *Trial) start(c *simtest.Cluster, env []string, printed *outputs) (names []string) {
+// start starts all processes.
+func (t *Trial) start(c *simtest.Cluster, env []string, printed *outputs) {
 	for _, p := range t.programs {
 		for i, name := range p.processes() {
 			command := p.command
 			command.Env = slices.Concat(env, []string{fmt.Sprint("REPRISE_INSTANCE=", i+1)}, command.Env)
 			command.Output, command.StartTime, command.StopTime = printed.open(name), t.startTime, t.stopTime
 			c.Exec(name, command)
-			names = append(names, name)
 		}
 	}
-	return names
 }
 
 func (p program) processes() (names []string) {

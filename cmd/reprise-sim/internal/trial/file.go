@@ -20,7 +20,7 @@ const maxFileBytes = 1 << 20
 // flagKeys are the keys of the file that stand for the flags of their names.
 var flagKeys = []string{
 	"seeds", "nodes", "instances", "start-time", "stop-time", "expect", "before", "check", "faults", "fault", "fault-time",
-	"full-timeouts", "jobs", "time-limit", "keep-going", "repeat", "no-shrink", "shrink-time",
+	"quiet-time", "full-timeouts", "jobs", "time-limit", "keep-going", "repeat", "no-shrink", "shrink-time",
 }
 
 func (s *Settings) readFile() error {

@@ -25,7 +25,7 @@ type Settings struct {
 	nodes, jobs, repeats              int
 	noShrink, keepGoing, fullTimeouts bool
 	faultTime, timeLimit, shrinkTime  time.Duration
-	startTime, stopTime               time.Duration
+	startTime, stopTime, quietTime    time.Duration
 	kinds                             string
 	faults, rules                     []string
 	before, check                     script
@@ -58,6 +58,7 @@ func NewSettings(flags *pflag.FlagSet) *Settings {
 	flags.IntVar(&s.main.instances, "instances", 1, "how many processes run the command")
 	flags.DurationVar(&s.startTime, "start-time", time.Minute, "how long a process may take to connect")
 	flags.DurationVar(&s.stopTime, "stop-time", 30*time.Second, "how long a process may take to end after SIGTERM")
+	flags.DurationVar(&s.quietTime, "quiet-time", 0, "how long a process may pause in its work, as between two batches")
 	flags.IntVar(&s.nodes, "nodes", 3, "how many nodes the cluster has")
 	flags.StringArrayVar(&s.topicFlags, "topic", nil, "create the topic `NAME[:PARTITIONS]`; those of feeds and rules exist anyway")
 	flags.StringArrayVar(&s.feedFlags, "feed", nil, "write a file's records to a topic during the run: `TOPIC=FILE`")

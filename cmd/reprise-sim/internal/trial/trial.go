@@ -49,7 +49,8 @@ func New(s *Settings, command []string) (*Trial, error) {
 		return nil, err
 	}
 	t := &Trial{Settings: *s, config: simtest.Config{
-		RealTime: true, Nodes: s.nodes, Expect: s.rules, FullTimeouts: s.fullTimeouts, FaultTime: s.faultTime, TimeLimit: s.timeLimit,
+		RealTime: true, Nodes: s.nodes, Expect: s.rules, FullTimeouts: s.fullTimeouts,
+		FaultTime: s.faultTime, QuietTime: s.quietTime, TimeLimit: s.timeLimit,
 	}}
 	if t.jobs == 0 && !t.flags.Changed("jobs") {
 		if t.jobs = min(jobsPerCore*runtime.GOMAXPROCS(0), maxDefaultJobs); t.before.line != "" || t.check.line != "" {
@@ -74,6 +75,7 @@ func (t *Trial) checkLimits() error {
 		within("--fault-time", cmp.Or(t.faultTime, time.Second), time.Millisecond, t.timeLimit),
 		within("--start-time", t.startTime, time.Millisecond, maxTime),
 		within("--stop-time", t.stopTime, time.Millisecond, maxStopTime),
+		within("--quiet-time", t.quietTime, 0, t.timeLimit),
 		within("--shrink-time", t.shrinkTime, time.Second, maxTime),
 		within("the number of feeds", len(t.feeds), 0, maxFeeds))
 }
