@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -49,7 +50,7 @@ func kafkaClient(options ...kgo.Opt) *kgo.Client {
 }
 
 func produceKeys(keys []string) {
-	k := kafkaClient(kgo.DefaultProduceTopic("out"))
+	k := kafkaClient(kgo.DefaultProduceTopic(cmp.Or(os.Getenv("TO_TOPIC"), "out")))
 	for _, key := range keys {
 		exitOn(k.ProduceSync(context.Background(), kgo.KeyStringRecord(key, "v")).FirstErr())
 		fmt.Println("instance", os.Getenv("REPRISE_INSTANCE"), "sent", key)
@@ -146,6 +147,24 @@ func TestExecChecksADatabase(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	}
+}
+
+func TestExecRunsTheProgramsOfAFile(t *testing.T) {
+	t.Parallel()
+	const text = `
+expect: "in: once"
+fault: lose-produce-answer,at=0,from=start
+before: mkdir "$REPRISE_DIR/db"
+check: test -f "$REPRISE_DIR/db/v" && test -f shop.yaml
+programs:
+  - {name: till, command: [%[1]q, as-producer, a, b], env: {TO_TOPIC: in}}
+  - {name: ledger, command: '"$LEDGER" as-consumer', env: {LEDGER: %[1]q}}
+`
+	file := filepath.Join(t.TempDir(), "shop.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, text, self(t)), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	callExec(t, []string{"--seed", "1", "--file", file}, 0, "1 pass", "1 fault struck")
 }
 
 func TestExecIsGreenOnlyIfAFaultStruck(t *testing.T) {

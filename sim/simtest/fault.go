@@ -98,7 +98,7 @@ const (
 //
 // It is in no set of kinds, because a correct program may read a plain topic with read_uncommitted. Add it to
 // Config.Faults if the input comes from transactions. AnyFaults alone draws it with the target
-// "@transactional", with which it strikes only if the program itself uses transactions.
+// "@transactional", with which it strikes only if all readers of the topic use transactions.
 const AbortedInput Kind = 1 << 56
 
 const ifTransactional = "@transactional"

@@ -199,7 +199,7 @@ func (j *injector) abortInput(f Fault) {
 	const maxCopies = 5
 	r := j.run
 	fit := slices.DeleteFunc(slices.Clone(j.feeds), func(d *feed) bool {
-		return len(d.left) == 0 || !(f.Target == "" || f.Target == d.topic || f.Target == ifTransactional && r.transacts)
+		return len(d.left) == 0 || !(f.Target == "" || f.Target == d.topic || f.Target == ifTransactional && r.readersTransact(d.topic))
 	})
 	if len(fit) == 0 {
 		return
@@ -226,6 +226,12 @@ func (j *injector) abortInput(f Fault) {
 			j.unfinished--
 		}
 	})
+}
+
+// readersTransact reports whether a topic has readers, and all of them use transactions.
+func (r *run) readersTransact(topic string) bool {
+	readers := slices.DeleteFunc(slices.Clone(r.processes[1:]), func(p *process) bool { return !p.inputs[topic] })
+	return len(readers) > 0 && !slices.ContainsFunc(readers, func(p *process) bool { return !p.transacts })
 }
 
 // writeAndAbort writes records in a transaction, calls meanwhile, and aborts.

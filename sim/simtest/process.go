@@ -25,6 +25,10 @@ type process struct {
 	current, latest *instance
 	// hasWorked: an instance has fetched or produced. hasJoined: one has been a member of a group.
 	hasWorked, hasJoined bool
+	// transacts: an instance has taken a transactional id.
+	transacts bool
+	// inputs has the topics that its instances have fetched.
+	inputs map[string]bool
 	// hitAt is when the process last went down, restarted or resumed, or 0.
 	hitAt env.Time
 	// stopping: the process does not start again.

@@ -234,7 +234,7 @@ func (r *run) tearDown() {
 }
 
 func (r *run) addProcess(name string, main func(context.Context, *client.Client) error) *process {
-	p := &process{run: r, name: name, main: main, done: make(chan struct{})}
+	p := &process{run: r, name: name, main: main, inputs: map[string]bool{}, done: make(chan struct{})}
 	if former := r.find(name); former != nil {
 		p.host, r.processes[slices.Index(r.processes, former)] = former.host, p
 		return p

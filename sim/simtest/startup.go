@@ -45,6 +45,11 @@ func (j *injector) isAtWork() bool {
 	if j.rebalancing || slices.ContainsFunc(running, isStarting) || slices.ContainsFunc(j.members, lacksPlace) {
 		return false
 	}
+	return j.feedsHaveReaders()
+}
+
+func (j *injector) feedsHaveReaders() bool {
+	running := j.run.running()
 	for _, f := range j.feeds {
 		for number := range api.Partition(f.partitions) {
 			if !slices.ContainsFunc(running, func(in *instance) bool { return in.reads(partition{Topic: f.topic, Number: number}) }) {
@@ -58,10 +63,13 @@ func (j *injector) isAtWork() bool {
 // startupLimit is short for a body in virtual time that may end without waiting for its faults.
 func (j *injector) startupLimit() env.Time {
 	r := j.run
+	silent := slices.IndexFunc(r.executables, func(x *executable) bool { return x.supervised && !x.connected.Load() && !r.find(x.name).stopping })
 	switch works := slices.ContainsFunc(r.processes[1:], func(p *process) bool { return p.hasWorked }); {
 	case r.config.RealTime && len(r.processes) == 1 && len(j.feeds) == 0:
 		return env.Time(maxTime) // the body is still preparing
-	case slices.ContainsFunc(r.executables, func(x *executable) bool { return x.supervised && !x.connected.Load() && !r.find(x.name).stopping }):
+	case silent >= 0 && works && j.feedsHaveReaders():
+		return env.Time(r.executables[silent].StartTime / 2) // it may connect only when the others give it work
+	case silent >= 0:
 		return env.Time(maxTime) // Command.StartTime is the limit
 	case !works && (r.config.RealTime || len(j.feeds) > 0 || j.settling):
 		return slowStart

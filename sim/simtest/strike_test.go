@@ -238,6 +238,10 @@ func TestAbortedInputReachesUncommittedReaders(t *testing.T) {
 	}{{"jobs", kgo.ReadUncommitted(), 5}, {"", kgo.ReadCommitted(), 0}, {"@transactional", kgo.ReadUncommitted(), 0}} {
 		simtest.Run(t, withFault(simtest.AbortedInput, test.target), func(c *simtest.Cluster) {
 			o := office{Cluster: c, protocol: "classic", options: []kgo.Opt{kgo.FetchIsolationLevel(test.level)}}
+			c.Go("bystander", func(ctx context.Context, k *client.Client) error {
+				_, err := k.Transactor(ctx, "reads-no-jobs")
+				return err
+			})
 			if _, doubles := o.settle(); doubles != test.want || len(c.Records("jobs")) != fedJobs {
 				c.Errorf("%+v: %d double results of %d committed jobs", test, doubles, len(c.Records("jobs")))
 			}

@@ -24,8 +24,6 @@ type traffic struct {
 	joiners map[memberName]*instance
 	// transactors has the instance that has last taken each transactional id.
 	transactors map[string]*instance
-	// transacts: a process has taken a transactional id.
-	transacts bool
 }
 
 type partition = testbed.TopicPartition
@@ -127,13 +125,13 @@ func (in *instance) requested(from env.Endpoint, q *api.Request) {
 		r.joiners[memberName{kafka: q.ConsumerBeat.Member.GetId()}] = in
 	case *api.Request_InitTransactor:
 		r.transactors[q.InitTransactor.Transactor.GetTransactionalId()] = in
-		r.transacts = r.transacts || in.process.name != bodyName
+		in.process.transacts = true
 	}
 }
 
 func (in *instance) fetches(p partition, from int64) {
 	if _, known := in.positions[p]; !known {
-		in.run.faults.startingAt = in.run.worldTime()
+		in.run.faults.startingAt, in.process.inputs[p.Topic] = in.run.worldTime(), true
 	}
 	in.positions[p] = api.Offset(from)
 	in.beginWork()
