@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"strings"
@@ -49,6 +51,23 @@ var roles = map[string]func(context.Context) error{
 			err = errors.Join(err, k.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr())
 		}
 		return err
+	},
+	"many records": func(ctx context.Context) error {
+		for k := childClient(); ; {
+			k.Produce(ctx, &kgo.Record{}, nil)
+		}
+	},
+	"many bytes": func(context.Context) error {
+		const size = 16 << 20
+		address, _, _ := strings.Cut(os.Args[1], ",")
+		for frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...); ; {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				return err
+			}
+			conn.Write(frame)
+			conn.Close()
+		}
 	},
 	"lookups": func(ctx context.Context) error {
 		k := childClient()
@@ -179,6 +198,9 @@ func TestACommandThatCannotBeTestedIsAnError(t *testing.T) {
 		"has not connected to the cluster within 1ms": {Args: []string{"sleep", "1000"}, StartTime: time.Millisecond},
 		"speaks TLS": inRole("tls"),
 		"with SASL":  inRole("sasl"),
+
+		"more than 400000 records": inRole("many records"),
+		"more than 128 MiB":        inRole("many bytes"),
 	} {
 		_, err := simtest.Try(t.Context(), realTime, simtest.Label{Folder: t.TempDir()}, func(c *simtest.Cluster) {
 			c.Exec("worker", cmd)

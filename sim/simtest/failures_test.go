@@ -148,12 +148,12 @@ func TestPassNamesFaultsThatNeverStruck(t *testing.T) {
 
 func TestMisuseIsRefused(t *testing.T) {
 	for says, config := range map[string]simtest.Config{
-		"Config.Nodes":    {Nodes: -1},
-		"Config.Topics":   {Topics: []simtest.Topic{{Name: "a b"}}},
-		"give one of":     {Schedule: []simtest.Fault{{Kind: simtest.AnyFaults}}},
-		"from 1ms":        {Schedule: []simtest.Fault{{Kind: simtest.Crash, At: 5}}},
-		`no process "x"`:  {Schedule: []simtest.Fault{{Kind: simtest.Kill, Target: "x"}}},
-		"no fault struck": {Faults: simtest.AnyFaults, Nodes: 1},
+		"Config.Nodes":       {Nodes: -1},
+		"a topic of the run": {Topics: []simtest.Topic{{Name: "a b"}}},
+		"give one of":        {Schedule: []simtest.Fault{{Kind: simtest.AnyFaults}}},
+		"from 1ms":           {Schedule: []simtest.Fault{{Kind: simtest.Crash, At: 5}}},
+		`no process "x"`:     {Schedule: []simtest.Fault{{Kind: simtest.Kill, Target: "x"}}},
+		"no fault struck":    {Faults: simtest.AnyFaults, Nodes: 1},
 	} {
 		mustContain(t, (&fakeT{TB: t}).run(config, func(*simtest.Cluster) {}), "FATAL", says)
 	}

@@ -43,7 +43,7 @@ type feed struct {
 }
 
 const (
-	maxFeeds, maxFeedRecords = 1_000, 1_000_000
+	maxFeeds, maxFeedRecords = 1_000, 100_000
 	feedTick                 = 50 * env.Millisecond
 	// autoCommitEvery is the default of Kafka's clients.
 	autoCommitEvery = 5 * env.Second
@@ -53,7 +53,8 @@ const (
 //
 // The feed begins when the program is at work. It spreads the records over the time in which faults strike,
 // with a burst for each fault, and keeps an eighth for afterwards. A few hundred records are enough for that.
-// A run can have 1,000 feeds of a million records each. The caller must not change their bytes.
+// A run can have 1,000 feeds of 100,000 records each, but in real time its topics hold 400,000 in all.
+// The caller must not change the bytes of the records.
 func (c *Cluster) Feed(topic string, records []FeedRecord) {
 	c.do(func(r *run) {
 		j := &r.faults
@@ -110,7 +111,7 @@ func (f *feed) write() error {
 		for chunk := range slices.Chunk(due, maxCallsAtOnce/10) {
 			n, err := f.produce(ctx, chunk)
 			if written += n; err != nil {
-				return fmt.Errorf("record %d: %w", written+1, err)
+				return fmt.Errorf("cannot write its record %d, with key %.40q and a value of %d bytes: %w", written+1, chunk[n].Key, len(chunk[n].Value), err)
 			}
 		}
 	}

@@ -25,10 +25,10 @@ const (
 
 var headlines = map[string]string{
 	assertion:      "An assertion of the test failed.",
-	processError:   "A process returned an error that no fault explains.",
+	processError:   "A process ended with an error that no fault explains.",
 	checkFailed:    "The command that checks the results failed.",
 	programPanic:   "The program panicked.",
-	timeLimit:      "The test did not end.",
+	timeLimit:      "The run did not end in time.",
 	ignoredContext: "A process did not return when its context ended.",
 	goroutineLeak:  "The program left goroutines behind.",
 	frozen:         "Virtual time stands still.",

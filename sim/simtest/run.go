@@ -187,7 +187,7 @@ func (r *run) perform(c *Cluster, f func(*Cluster), limit time.Duration) {
 	case r.Until(env.Time(limit), func() bool { return returned }) || r.Over():
 	case r.config.RealTime:
 		r.requireConnections()
-		r.Fail(timeLimit, "the run has not ended within its time limit of %v", limit)
+		r.Fail(timeLimit, "the run has not ended within its time limit of %v; a slow program needs a higher limit, or fewer records", limit)
 	default:
 		r.Fail(timeLimit, "the body has not returned after %v of virtual time (Config.TimeLimit)\n\n%s", limit, r.stacksOf(func(*instance) bool { return true }))
 	}
@@ -208,7 +208,7 @@ func (c *Cluster) createTopics() {
 	for _, t := range c.run.config.Topics {
 		options := client.TopicOptions{Partitions: int32(cmp.Or(t.Partitions, 1)), Configs: t.Configs}
 		if err := c.Client().CreateTopic(c.Context(), t.Name, options); err != nil {
-			c.do(func(r *run) { r.Fail(misuse, "Config.Topics: %v", err) })
+			c.do(func(r *run) { r.Fail(misuse, "a topic of the run: %v", err) })
 		}
 	}
 }

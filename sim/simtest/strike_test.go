@@ -274,7 +274,7 @@ func TestBadFeedsAreRefused(t *testing.T) {
 	for says, body := range map[string]func(*simtest.Cluster){
 		"no such topic":               func(c *simtest.Cluster) { c.Feed("x", nil) },
 		"record 1 is for partition 2": func(c *simtest.Cluster) { c.Feed("jobs", []simtest.FeedRecord{{Partition: new(int32(2))}}) },
-		"record 2: ": func(c *simtest.Cluster) {
+		`record 2, with key "" and a value of 2097152 bytes`: func(c *simtest.Cluster) {
 			c.Feed("jobs", []simtest.FeedRecord{{}, {Record: client.Record{Value: make([]byte, 2<<20)}}})
 			c.Settle()
 		},

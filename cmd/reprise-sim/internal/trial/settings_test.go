@@ -149,6 +149,8 @@ var badFiles = map[string]string{
 
 	"programs: {command: [w, {brokers}]}":    "put quotes around",
 	"programs: [{command: a}, {command: b}]": "two programs are called worker",
+
+	"programs: {command: w}\ntopics: {name: a, configs: {retention.ms: soon}}": `topic "a": config retention.ms cannot be`,
 }
 
 func TestBadFiles(t *testing.T) {

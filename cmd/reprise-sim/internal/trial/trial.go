@@ -6,12 +6,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/sim/simtest"
 )
 
@@ -25,6 +28,7 @@ const (
 	maxNodes      = 9
 	maxTopics     = 100
 	maxFeeds      = 100
+	maxRules      = 100
 	maxPartitions = 1_000
 	maxTime       = time.Hour
 	maxStopTime   = 90 * time.Second
@@ -77,6 +81,7 @@ func (t *Trial) checkLimits() error {
 		within("--stop-time", t.stopTime, time.Millisecond, maxStopTime),
 		within("--quiet-time", t.quietTime, 0, t.timeLimit),
 		within("--shrink-time", t.shrinkTime, time.Second, maxTime),
+		within("the number of rules", len(t.rules), 0, maxRules),
 		within("the number of feeds", len(t.feeds), 0, maxFeeds))
 }
 
@@ -181,8 +186,6 @@ const noKey = `the rule %q matches records by key, but record %d of %s has no ke
   take them from the start of each line:   --feed-format '%[4]s=%%k,%%v'
   match 'by field FIELD' or 'by value' in the rule`
 
-var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
-
 // planTopics gives a topic without a number of partitions enough for each instance and for its feeds.
 func (t *Trial) planTopics() error {
 	enough := defaultPartitions
@@ -190,8 +193,8 @@ func (t *Trial) planTopics() error {
 		enough = max(enough, p.instances)
 	}
 	for _, topic := range t.topics {
-		if !topicName.MatchString(topic.Name) {
-			return fmt.Errorf("%q cannot name a topic: use 1 to 249 letters, digits, dots, dashes and underscores", topic.Name)
+		if err := checkTopic(topic); err != nil {
+			return err
 		}
 		needed := 0
 		for _, f := range t.feedsOf(topic.Name) {
@@ -203,6 +206,18 @@ func (t *Trial) planTopics() error {
 		t.config.Topics = append(t.config.Topics, topic)
 	}
 	return within("the number of topics", len(t.topics), 0, maxTopics)
+}
+
+// checkTopic refuses the name and the configs that a broker would refuse.
+func checkTopic(topic simtest.Topic) error {
+	q := &api.CreateTopicRequest{Name: topic.Name, Partitions: 1}
+	for _, name := range slices.Sorted(maps.Keys(topic.Configs)) {
+		q.Configs = append(q.Configs, &api.TopicConfig{Name: name, Value: topic.Configs[name]})
+	}
+	if _, err := meta.Encode(api.HighestLevel, meta.Tag{}, 0, api.NewRequest(q)); err != nil {
+		return fmt.Errorf("topic %q: %s", topic.Name, err.Message)
+	}
+	return nil
 }
 
 // Preface says how the feeds were understood, and whether anything judges the programs.
