@@ -303,7 +303,7 @@ func TestPageOfApplication(t *testing.T) {
 	b.do(chromedp.SendKeys(chromedp.CSS("#record-search"), "order-1"+kb.Enter))
 	has("step-scopes [aria-pressed=true]", "offset 1")
 	count("#steps li", 1)
-	b.do(chromedp.SendKeys(chromedp.CSS("#record-search"), strings.Repeat(kb.Backspace, len("order-1"))+"tea"))
+	b.do(chromedp.Evaluate[chromedp.Void](`document.getElementById("record-search").select()`), chromedp.SendKeys(chromedp.CSS("#record-search"), "tea"))
 	has("records-found", "1 of 2")
 
 	b.do(chromedp.Click(chromedp.CSS("#step-scopes [data-scope=all]")), chromedp.Click(chromedp.CSS("#steps .more button")))
