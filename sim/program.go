@@ -20,6 +20,7 @@ func runProgram(p *plan.Plan, o Options, user program.Program) *Result {
 	config := broker.Config{Codecs: r.Oracle.Codecs}
 	user.Configure(&config)
 	r.Oracle.Codecs = config.Codecs // the oracle must read whatever the nodes accept
+	r.Oracle.RetriesRestamp = true
 	for _, phase := range []func(){r.bootNodes, r.playProgram, r.heal, r.awaitAlarmsEnd, r.lastRestart} {
 		if phase(); r.Over() {
 			break

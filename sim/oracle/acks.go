@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/reprise-mq/reprise/broker/api"
+	"github.com/reprise-mq/reprise/broker/batch"
 	"github.com/reprise-mq/reprise/broker/env"
 	"github.com/reprise-mq/reprise/broker/meta"
 	"github.com/reprise-mq/reprise/broker/partition"
@@ -152,7 +153,7 @@ func (t *ackTracker) checkAck(a *ack) {
 			"%s acknowledges offset %d of group %d, which no replica has applied", a.from, a.offset, g.id)
 		return
 	}
-	if f := &g.at(index).frame; f.Base != a.offset || !sameBatch(f.Data, a.batch) {
+	if f := &g.at(index).frame; f.Base != a.offset || !t.holdsBatch(f.Data, a.batch) {
 		t.fail(AckMismatch, About().On(a.from).In(g.id).At(index),
 			"%s acknowledges offset %d of group %d, but %s", a.from, a.offset, g.id, g.describeMismatch(index, a.batch))
 		return
@@ -163,6 +164,33 @@ func (t *ackTracker) checkAck(a *ack) {
 	t.fail(AckNotDurable, About(Syncs).On(a.from).On(t.holders(g, index)...).In(g.id).At(index),
 		"%s acknowledges offset %d of group %d, entry %d of term %d, before a majority has synced it: it is synced on %v only, and there are %s",
 		a.from, a.offset, g.id, index, g.term(index), t.holders(g, index), g.confNames(g.conf(g.last())))
+}
+
+// holdsBatch reports whether an entry holds a batch, or an earlier attempt to send it.
+func (l *logs) holdsBatch(entry, sent []byte) bool {
+	stored, ok := partition.Batch(entry)
+	return ok && (bytes.Equal(stored, sent) || l.RetriesRestamp && isRestamped(stored, sent, l.Codecs))
+}
+
+// isRestamped reports whether two idempotent batches have the same producer, sequence and records, apart from
+// their timestamps.
+func isRestamped(stored, sent []byte, codecs batch.Codecs) bool {
+	a, b := withoutTimestamps(stored, codecs), withoutTimestamps(sent, codecs)
+	return a != nil && bytes.Equal(a, b)
+}
+
+// withoutTimestamps encodes a batch again. It returns nil unless the batch is valid and idempotent.
+func withoutTimestamps(data []byte, codecs batch.Codecs) []byte {
+	info, malformed := batch.Parse(data)
+	records, err := batch.Records(data, codecs)
+	if malformed != nil || err != nil || info.Producer == 0 {
+		return nil
+	}
+	for i := range records {
+		records[i].Timestamp = 0
+	}
+	data, _ = batch.Encode(records, batch.Producer{ID: info.Producer, Epoch: info.Epoch, Sequence: info.Sequence}, batch.Plain{}) // it has not grown
+	return data
 }
 
 // sameBatch reports whether an entry holds a batch exactly as the client sent it.

@@ -42,6 +42,8 @@ type logs struct {
 	ShardCommands int
 	// Codecs decode the batches of compacted partitions.
 	Codecs batch.Codecs
+	// RetriesRestamp says that a client may give the records of a retry new timestamps, as KafkaJS does.
+	RetriesRestamp bool
 }
 
 // group is the state of one raft group.
