@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/reprise-mq/reprise/cmd/internal/processtest"
 )
@@ -97,7 +98,7 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 	if r.idempotent {
 		args = append(args, "--expect", relayOutput+": at most once by header "+sendHeader)
 	}
-	out := processtest.Simulator.Run(t, "", slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)})...)
+	out := simulate(t, slices.Concat(args, r.flags(seed), []string{"--"}, r.command, []string{string(r.mode)}))
 	var outcome struct {
 		Verdict  string
 		Struck   int
@@ -115,6 +116,18 @@ func (r *row) run(t *testing.T, seed uint64, feed string) {
 		t.Fatalf("exit code %d, verdict %q, warnings %q", out.Code, outcome.Verdict, outcome.Warnings)
 	}
 	r.passed++
+}
+
+// simulate leaves the time limit to reprise-sim, whose clock slows down on a busy machine.
+func simulate(t *testing.T, args []string) processtest.Outcome {
+	var output strings.Builder
+	command := processtest.Simulator.Command(t, args...)
+	command.Stdout = &output
+	p := processtest.Launch(t, logOf(t, "exec"), command)
+	for p.Running() {
+		time.Sleep(time.Second / 4)
+	}
+	return processtest.Outcome{Code: p.Wait(), Output: output.String(), Errors: p.Printed()}
 }
 
 // plainFaults are all kinds that need neither a commit nor a group.
