@@ -37,7 +37,7 @@ func traces(output string) []string {
 func TestSeedsRepeatInAnotherProcess(t *testing.T) {
 	for _, name := range []string{"seeded", "billing"} {
 		t.Run(name, func(t *testing.T) {
-			binary := filepath.Join(t.TempDir(), name)
+			binary := filepath.Join(t.TempDir(), name+".test") // as go test names it, because kafka-go sends that name
 			first := traces(run(t, 0, processtest.Simulator.Path(t), "test", "-v", "-count=1", "-cpu=4", "-parallel=4", "-o", binary, "./testdata/"+name))
 			second := traces(run(t, 0, binary, "-test.cpu=1", "-test.parallel=1", "-test.skip=TestPasses"))
 			if len(first) == 0 || !slices.Equal(first, second) {
