@@ -87,7 +87,7 @@ func (m *matching) whyLost(input, attempt *record, commit *event, habit cause) b
 		return blameCommit(commitOutsideTransaction, commit)
 	case attempt != nil && writer(attempt) == in && (attempt.Aborted() || m.wentOn(attempt) || habit == cause{} && commit.Before(in.Stopping)):
 		return whyUnstored(attempt)
-	case in.Stopping.Before(commit.Request) && in.End != nil && in.End.Kind == applog.Exited && !overtaken:
+	case in.Stopping.Before(commit.Request) && in.End != nil && (in.End.Kind == applog.Exited || habit == cause{}) && !overtaken:
 		return blameCommit(noFlush, commit)
 	case habit == commitFirst && cutShort && in.Stopping != nil && !crashed(in):
 		return blameCommit(commitFirstNoFlush, commit)

@@ -58,6 +58,7 @@ var wrongPrograms = []struct{ rule, input, steps, name, says string }{
 	{atLeast, "aa", "A gets 0; A writes aa; A gets 1; A commits 2; A dies", LostResult, "in/0 offset 1"},
 	{atLeast, "ab", "A gets 01; A writes b; A commits 2; A dies", LostResult, "past unfinished work"},
 	{atLeast, "ab", "A gets 01; A writes a; A stops; A commits 2; A exits", LostResult, "no flush at shutdown"},
+	{atLeast, "ab", "A gets 01; A writes a; A stops; A commits 2; A dies", LostResult, "no flush at shutdown"},
 	{atLeast, "ab", "A gets 01; A fails a; A writes b; A commits 2", LostResult, "ignored produce error"},
 	{atLeast, "ab", "A gets 01; A writes b; A commits 2; A idles; A dies", LostResult, "dropped record"},
 	{atLeast, "ab", "A forgoes-acks; A gets 01; A writes b; A commits 2", LostResult, "acks=0"},
