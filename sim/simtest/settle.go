@@ -98,7 +98,7 @@ type settling struct {
 
 func (s *settling) isOver(r *run) bool {
 	j, now := &r.faults, r.worldTime()
-	blocked, late := j.disturbed || len(j.open) > 0, r.isLate()
+	blocked, late := j.isDisturbed() || len(j.open) > 0, r.isLate()
 	if blocked != s.blocked && !late {
 		s.blocked, r.busyAt = blocked, now
 	}

@@ -62,6 +62,29 @@ func TestTheLastRecordsOfAnEndlessSourceGetResults(t *testing.T) {
 	})
 }
 
+// The exit may fall between any two looks that Settle takes.
+func TestSettleWaitsForTheRestartAfterAnError(t *testing.T) {
+	t.Parallel()
+	for phase := time.Duration(0); phase < time.Second; phase += 20 * time.Millisecond {
+		simtest.Run(t, expectingResults(), func(c *simtest.Cluster) {
+			starts := 0
+			c.Go("worker", func(ctx context.Context, k *client.Client) error {
+				if starts++; starts > 1 {
+					return slowCopier(0)(ctx, k)
+				}
+				for range k.Read(ctx, "jobs", client.ReadOptions{}) {
+					break
+				}
+				time.Sleep(35*time.Second + phase)
+				return context.DeadlineExceeded
+			})
+			c.Feed("jobs", feedOf(3))
+			c.Sleep(50 * time.Millisecond)
+			c.Settle()
+		})
+	}
+}
+
 // After its restart the process has nothing to do, for which Settle would wait 70 s.
 func TestSettleKeepsAShortTimeLimit(t *testing.T) {
 	t.Parallel()
