@@ -15,6 +15,8 @@ type Application struct {
 	Rows []Row `json:"rows"`
 	// Limits says what the lists leave out.
 	Limits string `json:"limits"`
+	// Warnings are the paragraphs of Story.Also.
+	Warnings []string `json:"-"`
 }
 
 // Step is one thing that a process did, or that happened to it.
@@ -77,19 +79,19 @@ func (s *Story) ofApplication() string {
 		writeLine(&b, l)
 	}
 	if s.Cause != "" {
-		writeWrapped(&b, "Cause: "+s.Cause+"\nFix: "+s.Fix)
+		writeWrapped(&b, "Cause: "+s.Cause, "Fix: "+s.Fix)
 	}
-	writeWrapped(&b, s.Also)
+	writeWrapped(&b, s.Application.Warnings...)
 	for _, c := range s.Commands {
 		fmt.Fprintf(&b, "%s: %s\n", c.For, c.Line)
 	}
 	return b.String()
 }
 
-func writeWrapped(b *strings.Builder, text string) {
+func writeWrapped(b *strings.Builder, paragraphs ...string) {
 	const indent = "  "
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSuffix(line, "\n"); len(line) > applicationColumns {
+	for _, line := range paragraphs {
+		if len(line) > applicationColumns {
 			line = strings.ReplaceAll(wrap(line, applicationColumns-len(indent)), "\n", "\n"+indent)
 		}
 		fmt.Fprintln(b, line)

@@ -83,7 +83,9 @@ func Tell(run Run) *story.Story {
 	for _, told := range t.choose() {
 		s.Lines = append(s.Lines, story.Line{Micros: t.micros(told.at), Text: text(t.say(told), story.LineColumns), Event: -1, Wrong: t.blames(told)})
 	}
-	s.Also, s.Application = t.warnings(), t.application()
+	s.Application = t.application()
+	s.Application.Warnings = t.warnings()
+	s.Also = strings.Join(s.Application.Warnings, "\n")
 	return s
 }
 
@@ -97,8 +99,7 @@ func (t *teller) addEnd() {
 
 // warnings lists the judge's warnings, except those that repeat the finding. Without a finding they are the
 // best clue, so they come with cause and fix.
-func (t *teller) warnings() string {
-	var lines []string
+func (t *teller) warnings() (lines []string) {
 	for _, f := range t.Findings {
 		if !f.Warning || t.finding != nil && f.Fix == t.finding.Fix {
 			continue
@@ -107,7 +108,7 @@ func (t *teller) warnings() string {
 			lines = append(lines, "Its cause: "+f.Cause, "Its fix: "+f.Fix)
 		}
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }
 
 func (t *teller) blames(s *step) bool {
