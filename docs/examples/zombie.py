@@ -8,7 +8,10 @@ import time
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 brokers = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
-producer = Producer(brokers | {"transactional.id": "billing-" + os.environ["REPRISE_INSTANCE"]})
+producer = Producer(brokers | {
+    "transactional.id": "billing-" + os.environ["REPRISE_INSTANCE"],
+    "metadata.recovery.strategy": "none",  # Otherwise librdkafka 2.16 hangs after all brokers were down.
+})
 consumer = Consumer(brokers | {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
 group = consumer.consumer_group_metadata()  # BUG: it names no member yet, so an expelled worker is not fenced.
 orders = []

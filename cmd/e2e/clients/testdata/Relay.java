@@ -40,7 +40,8 @@ public class Relay {
             switch (args[0]) {
                 case "plain" -> new Relay(Map.of(), Map.of()).plain();
                 case "group" -> new Relay(Map.of(), Map.of("group.id", "relays")).group();
-                case "kip-848" -> new Relay(Map.of(), Map.of("group.id", "relays", "group.protocol", "consumer")).group();
+                case "kip-848" -> new Relay(
+                    Map.of(), Map.of("group.id", "relays", "group.protocol", "consumer", "enable.auto.commit", "false")).byHand();
                 case "transactions" -> new Relay(
                     Map.of("transactional.id", System.getenv("REPRISE_PROCESS")),
                     Map.of("group.id", "relays", "enable.auto.commit", "false", "isolation.level", "read_committed")).transactions();
@@ -78,6 +79,15 @@ public class Relay {
     private void group() throws Exception {
         consumer.subscribe(List.of("input"));
         poll(this::send);
+    }
+
+    /** With KIP-848, automatic commits promise nothing; see "What to know about each library" in docs/kafka.md. */
+    private void byHand() throws Exception {
+        consumer.subscribe(List.of("input"));
+        poll(records -> {
+            send(records);
+            consumer.commitSync(records.nextOffsets());
+        });
     }
 
     private void transactions() throws Exception {

@@ -71,7 +71,8 @@ def group(protocol="classic"):
 
 
 def transactions():
-    producer = Producer(COMMON | {"transactional.id": os.environ["REPRISE_PROCESS"]})
+    # The strategy is the one of "What to know about each library" in docs/kafka.md.
+    producer = Producer(COMMON | {"transactional.id": os.environ["REPRISE_PROCESS"], "metadata.recovery.strategy": "none"})
     producer.init_transactions()
     consumer = Consumer(READER | {"enable.auto.commit": False})
     for batch in batches(consumer):
