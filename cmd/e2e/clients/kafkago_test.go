@@ -78,10 +78,10 @@ func (r relay) withKafkaGo(ctx context.Context) error {
 	// By default the writer asks for no acknowledgement, and so promises nothing.
 	w := &kafka.Writer{Addr: kafka.TCP(r.brokers...), Topic: relayOutput, RequiredAcks: kafka.RequireAll, ErrorLogger: log.Default()}
 	reader, err := r.kafkaGoReader()
-	defer reader.Close()
 	if err != nil {
 		return err
 	}
+	defer reader.Close()
 	fetched := make(chan kafka.Message, reader.Config().QueueCapacity)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
