@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"go/token"
 	"go/types"
 	"maps"
@@ -38,7 +39,7 @@ func programsCompile(t *testing.T, old *release) {
 			continue
 		}
 		for _, change := range apidiff.Changes(before[path], now[path]).Changes {
-			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) ||
+			harmless := change.Compatible || isMove(change.Message) || isNewLevel(change.Message) || isLargerSet(change.Message) ||
 				isAlias(before[path], now[path], change.Message) || change.Message == widerRun
 			if !harmless && frozen.concerns(before[path], change) {
 				t.Errorf("%s: %s", path, change.Message)
@@ -107,6 +108,15 @@ func membersOf(t types.Type) (members []string) {
 // isNewLevel reports whether an apidiff message says only that the release knows a higher level.
 func isNewLevel(message string) bool {
 	return strings.HasPrefix(message, "HighestLevel: value changed")
+}
+
+// isLargerSet reports whether an apidiff message says only that one of simtest's sets of faults has
+// more kinds, which their documentation has always allowed.
+func isLargerSet(message string) bool {
+	var name string
+	var before, now uint64
+	_, err := fmt.Sscanf(message, "%s value changed from %d to %d", &name, &before, &now)
+	return err == nil && slices.Contains([]string{"NodeFaults:", "ProcessFaults:", "AnyFaults:"}, name) && before&^now == 0
 }
 
 // typesOf loads the types of some packages from the project's source code in a folder.
