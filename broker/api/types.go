@@ -97,6 +97,8 @@ const (
 	OperationsLevel Level = 7
 	// IntegrityLevel is the cluster level of format 9; docs/compatibility.md lists what it adds.
 	IntegrityLevel Level = 8
+	// SettingsLevel is the cluster level of format 10, which brings the cluster's settings and quotas.
+	SettingsLevel Level = 9
 )
 
 // Milliseconds is a time of the wall clock since the Unix epoch, or a duration.

@@ -15,12 +15,13 @@ import (
 var ErrState = errors.New("malformed meta state")
 
 const (
-	versionWithoutLevel   = 3
-	versionWithoutAnswers = 4
-	versionWithoutSHA512  = 5
-	versionWithoutRacks   = 6
-	versionWithoutDrains  = 7
-	stateVersion          = 8
+	versionWithoutLevel    = 3
+	versionWithoutAnswers  = 4
+	versionWithoutSHA512   = 5
+	versionWithoutRacks    = 6
+	versionWithoutDrains   = 7
+	versionWithoutSettings = 8
+	stateVersion           = 9
 	// maxNumber is the highest id or counter that Restore accepts, so that none can overflow.
 	maxNumber = 1 << 62
 )
@@ -38,6 +39,8 @@ func versionAt(level api.Level) byte {
 		return versionWithoutRacks
 	case level < api.IntegrityLevel:
 		return versionWithoutDrains
+	case level < api.SettingsLevel:
+		return versionWithoutSettings
 	}
 	return stateVersion
 }
