@@ -19,7 +19,8 @@ const (
 	versionWithoutLevel        = 3
 	versionWithoutKafka        = 4
 	versionWithoutTransactions = 5
-	stateVersion               = 6
+	versionWithoutSettings     = 6
+	stateVersion               = 7
 )
 
 // ErrState means that some bytes are not a saved state of this version. The log that holds them is
@@ -61,8 +62,11 @@ func (s *State) Save() []byte {
 		}
 	}
 	if s.level >= api.TransactionLevel {
-		b[1] = stateVersion
+		b[1] = versionWithoutSettings
 		b = s.appendTransactions(b)
+	}
+	if s.level >= api.SettingsLevel {
+		b[1] = stateVersion
 	}
 	return b
 }
