@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/trace"
 )
 
-// TestLogIsDocumented checks the log lines in docs/monitoring.md. The page must list every line
+// TestLogIsDocumented checks the log lines in docs/metrics.md. The page must list every line
 // that a node can log, with its level, and no other line.
 func TestLogIsDocumented(t *testing.T) {
 	code := readLogLines(t)
@@ -25,12 +25,12 @@ func TestLogIsDocumented(t *testing.T) {
 	listed := rows(t, "The log")
 	for _, name := range slices.Sorted(maps.Keys(code.levels)) {
 		if listed[name] != code.levels[name] {
-			t.Errorf("%s: the log line %q has the level %q, and should have %q", monitoringPage, name, listed[name], code.levels[name])
+			t.Errorf("%s: the log line %q has the level %q, and should have %q", metricsPage, name, listed[name], code.levels[name])
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		if !code.texts[name] {
-			t.Errorf("%s: no node logs %q", monitoringPage, name)
+			t.Errorf("%s: no node logs %q", metricsPage, name)
 		}
 	}
 }
@@ -65,7 +65,7 @@ type logLines struct {
 	// levels maps the text of a log line to its level. It has only lines whose text and level stand
 	// next to each other in the code.
 	levels map[string]string
-	// texts has all string literals in the code. A log line in docs/monitoring.md must match one of
+	// texts has all string literals in the code. A log line in docs/metrics.md must match one of
 	// them; this also covers the lines whose level the scan cannot find.
 	texts map[string]bool
 	// events has the names of a node's trace events, as far as the scan finds them.

@@ -14,10 +14,12 @@ import (
 	"github.com/reprise-mq/reprise/sim/plan"
 )
 
-const manualPath = "../../docs/plans.md"
+const manualPath = "../../docs/plan-fields.md"
 
-func manual(t testing.TB) string {
-	text, err := os.ReadFile(manualPath)
+func manual(t testing.TB) string { return readPage(t, manualPath) }
+
+func readPage(t testing.TB, path string) string {
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +28,7 @@ func manual(t testing.TB) string {
 
 // examples returns the plans in the manual.
 func examples(t testing.TB) (all []string) {
-	for _, found := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(manual(t), -1) {
+	for _, found := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readPage(t, "../../docs/plans.md")+manual(t), -1) {
 		all = append(all, found[1])
 	}
 	return all
@@ -52,7 +54,7 @@ func TestManualListsEveryField(t *testing.T) {
 		}
 		slices.Sort(listed)
 		if want := slices.Sorted(slices.Values(namesOf(fieldsOf(of)))); !slices.Equal(listed, want) {
-			t.Errorf("section %q of docs/plans.md lists\n%v, want\n%v", heading, listed, want)
+			t.Errorf("section %q of docs/plan-fields.md lists\n%v, want\n%v", heading, listed, want)
 		}
 		for _, f := range fieldsOf(of) {
 			visit(f.name, of.Field(f.index).Type)
@@ -61,7 +63,7 @@ func TestManualListsEveryField(t *testing.T) {
 	visit("the plan", reflect.TypeFor[plan.Plan]())
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the table of kinds in docs/plans.md")
+var rewrite = flag.Bool("rewrite", false, "write the table of kinds in docs/plan-fields.md")
 
 func TestManualListsEveryKind(t *testing.T) {
 	const head = "| kind | its target | further fields | strength: default (range) |\n|---|---|---|---|"
@@ -80,6 +82,6 @@ func TestManualListsEveryKind(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if got != want {
-		t.Error("the table of kinds in docs/plans.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
+		t.Error("the table of kinds in docs/plan-fields.md is out of date: go test ./sim/planfile -run ListsEveryKind -rewrite")
 	}
 }
