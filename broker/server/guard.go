@@ -55,7 +55,7 @@ const confirmTime = time.Second
 func (s *Server) guard(auth Auth) error {
 	s.network.LogRenewalsTo(s.log)
 	return s.network.GuardBy(rpc.Guard{
-		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret,
+		Required: auth.Required, SuperUsers: auth.SuperUsers, PeerSecret: auth.PeerSecret, PlainWithoutTLS: auth.PlainWithoutTLS,
 		View: s.access.view.Load, Confirm: s.confirm, Report: newWarnings(s.log).warn,
 	})
 }

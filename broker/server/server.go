@@ -102,9 +102,10 @@ type Server struct {
 
 // Auth configures authentication and authorization; see rpc.Guard for the fields.
 type Auth struct {
-	Required   bool
-	SuperUsers []string
-	PeerSecret string
+	Required        bool
+	SuperUsers      []string
+	PeerSecret      string
+	PlainWithoutTLS bool
 }
 
 // ownNames are the files and folders that a node keeps at the top of its data folder.

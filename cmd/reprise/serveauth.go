@@ -27,7 +27,7 @@ func (f *serveFlags) authentication() (auth server.Auth, first *api.PutUserReque
 	if f.superUsers != "" && !f.auth {
 		return auth, nil, cli.Usagef("--super-users belongs to --auth: without it everyone may do everything")
 	}
-	auth.Required = f.auth
+	auth.Required, auth.PlainWithoutTLS = f.auth, f.plainWithoutTLS
 	for _, principal := range strings.Split(f.superUsers, ";") {
 		if principal = strings.TrimSpace(principal); principal == "" {
 			continue

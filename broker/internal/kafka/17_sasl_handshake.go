@@ -28,7 +28,7 @@ func saslHandshake(x *exchange, q *kmsg.SASLHandshakeRequest, out *kmsg.SASLHand
 	out.SupportedMechanisms = c.cfg.Mechanisms
 	if !slices.Contains(c.cfg.Mechanisms, q.Mechanism) {
 		out.ErrorCode = codeUnsupportedSASLMechanism
-		x.err = fmt.Errorf("client %+.64q asks for the SASL mechanism %+.32q; this connection offers %s, and PLAIN needs TLS",
+		x.err = fmt.Errorf("client %+.64q asks for the SASL mechanism %+.32q; this connection offers %s, and PLAIN needs TLS or --sasl-plain-without-tls",
 			x.clientID, q.Mechanism, strings.Join(c.cfg.Mechanisms, ", "))
 		return
 	}

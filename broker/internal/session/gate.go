@@ -25,6 +25,8 @@ type Guard struct {
 	SuperUsers []string
 	// PeerSecret is the secret shared by all nodes of the cluster.
 	PeerSecret string
+	// PlainWithoutTLS allows PLAIN on links that the node does not encrypt, as behind a proxy that ends TLS.
+	PlainWithoutTLS bool
 	// View returns the users and ACLs that the node has applied, or nil if it has none yet. The
 	// pointer stays the same until they change.
 	View func() *access.View

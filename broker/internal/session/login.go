@@ -16,11 +16,13 @@ func (s *Session) Mechanisms() []string {
 		return nil
 	}
 	list := []string{string(access.ScramSHA256), string(access.ScramSHA512)}
-	if s.client.Secure {
+	if s.takesPlain() {
 		list = append(list, string(access.Plain))
 	}
 	return list
 }
+
+func (s *Session) takesPlain() bool { return s.client.Secure || s.gate.PlainWithoutTLS }
 
 // Authenticate handles one message of a client's authentication, and returns the answer to it.
 func (s *Session) Authenticate(mechanism string, message []byte) ([]byte, *api.Error) {
@@ -39,7 +41,7 @@ func (s *Session) handleSasl(mechanism string, message []byte) ([]byte, *api.Err
 		return nil, s.refused
 	case at == nil:
 		return nil, noViewError()
-	case access.Mechanism(mechanism) == access.Plain && !s.client.Secure:
+	case access.Mechanism(mechanism) == access.Plain && !s.takesPlain():
 		return nil, api.Errorf(api.Code_SASL_AUTHENTICATION_FAILED, "PLAIN sends the password itself, and is only for Kafka's clients over TLS; use %s", access.ScramSHA256)
 	case s.login == nil:
 		s.login = Converse(access.Mechanism(mechanism), at.user, at.view.Decoy)

@@ -71,6 +71,20 @@ func TestMechanismsAndCredentials(t *testing.T) {
 	}
 }
 
+func TestPlainBehindAProxy(t *testing.T) {
+	view := &access.View{Users: []access.User{bob(t, access.ScramSHA256)}}
+	for _, allowed := range []bool{false, true} {
+		for _, password := range []string{"right", "wrong"} {
+			s := open(view, Client{})
+			s.gate.PlainWithoutTLS = allowed
+			offered, accepted := slices.Contains(s.Mechanisms(), "PLAIN"), logIn(s, access.Plain, password)
+			if offered != allowed || accepted != (allowed && password == "right") {
+				t.Errorf("allowed %t, the %s password: offered %t, accepted %t", allowed, password, offered, accepted)
+			}
+		}
+	}
+}
+
 // Each client knows the password and signs what it sends. NONCE stands for that of the challenge.
 func TestScramDialects(t *testing.T) {
 	const m = access.ScramSHA256
