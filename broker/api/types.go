@@ -23,6 +23,9 @@ const MetaGroup GroupID = 0
 // write to it or read it.
 const GroupsTopic = "__groups"
 
+// OffsetsTopic is the name under which Kafka's clients see GroupsTopic, and read the commits in it.
+const OffsetsTopic = "__consumer_offsets"
+
 // GroupShard returns the partition of GroupsTopic that holds a consumer group. The second parameter
 // is the number of partitions of that topic.
 func GroupShard(group string, partitions int) Partition {

@@ -42,6 +42,9 @@ func (c *Clock) Advance(stamp api.Milliseconds) {
 // Elapsed returns the time that the clock has measured since the log began.
 func (c *Clock) Elapsed() api.Milliseconds { return c.elapsed }
 
+// Stamp returns the timestamp of the latest command.
+func (c *Clock) Stamp() api.Milliseconds { return c.last }
+
 // Append appends the clock to a saved state, as two uvarints: the latest stamp (in two's
 // complement) and the elapsed time.
 func (c *Clock) Append(b []byte) []byte {
