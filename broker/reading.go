@@ -30,6 +30,10 @@ func (r partitionLog) Lost(log *segment.Store) *api.Error {
 
 // fetch passes a fetch to its partition, if this node leads it.
 func (h *handlers) fetch(c caller, q *api.FetchRequest) {
+	if readsCommits(q.GetTopic(), q.GetWithTerms()) {
+		h.withCommits(c, q.GetPartition(), fetch.Check(q), func(v *fetch.Commits, answer func(*api.Response)) { v.Fetch(q, answer) })
+		return
+	}
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.Check(q), func(p *fetch.Partition, answer func(*api.Response)) {
 		p.Fetch(c.endpoint, q, func(response *api.Response) {
 			response = h.reader.Transcode(q, response)
@@ -45,15 +49,21 @@ func (h *handlers) awaitRecords(c caller, q *api.AwaitRecordsRequest) {
 }
 
 // readersOf returns the readers of a partition, or nil if this node would refuse a fetch from it.
-func (h *handlers) readersOf(topic *api.TopicRef, partition int32) (readers *fetch.Partition) {
+func (h *handlers) readersOf(topic *api.TopicRef, partition int32) (readers fetch.Watched) {
 	if p, e := h.meta.state.Resolve(topic, partition); e == nil && p.Topic.Name != api.GroupsTopic {
 		h.withLeader(p, func(*api.Error) {}, func(g *group) { readers = g.partition().readers })
+	} else if e == nil {
+		h.withLeader(p, func(*api.Error) {}, func(g *group) { readers = g.commits() })
 	}
 	return readers
 }
 
 // listOffsets passes a request for an offset to its partition, if this node leads it.
 func (h *handlers) listOffsets(c caller, q *api.ListOffsetsRequest) {
+	if readsCommits(q.GetTopic(), q.GetWithTerm()) {
+		h.withCommits(c, q.GetPartition(), fetch.CheckSpec(q), func(v *fetch.Commits, answer func(*api.Response)) { v.ListOffsets(q, answer) })
+		return
+	}
 	h.withReaders(c, q.GetTopic(), q.GetPartition(), fetch.CheckSpec(q), func(p *fetch.Partition, answer func(*api.Response)) {
 		p.ListOffsets(q, answer)
 	})
@@ -74,6 +84,8 @@ func (h *handlers) dropReaders(client env.Endpoint) {
 	for _, g := range h.local.order {
 		if g.hasRecords() {
 			g.partition().readers.Drop(client)
+		} else if m, ok := g.machine.(*shardMachine); ok {
+			m.commits.Drop(client)
 		}
 	}
 	h.reader.Drop(client)

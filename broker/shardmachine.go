@@ -5,6 +5,7 @@ import (
 	"github.com/reprise-mq/reprise/broker/command"
 	"github.com/reprise-mq/reprise/broker/consumergroup"
 	"github.com/reprise-mq/reprise/broker/coordinator"
+	"github.com/reprise-mq/reprise/broker/fetch"
 	"github.com/reprise-mq/reprise/broker/trace"
 	"github.com/reprise-mq/reprise/broker/transaction"
 )
@@ -12,8 +13,9 @@ import (
 // shardMachine is the state machine of a shard, which holds some of the consumer groups and
 // transactional ids.
 type shardMachine struct {
-	group *group
-	shard *coordinator.Shard
+	group   *group
+	shard   *coordinator.Shard
+	commits *fetch.Commits
 }
 
 func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
@@ -23,7 +25,7 @@ func newShardMachine(g *group, state *consumergroup.State) *shardMachine {
 		MaxCommand: g.host.cfg.MaxBatchBytes, Epochs: api.Epoch(g.host.limits.TransactionEpochs),
 		Mark: g.traceMark,
 	})
-	return &shardMachine{group: g, shard: log.shard}
+	return &shardMachine{group: g, shard: log.shard, commits: fetch.NewCommits(commitSource{log})}
 }
 
 // Apply implements replica.Machine.
@@ -72,10 +74,18 @@ func (m *shardMachine) writeMarker(q *api.WriteMarkerRequest, done func(*api.Res
 func (m *shardMachine) logEnd() api.Offset             { return m.shard.State().End() }
 func (m *shardMachine) level() api.Level               { return m.shard.State().Level() }
 func (m *shardMachine) lead()                          { m.shard.Lead() }
-func (m *shardMachine) stepDown()                      { m.shard.StepDown() }
-func (m *shardMachine) applied()                       { m.shard.Applied() }
 func (m *shardMachine) tick(*reconciler)               { m.shard.Tick() }
 func (m *shardMachine) backlog(note func(string, int)) { m.shard.Backlog(note) }
+
+func (m *shardMachine) stepDown() {
+	m.shard.StepDown()
+	m.commits.End()
+}
+
+func (m *shardMachine) applied() {
+	m.shard.Applied()
+	m.commits.Look()
+}
 
 func (g *group) traceMark(name string) {
 	g.host.trace(trace.Event{Level: trace.Mark, Name: name, Group: g.id})

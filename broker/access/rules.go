@@ -134,6 +134,9 @@ func (g grant) permits(o api.Acl_Operation) bool { return (g.allow &^ g.deny).ha
 // find gathers the grants that a principal on a host has on the resource of n.
 func (x *Index) find(principal, host string, n Need) grant {
 	g := x.of[holder{principal, ""}].find(n.Resource, n.Name)
+	if n.Resource == api.Acl_TOPIC && n.Name == api.GroupsTopic { // which has a second name
+		g.add(x.find(principal, host, topic(n.Operation, api.OffsetsTopic)))
+	}
 	if host != "" {
 		g.add(x.of[holder{principal, host}].find(n.Resource, n.Name))
 	}

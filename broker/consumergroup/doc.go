@@ -197,6 +197,10 @@
 //	list     of fences, the oldest first: uvarint producer id, time, transaction number
 //	list     of transactions with staged offsets: uvarint producer id, epoch, transaction number;
 //	         list of bytes group, offsets as in command 14
+//	and in version 7, the changes (changes.go)
+//	change   of each offset of each group: uvarint position, uvarint time
+//	list     of deletions, by position: bytes group, partition, change
+//	uvarint  position of the next change
 //
 // Package codec has the encoding of uvarint and bytes. Equal states give equal bytes.
 package consumergroup

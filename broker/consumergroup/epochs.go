@@ -38,5 +38,9 @@ func (s *State) raise(level api.Level) {
 			}
 		}
 	}
-	s.level = max(s.level, level)
+	was := s.level
+	s.level = max(was, level)
+	if was < api.SettingsLevel {
+		s.beginChanges()
+	}
 }

@@ -215,6 +215,7 @@ func FuzzApply(f *testing.F) {
 
 func FuzzRestore(f *testing.F) {
 	f.Add(New(0, 1).Save())
+	f.Add(apply(append(example(), command.EncodeLevel(command.Tag{}, 0, api.SettingsLevel))...).Save())
 	f.Add(apply(kafkaExample()...).Save())
 	f.Add(apply(example()...).Save())
 	f.Fuzz(func(t *testing.T, data []byte) {

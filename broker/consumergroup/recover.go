@@ -19,7 +19,10 @@ func (s *State) Unsettled() (markers []*api.WriteMarkerRequest) {
 }
 
 // Settle applies a marker.
-func (s *State) Settle(marker *api.WriteMarkerRequest) { s.applyMarker(marker, &Outcome{}) }
+func (s *State) Settle(marker *api.WriteMarkerRequest) {
+	s.applyMarker(marker, &Outcome{})
+	s.numberChanges()
+}
 
 // Recovered returns a state with only the committed offsets: it has no members, transactional ids or
 // staged offsets. keep returns what becomes of an offset, or false to forget it. Member ids and epochs
@@ -41,5 +44,6 @@ func (s *State) Recovered(floor uint64, keep func(group string, o Offset) (api.O
 		}
 		next.updateSize(name, true)
 	}
+	next.repeatChanges(s, floor)
 	return next
 }

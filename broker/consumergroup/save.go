@@ -67,6 +67,7 @@ func (s *State) Save() []byte {
 	}
 	if s.level >= api.SettingsLevel {
 		b[1] = stateVersion
+		b = s.appendChanges(b)
 	}
 	return b
 }
@@ -139,9 +140,10 @@ func (s *State) Restore(data []byte) error {
 			return ErrState
 		}
 		in.groups[name] = g
+		in.track(name)
 		in.updateSize(name, true)
 	}
-	if level >= api.TransactionLevel && !in.readTransactions(r) {
+	if level >= api.TransactionLevel && !in.readTransactions(r) || level >= api.SettingsLevel && !in.readChanges(r) {
 		return ErrState
 	}
 	// Each state has exactly one encoding, so data that does not re-encode to the same bytes is

@@ -3,7 +3,8 @@ package consumergroup
 import "github.com/reprise-mq/reprise/broker/api"
 
 // MaxBytes limits the memory of a coordinator, as estimated with the sizes below. Commands that
-// would exceed it are refused. Save returns fewer bytes than the estimate.
+// would exceed it are refused. Save returns fewer bytes than the estimate, apart from at most
+// MaxDeletions. The index of changes is not counted, so that a full shard still fits after an upgrade.
 const MaxBytes = 64 << 20
 
 // Estimated bytes in memory, without the strings.
@@ -71,7 +72,10 @@ func (g *group) size(name string) int {
 
 // setOffset sets a committed offset, and forgetOffset removes one. Both update committedBytes.
 func (g *group) setOffset(o Offset) {
-	g.forgetOffset(o.Partition)
+	if old, there := g.offsets[o.Partition]; there {
+		g.committedBytes -= old.size()
+	}
+	g.touch(o.Partition)
 	g.offsets[o.Partition] = o
 	g.committedBytes += o.size()
 }
@@ -80,6 +84,7 @@ func (g *group) forgetOffset(p Partition) {
 	if old, there := g.offsets[p]; there {
 		g.committedBytes -= old.size()
 		delete(g.offsets, p)
+		g.touch(p)
 	}
 }
 
@@ -99,6 +104,7 @@ func (s *State) updateSize(name string, others bool) {
 
 // drop forgets a group.
 func (s *State) drop(name string) {
+	s.groups[name].touchAll()
 	s.bytes -= s.groups[name].counted
 	delete(s.groups, name)
 }

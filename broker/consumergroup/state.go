@@ -57,6 +57,7 @@ type State struct {
 	// lastMember is the newest member id given out.
 	lastMember MemberID
 	epochs     *epochs
+	changes    *changes
 	// transactions has the transactional ids that this shard coordinates.
 	transactions *transaction.State
 	// staging and fences are the shard's state as a participant. A fence is the highest number of a
@@ -69,6 +70,7 @@ type State struct {
 // log begins a new segment after segmentBytes.
 func New(level api.Level, segmentBytes uint64) *State {
 	s := &State{level: level, segmentBytes: segmentBytes, groups: make(map[string]*group), epochs: &epochs{}}
+	s.changes = &changes{byKey: make(map[key]*Change)}
 	s.transactions, s.staging = transaction.New(), make(map[api.ProducerID]*staging)
 	s.fences = logclock.NewTable[api.ProducerID, api.TransactionNumber](maxFences)
 	if level > 0 {
@@ -129,6 +131,9 @@ type group struct {
 	// counted is the group's share of State.bytes: the sum of the two at the last updateSize.
 	committedBytes, otherBytes, counted int
 	epochs                              *epochs // shared by all groups of the state
+	// name and changes are set from api.SettingsLevel on; see track.
+	name    string
+	changes *changes
 }
 
 func newGroup(e *epochs) *group {
@@ -143,6 +148,7 @@ func newGroup(e *epochs) *group {
 func (s *State) create(name string) *group {
 	if s.groups[name] == nil {
 		s.groups[name] = newGroup(s.epochs)
+		s.track(name)
 	}
 	return s.groups[name]
 }
@@ -266,6 +272,7 @@ func (s *State) Apply(data []byte) Outcome {
 		c.apply(s, &out)
 	}
 	s.updateSize(c.group, c.head.Kind != kindCommit && c.head.Kind != kindKafkaCommit && c.head.Kind != kindStage)
+	s.numberChanges()
 	return out
 }
 

@@ -48,6 +48,9 @@ func (s *State) truncate(t Truncation) {
 	s.transactions.InterruptWith(t.Group)
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[name]
+		if g.offsets[t.Partition].Offset > t.End {
+			g.touch(t.Partition)
+		}
 		t.clamp(g.offsets)
 		for _, id := range slices.Sorted(maps.Keys(g.staged)) {
 			t.clamp(g.staged[id])
@@ -78,5 +81,6 @@ func (s *State) reopen(floor uint64) {
 		}
 	}
 	s.groups, s.bytes, s.staging, s.lastMember, s.epochs = next.groups, next.bytes, next.staging, next.lastMember, next.epochs
+	s.changes = next.changes
 	s.transactions.FenceAll(api.TransactionNumber(floor))
 }

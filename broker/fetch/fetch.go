@@ -39,8 +39,7 @@ type Partition struct {
 	reader *Reader
 	// waiting are the fetches that wait for records.
 	waiting []*fetch
-	// watches wait for records, too, in this and other partitions.
-	watches []*watch
+	watchList
 	// appended counts the bytes of commands with records that were applied since the node started.
 	appended int64
 	// grown is set if that count has increased since Look last checked the waiting fetches.

@@ -8,14 +8,23 @@ import (
 )
 
 // Finder returns a partition that this node leads, or nil.
-type Finder func(topic *api.TopicRef, partition int32) *Partition
+type Finder func(topic *api.TopicRef, partition int32) Watched
+
+// Watched is a Partition, or Commits.
+type Watched interface {
+	describe(*api.AwaitRecordsRequest_Position, api.Isolation) *api.AwaitRecordsResponse_Log
+	addWatch(w *watch, limit int)
+}
+
+// watchList has the watches of one partition.
+type watchList struct{ watches []*watch }
 
 // watch is a request that waits for records in any of several partitions.
 type watch struct {
 	client    env.Endpoint
 	isolation api.Isolation
 	// partitions have this watch in their lists.
-	partitions []*Partition
+	partitions []*watchList
 	// answer is nil once the watch has ended.
 	answer func()
 }
@@ -41,19 +50,27 @@ func (r *Reader) Await(client env.Endpoint, q *api.AwaitRecordsRequest, find Fin
 			w.end()
 			return
 		}
-		// Beyond the limit, the client hears of this partition's records only when the time is up.
-		if len(p.watches) < r.Limits.WaitingFetches {
-			p.watches, w.partitions = append(p.watches, w), append(w.partitions, p)
-		}
+		p.addWatch(w, r.Limits.WaitingFetches)
 	}
 	r.After(wait, w.end)
 }
 
 // describe compares a position with the log of p, which may be nil. A new leader says nothing before
 // it has applied the entries of earlier terms, because its end of the log may be stale until then.
-func describe(p *Partition, at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
-	if p == nil || !p.Serves() || api.Offset(at.GetOffset()) > p.State().End() {
-		return &api.AwaitRecordsResponse_Log{HighWatermark: -1, LogStart: -1}
+func describe(p Watched, at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
+	if p == nil {
+		return unknownLog()
+	}
+	return p.describe(at, i)
+}
+
+func unknownLog() *api.AwaitRecordsResponse_Log {
+	return &api.AwaitRecordsResponse_Log{HighWatermark: -1, LogStart: -1}
+}
+
+func (p *Partition) describe(at *api.AwaitRecordsRequest_Position, i api.Isolation) *api.AwaitRecordsResponse_Log {
+	if !p.Serves() || api.Offset(at.GetOffset()) > p.State().End() {
+		return unknownLog()
 	}
 	sameTerm := at.LeaderTerm == nil || api.Term(at.GetLeaderTerm()) == p.Term()
 	out := &api.AwaitRecordsResponse_Log{AtEnd: api.Offset(at.GetOffset()) >= p.latest(i) && sameTerm, LogStart: int64(p.State().LogStart())}
@@ -89,7 +106,14 @@ func (p *Partition) wakeWatches() {
 	}
 }
 
-func (p *Partition) endWatches() {
+func (p *watchList) addWatch(w *watch, limit int) {
+	// Beyond the limit, the client hears of this partition's records only when the time is up.
+	if len(p.watches) < limit {
+		p.watches, w.partitions = append(p.watches, w), append(w.partitions, p)
+	}
+}
+
+func (p *watchList) endWatches() {
 	watches := p.watches
 	p.watches = nil
 	for _, w := range watches {
@@ -97,7 +121,7 @@ func (p *Partition) endWatches() {
 	}
 }
 
-func (p *Partition) dropWatches(client env.Endpoint) {
+func (p *watchList) dropWatches(client env.Endpoint) {
 	for _, w := range slices.Clone(p.watches) {
 		if w.client == client {
 			w.cancel()

@@ -24,9 +24,8 @@ type fetcher struct {
 	q         *kmsg.FetchRequest
 	isolation api.Isolation
 	deadline  env.Time
-	// all has the request's partitions, in order. cursors lacks those of offsetsTopic, which looks
-	// empty. due are the cursors that this round has yet to read.
-	all, cursors, due []*cursor
+	// cursors has the request's partitions, in order. due are those that this round has yet to read.
+	cursors, due []*cursor
 	// reads counts the reads in flight. room is what the answer can take in addition to them, in bytes.
 	reads, room int
 	// bytes counts the gathered records.
@@ -89,12 +88,10 @@ func fetch(x *exchange, q *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			c := &cursor{at: at, asked: &t.Partitions[j], out: &answers[j]}
 			c.out.Partition = p.Partition
 			c.setBounds(0, 0, nil)
-			if f.all = append(f.all, c); t.Topic != offsetsTopic {
-				c.out.HighWatermark, f.cursors = -1, append(f.cursors, c)
-			}
+			c.out.HighWatermark, f.cursors = -1, append(f.cursors, c)
 		}
 	}
-	if len(f.all) > 0 {
+	if len(f.cursors) > 0 {
 		x.body = f.encode
 		f.beginRound()
 	}

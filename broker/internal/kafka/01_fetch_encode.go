@@ -15,7 +15,7 @@ func (f *fetcher) encode(head []byte) [][]byte {
 		w.number(2, 0) // error code
 		w.number(4, 0) // session id
 	}
-	cursors := f.all
+	cursors := f.cursors
 	w.length(4, len(f.q.Topics))
 	for _, t := range f.q.Topics {
 		w.length(2, len(t.Topic))

@@ -64,13 +64,6 @@ func (x *exchange) listOffset(topic string, isolation int8, p *kmsg.ListOffsetsR
 		q.Spec, q.Time = api.OffsetSpec_AT_TIME, p.Timestamp
 	}
 	bound := q.Spec == api.OffsetSpec_LATEST || q.Spec == api.OffsetSpec_EARLIEST
-	if topic == offsetsTopic {
-		// Consoles ask for the offsets of every topic, and fail on an error. This one has no records.
-		if bound {
-			out.Offset = 0
-		}
-		return
-	}
 	x.ask(q, func(r *api.Response) {
 		got := r.GetListOffsets()
 		if out.ErrorCode = readCode(r.GetError(), p.CurrentLeaderEpoch, got.GetLeaderTerm()); out.ErrorCode != codeNone {

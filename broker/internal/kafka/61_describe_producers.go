@@ -22,7 +22,7 @@ func describeProducers(x *exchange, q *kmsg.DescribeProducersRequest, out *kmsg.
 		answers := defaults[kmsg.DescribeProducersResponseTopicPartition](len(numbers))
 		out.Topics = append(out.Topics, kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: answers})
 		for i, number := range numbers {
-			if answers[i].Partition = number; t.Topic != offsetsTopic { // which has no records
+			if answers[i].Partition = number; t.Topic != offsetsTopic { // which has no producers
 				x.describeProducersOf(t.Topic, &answers[i])
 			}
 		}

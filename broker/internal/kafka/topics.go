@@ -8,7 +8,7 @@ import (
 )
 
 // offsetsTopic is the name by which Kafka's clients know api.GroupsTopic.
-const offsetsTopic = "__consumer_offsets"
+const offsetsTopic = api.OffsetsTopic
 
 // topicRef returns the reference to a topic that a client names.
 func topicRef(name string) *api.TopicRef {
