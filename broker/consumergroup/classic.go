@@ -2,6 +2,7 @@ package consumergroup
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 
@@ -21,7 +22,8 @@ const (
 	MaxClassicBytes = 12 << 20
 )
 
-// classicState is the part of a group that only Kafka's classic protocol uses. It is zero in others.
+// classicState is the part of a group that only Kafka's classic protocol uses. Other groups have
+// only reserved ids, for their guests.
 type classicState struct {
 	phase phase
 	// protocolType is that of all members. It outlives them.
@@ -32,14 +34,22 @@ type classicState struct {
 	leader   MemberID
 	// reserved has the ids that may join as new members, each until a reading of State.clock.
 	reserved map[string]api.Milliseconds
+	// custom: the last assignments were more than partitions. It outlives them, and needs api.SettingsLevel.
+	custom bool
 }
 
 type classicMember struct {
 	// protocols has the preferred one first. At least one of them is offered by all members.
 	protocols  []*api.NamedBytes
 	assignment []byte
-	// ready: the member has sent what its group waits for, a join or else a sync.
+	// ready: the member has sent what its group waits for, a join or else a sync. A guest is ready
+	// while its join waits for an assignment.
 	ready bool
+	// behind counts the generations that have begun since the one that a guest was told. A former guest
+	// keeps it until its classic group begins the next.
+	behind Generation
+	// unsynced: a guest has joined, and not synced since.
+	unsynced bool
 }
 
 // protocol returns the member's offer of a protocol, or nil.
@@ -79,7 +89,9 @@ func (s *State) classicJoin(name string, q *api.ClassicJoinRequest, out *Outcome
 		return
 	}
 	g, who := s.create(name), q.GetMember()
-	g.become(classicGroup)
+	if !s.takesGuests(g) {
+		g.become(classicGroup)
+	}
 	if q.GetAdmission() == api.ClassicJoinRequest_RESERVE {
 		g.reserve(who.GetId(), s.clock.Elapsed(), api.Milliseconds(q.GetSessionMs()), out)
 		return
@@ -88,6 +100,11 @@ func (s *State) classicJoin(name string, q *api.ClassicJoinRequest, out *Outcome
 	if m == nil {
 		m = g.addMember(s.nextMember(), who.GetId(), who.GetInstance())
 		m.kafka = &kafkaMember{}
+	}
+	if g.kind != classicGroup {
+		s.guestJoin(g, m, q, out)
+		out.Response = s.Joined(name, who)
+		return
 	}
 	former := m.token
 	if g.rejoin(m, q) {
@@ -115,16 +132,13 @@ func (s *State) admit(name string, q *api.ClassicJoinRequest, out *Outcome) (*me
 	if g.tokens[who.GetId()] == nil && (q.GetAdmission() != api.ClassicJoinRequest_KNOWN || g.hasReserved(who.GetId(), s.clock.Elapsed())) {
 		m, e = g.staticMember(who.GetInstance()), nil
 	}
-	more := stringsSize(who.GetId(), who.GetInstance(), nil) + clientSize(q.GetClient()) + listSize(q.GetProtocols())
+	topics, mismatch := s.checkProtocols(name, m, q)
+	more := stringsSize(who.GetId(), who.GetInstance(), topics) + clientSize(q.GetClient()) + listSize(q.GetProtocols())
 	if m != nil && m.kafka != nil {
 		more -= m.bytes + m.kafka.size() - len(m.kafka.assignment)
 	}
 	switch {
-	case len(g.members) > 0 && g.kind != classicGroup:
-		out.refuse(api.Code_INCONSISTENT_PROTOCOL, "the members of group %q do not use the classic protocol; stop them first, or use another group", name)
-	case len(g.members) > 0 && (g.classic.protocolType != q.GetProtocolType() || len(g.commonProtocols(q.GetProtocols(), m)) == 0):
-		out.refuse(api.Code_INCONSISTENT_PROTOCOL, "group %q has the protocol type %q, and its members must have one protocol in common", name, g.classic.protocolType)
-	case out.refused(e):
+	case out.refused(cmp.Or(mismatch, e)):
 	case s.groups[name] == nil && len(s.groups) >= MaxGroups:
 		out.tooManyGroups()
 	case m == nil && len(g.members) >= MaxMembers || more > 0 && len(g.members) > 0 && g.otherBytes+more > MaxClassicBytes:
@@ -133,6 +147,21 @@ func (s *State) admit(name string, q *api.ClassicJoinRequest, out *Outcome) (*me
 		return m, !s.exceedsMemory(more, out)
 	}
 	return nil, false
+}
+
+// checkProtocols returns an error if a join does not fit the members other than m. For a guest it also
+// returns the topics.
+func (s *State) checkProtocols(name string, m *member, q *api.ClassicJoinRequest) ([]string, *api.Error) {
+	switch g := s.groups[name]; {
+	case g == nil || len(g.members) == 0:
+	case s.takesGuests(g):
+		return g.checkGuest(m, q)
+	case g.kind != classicGroup:
+		return nil, api.Errorf(api.Code_INCONSISTENT_PROTOCOL, "the members of group %q do not use the classic protocol; stop them first, or use another group", name)
+	case g.classic.protocolType != q.GetProtocolType() || len(g.commonProtocols(q.GetProtocols(), m)) == 0:
+		return nil, api.Errorf(api.Code_INCONSISTENT_PROTOCOL, "group %q has the protocol type %q, and its members must have one protocol in common", name, g.classic.protocolType)
+	}
+	return nil, nil
 }
 
 // reserve lets an id join within a session. So a client that repeats its first join makes no second
@@ -187,6 +216,8 @@ func (s *State) Joined(name string, who *api.KafkaMember) *api.Response {
 	switch {
 	case e != nil:
 		return &api.Response{Error: e}
+	case g.isGuest(m):
+		return g.guestJoined(m)
 	case g.classic.isJoining():
 		return nil
 	}
@@ -205,17 +236,25 @@ func (s *State) Joined(name string, who *api.KafkaMember) *api.Response {
 func (s *State) classicSync(name string, q *api.ClassicSyncRequest, out *Outcome) {
 	g := s.groups[name]
 	m, e := g.findCurrent(q.GetMember())
+	if s.level < api.SettingsLevel && !g.hasClassicMembers() {
+		e = unknownMember(q.GetMember()) // not FENCED_INSTANCE, so that old entries keep their outcome
+	}
 	if out.refused(e) {
 		return
 	}
 	c := &g.classic
-	switch {
-	case q.GetProtocolType() != "" && q.GetProtocolType() != c.protocolType, q.GetProtocol() != "" && q.GetProtocol() != c.protocol:
-		out.refuse(api.Code_INCONSISTENT_PROTOCOL, "group %q uses the protocol %q of type %q", name, c.protocol, c.protocolType)
+	switch kind, protocol := cmp.Or(c.protocolType, consumerProtocol), g.protocolOf(m); {
+	case cmp.Or(q.GetProtocolType(), kind) != kind, cmp.Or(q.GetProtocol(), protocol) != protocol:
+		out.refuse(api.Code_INCONSISTENT_PROTOCOL, "group %q uses the protocol %q of type %q", name, protocol, kind)
+	case g.isGuest(m):
+		m.beats++
+		m.kafka.unsynced, out.Response = false, g.guestSynced(m)
+		return
 	case c.isJoining():
 		out.refused(rebalancing())
 	case c.phase == completing && c.leader == m.id && !s.exceedsMemory(listSize(q.GetAssignments()), out):
 		g.distribute(q.GetAssignments())
+		c.custom = s.level >= api.SettingsLevel && g.hasCustomAssignment()
 	}
 	if out.Code == api.Code_OK {
 		m.beats++
@@ -231,8 +270,10 @@ func (s *State) Synced(name string, who *api.KafkaMember) *api.Response {
 	switch {
 	case e != nil:
 		return &api.Response{Error: e}
-	case g.classic.isJoining() || who.GetGeneration() != g.generation.Kafka():
+	case g.classic.isJoining() || who.GetGeneration() != g.generationOf(m):
 		return &api.Response{Error: rebalancing()}
+	case g.isGuest(m):
+		return g.guestSynced(m)
 	case g.classic.phase == completing:
 		return nil
 	}
@@ -242,27 +283,28 @@ func (s *State) Synced(name string, who *api.KafkaMember) *api.Response {
 // ClassicBeat returns the response to Kafka's Heartbeat.
 func (s *State) ClassicBeat(name string, who *api.KafkaMember) *api.Response {
 	g := s.groups[name]
-	switch _, e := g.findCurrent(who); {
+	switch m, e := g.findCurrent(who); {
 	case e != nil:
 		return &api.Response{Error: e}
-	case g.classic.isJoining():
+	case g.classic.isJoining() || g.mustRejoin(m):
 		return &api.Response{Error: rebalancing()}
 	}
 	return api.NewResponse(&api.ClassicBeatResponse{})
 }
 
 func (g *group) findClassic(who *api.KafkaMember) (*member, *api.Error) {
-	if !g.hasClassicMembers() {
+	m, e := g.find(who)
+	if e == nil && !m.isClassic() {
 		return nil, unknownMember(who)
 	}
-	return g.find(who)
+	return m, e
 }
 
-// findCurrent returns a member of a classic group, if its client knows the present generation.
+// findCurrent returns a classic member, if its client knows its present generation.
 func (g *group) findCurrent(who *api.KafkaMember) (*member, *api.Error) {
 	m, e := g.findClassic(who)
-	if e == nil && who.GetGeneration() != g.generation.Kafka() {
-		return nil, api.Errorf(api.Code_ILLEGAL_GENERATION, "the group is in generation %d, not %d; join again", g.generation.Kafka(), who.GetGeneration())
+	if e == nil && who.GetGeneration() != g.generationOf(m) {
+		return nil, api.Errorf(api.Code_ILLEGAL_GENERATION, "the group is in generation %d, not %d; join again", g.generationOf(m), who.GetGeneration())
 	}
 	return m, e
 }

@@ -72,8 +72,10 @@
 //	                  all have joined, or timeout |      v   a join or a leave   |
 //	                                             preparing <---------------------+
 //
-// Every join, sync and timeout is a command, so a rebalance goes on under the next coordinator. A
-// group is classic or not from its first member until it is empty. Its offsets outlive both.
+// Every join, sync and timeout is a command, so a rebalance goes on under the next coordinator.
+//
+// From api.SettingsLevel on, a join by KIP-848 converts a classic group of consumers (convert.go). Its
+// classic members go on as guests (guests.go), and it is classic again when only guests are left.
 //
 // # Transactions
 //
@@ -143,8 +145,8 @@
 // A saved state is as follows. Everything in it is in ascending order.
 //
 //	byte     'G'; the saved state of a partition never begins with it
-//	byte     format version: 3 at cluster level 0, 4 above it, 5 at api.KafkaLevel, and 6 from
-//	         api.TransactionLevel on
+//	byte     format version: 3 at cluster level 0, 4 above it, 5 at api.KafkaLevel, 6 from
+//	         api.TransactionLevel on, and 7 from api.SettingsLevel on
 //	uvarint  level, from version 4 on
 //	uvarint  segment bytes
 //	uvarint  number of commands so far
@@ -192,7 +194,13 @@
 //	                        bytes assignment; byte 1 if it has joined or synced in this phase
 //	    in others           list of bytes named topic; list of bytes matched topic; bytes pattern;
 //	                        uvarint newest epoch that it has used; byte 1 if it is away
-//	and in version 6
+//	  and from version 7 on
+//	    in a classic group  byte 1 if its last assignments were more than partitions
+//	    in others           list of reserved member ids, as above
+//	  byte     of each member: 1 for a guest, which is followed by the fields of a classic group's
+//	           member, and byte 1 if it has to sync; then, of any classic member, the uvarint number
+//	           of generations that it is behind
+//	and from version 6 on
 //	state    of package transaction
 //	list     of fences, the oldest first: uvarint producer id, time, transaction number
 //	list     of transactions with staged offsets: uvarint producer id, epoch, transaction number;

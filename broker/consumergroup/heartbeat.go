@@ -30,6 +30,7 @@ type consumerMember struct {
 	named, matched []string
 	pattern        string
 	// acked is the newest epoch that the client has used. A heartbeat with an older one was delayed.
+	// For a guest it is the epoch of its last join, or 0 if that was before the group was converted.
 	acked Epoch
 	// away: the client has left with AwayEpoch.
 	away bool
@@ -43,6 +44,8 @@ func (s *State) consumerBeat(name string, q *api.ConsumerBeatRequest, out *Outco
 	}
 	g, epoch := s.groups[name], q.GetMember().GetGeneration()
 	switch {
+	case g.hasClassicMembers():
+		s.convertAndJoin(name, q, out)
 	case epoch == AwayEpoch && m.instance != "":
 		m.beats++
 		m.kafka.away = true
@@ -64,19 +67,25 @@ func (s *State) findBeater(name string, q *api.ConsumerBeatRequest) (*member, *a
 	case who.GetId() == "" || who.GetGeneration() < AwayEpoch || len(q.GetPattern().GetText()) > MaxPattern || q.GetAssignor() < 0 || q.GetAssignor() >= assignors:
 		return nil, api.Errorf(api.Code_INVALID_REQUEST, "a heartbeat needs a member id, an epoch from %d on, a known assignor, and a pattern of at most %d bytes", AwayEpoch, MaxPattern)
 	case g.hasClassicMembers():
-		return nil, api.Errorf(api.Code_UNKNOWN_GROUP, "the members of group %q use the classic protocol; stop them first, or use another group", name)
+		return nil, s.checkConversion(name, who)
 	case g == nil && joins:
 		return nil, nil
 	case g == nil:
 		return nil, unknownGroup(name)
 	case joins && g.tokens[who.GetId()] == nil:
 		m := g.staticMember(who.GetInstance())
+		if m != nil && m.isClassic() {
+			return m, nil // a classic static member sends nothing when it stops
+		}
 		if m != nil && (m.kafka == nil || !m.kafka.away) {
 			return nil, api.Errorf(api.Code_UNRELEASED_INSTANCE, "a member of group %q has the instance name %q and has not left; give each client a name of its own", name, m.instance)
 		}
 		return m, nil
 	}
 	m, e := g.find(who)
+	if e == nil && !joins && m.isClassic() {
+		return nil, unknownMember(who)
+	}
 	if e == nil && who.GetGeneration() > 0 && (m.kafka.away || m.widen(who.GetGeneration()) < m.kafka.acked) {
 		return nil, m.wrongEpoch(who)
 	}
@@ -190,7 +199,7 @@ func (s *State) CheckReader(name string, who *api.KafkaMember) *api.Error {
 		return nil
 	}
 	m, e := g.find(who)
-	if e == nil && m.widen(who.GetGeneration()) == 0 {
+	if e == nil && !m.isClassic() && m.widen(who.GetGeneration()) == 0 {
 		return m.wrongEpoch(who)
 	}
 	return e

@@ -35,7 +35,7 @@ type kafkaMember struct {
 	subscriptionBytes int
 }
 
-// become changes the kind of a group. Only a group without members may become classic, or cease to.
+// become changes the kind of a group. convert.go does that for a classic group with members.
 func (g *group) become(kind groupKind) {
 	if (g.kind == classicGroup) != (kind == classicGroup) {
 		g.classic, g.topics, g.generation = classicState{}, nil, 0
@@ -178,6 +178,9 @@ func (g *group) checkCommitter(who *api.KafkaMember, offsets []Offset) *api.Erro
 	if e != nil {
 		return e
 	}
+	if g.isGuest(m) {
+		return g.checkGuestCommit(who, offsets)
+	}
 	c := &Commit{Member: m.id, Epoch: m.widen(who.GetGeneration())}
 	lost := func(o Offset) bool { return !g.ownedSince(c, o.Partition) }
 	if m.kafka.away || c.Epoch != m.epoch && slices.ContainsFunc(offsets, lost) {
@@ -252,15 +255,19 @@ func (g *group) kafkaInfo(m *member) *api.KafkaMemberInfo {
 	}
 	who := &api.KafkaMember{Id: m.token, Instance: m.instance, Generation: m.epoch.Kafka()}
 	switch {
-	case g.kind == classicGroup:
-		who.Generation = g.generation.Kafka()
+	case m.isClassic():
+		who.Generation = g.generationOf(m)
 	case k.away:
 		who.Generation = AwayEpoch
 	}
-	return &api.KafkaMemberInfo{
-		Member: who, Client: k.client, Metadata: k.protocol(g.classic.protocol).GetData(), Assignment: k.assignment,
+	info := &api.KafkaMemberInfo{
+		Member: who, Client: k.client, Metadata: k.protocol(g.protocolOf(m)).GetData(), Assignment: k.assignment,
 		Topics: k.named, Pattern: k.pattern,
 	}
+	if g.isGuest(m) {
+		info.Topics, info.Client = m.topics, &api.KafkaClient{Id: k.client.GetId(), Host: k.client.GetHost(), Rack: k.subscription().rack}
+	}
+	return info
 }
 
 func checkClient(c *api.KafkaClient) *api.Error {

@@ -38,25 +38,32 @@ func (g *group) readKafka(r *codec.Reader) {
 func (c *classicState) append(b []byte) []byte {
 	b = codec.AppendBytes(append(b, byte(c.phase)), c.protocolType)
 	b = codec.AppendUvarint(codec.AppendBytes(b, c.protocol), uint64(c.leader))
+	return c.appendReserved(b)
+}
+
+func (c *classicState) appendReserved(b []byte) []byte {
 	return appendList(b, slices.Sorted(maps.Keys(c.reserved)), func(b []byte, id string) []byte {
 		return codec.AppendUvarint(codec.AppendBytes(b, id), uint64(c.reserved[id]))
 	})
 }
 
 func readClassic(r *codec.Reader) classicState {
-	c := classicState{phase(r.Byte()), r.String(), r.String(), MemberID(r.Uvarint()), make(map[string]api.Milliseconds)}
+	return classicState{phase: phase(r.Byte()), protocolType: r.String(), protocol: r.String(), leader: MemberID(r.Uvarint()), reserved: readReserved(r)}
+}
+
+func readReserved(r *codec.Reader) map[string]api.Milliseconds {
+	reserved := make(map[string]api.Milliseconds)
 	for range r.Count(2) {
 		id := r.String()
-		c.reserved[id] = api.Milliseconds(r.Uvarint())
+		reserved[id] = api.Milliseconds(r.Uvarint())
 	}
-	return c
+	return reserved
 }
 
 func (k *kafkaMember) append(b []byte, kind groupKind) []byte {
 	b = appendClient(b, k.client)
 	if kind == classicGroup {
-		b = appendList(b, k.protocols, appendNamedBytes)
-		return codec.AppendBool(codec.AppendBytes(b, k.assignment), k.ready)
+		return k.classicMember.append(b)
 	}
 	b = codec.AppendBytes(appendNames(appendNames(b, k.named), k.matched), k.pattern)
 	return codec.AppendBool(codec.AppendUvarint(b, uint64(k.acked)), k.away)
@@ -65,7 +72,7 @@ func (k *kafkaMember) append(b []byte, kind groupKind) []byte {
 func readKafkaMember(r *codec.Reader, kind groupKind) *kafkaMember {
 	k := &kafkaMember{client: readClient(r)}
 	if kind == classicGroup {
-		k.classicMember = classicMember{readList(r, readNamedBytes), bytes.Clone(r.Bytes()), r.Bool()}
+		k.classicMember = readClassicMember(r)
 	} else {
 		k.consumerMember = consumerMember{readNames(r), readNames(r), r.String(), Epoch(r.Uvarint()), r.Bool()}
 		k.measure()
@@ -73,17 +80,74 @@ func readKafkaMember(r *codec.Reader, kind groupKind) *kafkaMember {
 	return k
 }
 
+func (m *classicMember) append(b []byte) []byte {
+	return codec.AppendBool(codec.AppendBytes(appendList(b, m.protocols, appendNamedBytes), m.assignment), m.ready)
+}
+
+func readClassicMember(r *codec.Reader) classicMember {
+	return classicMember{protocols: readList(r, readNamedBytes), assignment: bytes.Clone(r.Bytes()), ready: r.Bool()}
+}
+
+// appendGuests encodes the fields that a saved group has from api.SettingsLevel on.
+func (g *group) appendGuests(b []byte) []byte {
+	if g.kind == classicGroup {
+		b = codec.AppendBool(b, g.classic.custom)
+	} else {
+		b = g.classic.appendReserved(b)
+	}
+	for _, m := range g.sortedMembers() {
+		if b = codec.AppendBool(b, g.isGuest(m)); g.isGuest(m) {
+			b = codec.AppendBool(m.kafka.classicMember.append(b), m.kafka.unsynced)
+		}
+		if m.isClassic() {
+			b = codec.AppendUvarint(b, uint64(m.kafka.behind))
+		}
+	}
+	return b
+}
+
+func (g *group) readGuests(r *codec.Reader) {
+	if g.kind == classicGroup {
+		g.classic.custom = r.Bool()
+	} else {
+		g.classic.reserved = readReserved(r)
+	}
+	for _, m := range g.sortedMembers() {
+		if r.Bool() && m.kafka != nil {
+			m.kafka.classicMember = readClassicMember(r)
+			m.kafka.unsynced = r.Bool()
+		}
+		if m.isClassic() {
+			m.kafka.behind = Generation(r.Uvarint())
+		}
+	}
+}
+
+// hasValidGuests reports whether the guests of a restored group could form a classic group.
+func (g *group) hasValidGuests() bool {
+	guests := g.guests()
+	invalid := func(m *member) bool {
+		return !m.isValidClassic() || !slices.Equal(m.topics, m.kafka.subscription().topics)
+	}
+	return len(g.classic.reserved) <= MaxMembers && !slices.ContainsFunc(guests, invalid) &&
+		(len(guests) == 0 || len(g.commonProtocols(guests[0].kafka.protocols, nil)) > 0)
+}
+
+func (m *member) isValidClassic() bool {
+	return m.kafka != nil && validProtocols(m.kafka.protocols) && m.token != "" && len(m.token) <= MaxMemberID &&
+		m.session >= MinClassicSession && m.session <= MaxSession && m.rebalance > 0
+}
+
 // isValidClassic reports whether a restored classic group satisfies the invariants that Apply keeps.
 func (g *group) isValidClassic() bool {
 	c, members := &g.classic, g.sortedMembers()
 	for _, m := range members {
-		if m.kafka == nil || !validProtocols(m.kafka.protocols) || m.token == "" || len(m.token) > MaxMemberID ||
-			m.session < MinClassicSession || m.session > MaxSession || m.rebalance <= 0 {
+		if !m.isValidClassic() {
 			return false
 		}
 	}
 	switch {
-	case c.phase > stable || len(c.reserved) > MaxMembers || g.due || len(g.wants)+len(g.topics)+len(g.targets)+len(g.owners) > 0:
+	case c.phase > stable || g.due || len(g.wants)+len(g.topics)+len(g.targets)+len(g.owners) > 0:
 		return false
 	case len(members) == 0:
 		return c.phase == empty

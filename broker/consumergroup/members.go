@@ -65,7 +65,7 @@ func (s *State) checkJoin(name string, j *Join, out *Outcome) bool {
 	}
 	g := s.groups[name]
 	switch {
-	case j.Member != 0 && (g == nil || g.members[j.Member] == nil):
+	case j.Member != 0 && (g == nil || g.members[j.Member] == nil || g.isGuest(g.members[j.Member])):
 		out.refuseUnknownMember(name, j.Member)
 	case g.hasClassicMembers():
 		out.refuse(api.Code_GROUP_NOT_EMPTY, "the members of group %q use Kafka's classic protocol; stop them first, or use another group", name)
@@ -305,6 +305,9 @@ func (s *State) afterLeave(name string, out *Outcome) {
 		g.completeIfReady()
 		return
 	}
+	if g.revertIfAllGuests(); g.hasClassicMembers() {
+		return
+	}
 	g.due = len(g.members) > 0
 	out.Topics, out.Due = true, g.due
 	if len(g.members) == 0 && len(g.offsets) == 0 && len(g.staged) == 0 && g.kind == ownGroup {
@@ -313,7 +316,7 @@ func (s *State) afterLeave(name string, out *Outcome) {
 	}
 	if len(g.members) == 0 {
 		g.emptied = s.clock.Elapsed()
-		g.topics, g.classic.phase, g.classic.protocol = nil, empty, ""
+		g.topics, g.classic.phase, g.classic.protocol, g.classic.custom = nil, empty, "", false
 		g.beginGeneration()
 	}
 }

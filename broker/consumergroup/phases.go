@@ -72,7 +72,7 @@ func (g *group) complete() {
 	g.generation++
 	c.phase, c.protocol = completing, g.vote()
 	for _, m := range members {
-		m.kafka.ready, m.kafka.assignment = false, nil
+		m.kafka.ready, m.kafka.assignment, m.kafka.behind = false, nil, 0
 	}
 }
 
@@ -88,8 +88,8 @@ func (g *group) vote() string {
 	return slices.MaxFunc(candidates, func(a, b string) int { return cmp.Compare(votes[a], votes[b]) })
 }
 
-// commonProtocols returns the names of those protocols of a list that all members offer. One member,
-// which may be nil, is not asked.
+// commonProtocols returns the names of those protocols of a list that all classic members offer. One
+// member, which may be nil, is not asked.
 func (g *group) commonProtocols(list []*api.NamedBytes, except *member) []string {
 	var names []string
 	for _, p := range list {
@@ -97,7 +97,7 @@ func (g *group) commonProtocols(list []*api.NamedBytes, except *member) []string
 	}
 	//detvet:allow maporder an intersection does not depend on the order
 	for _, m := range g.members {
-		if m != except {
+		if m != except && m.isClassic() {
 			names = slices.DeleteFunc(names, func(name string) bool { return m.kafka.protocol(name) == nil })
 		}
 	}

@@ -34,7 +34,7 @@ func (s *State) Rebalancing(name string) bool {
 	if g.hasClassicMembers() {
 		return g.classic.phase != stable
 	}
-	if g.due || len(g.targets) != len(g.owners) {
+	if g.due || len(g.targets) != len(g.owners) || slices.ContainsFunc(g.guests(), g.mustRejoin) {
 		return true
 	}
 	//detvet:allow maporder it is one answer for all
@@ -66,7 +66,7 @@ type MemberInfo struct {
 // Description describes a group for administrators.
 type Description struct {
 	Generation Generation
-	// Assignor is the assignor of the oldest member, or Sticky if the group has no members.
+	// Assignor is the assignor of the oldest member that is not classic, or else Sticky.
 	Assignor Assignor
 	// Members are sorted by id.
 	Members []MemberInfo
@@ -80,11 +80,9 @@ func (s *State) Describe(name string) (Description, bool) {
 	if g == nil {
 		return Description{}, false
 	}
-	d := Description{Generation: g.generation, Offsets: g.committed()}
-	for i, m := range g.sortedMembers() {
-		if i == 0 {
-			d.Assignor = m.assignor
-		}
+	members := g.sortedMembers()
+	d := Description{Generation: g.generation, Assignor: assignorOf(members), Offsets: g.committed()}
+	for _, m := range members {
 		info := MemberInfo{g.view(m), m.instance, m.session, m.rebalance, m.topics, m.beats, g.kafkaInfo(m), nil}
 		if g.kind == classicGroup {
 			info.Epoch = Epoch(g.generation)
@@ -133,7 +131,7 @@ type Session struct {
 	Session, Rebalance api.Milliseconds
 	Epoch              Epoch
 	Beats              uint64
-	// Owes: the member has partitions to give up.
+	// Owes: the member has partitions to give up, or is a guest that has to join or sync.
 	Owes bool
 }
 
@@ -145,9 +143,22 @@ func (s *State) Sessions(name string) []Session {
 	}
 	var list []Session
 	for _, m := range g.sortedMembers() {
-		list = append(list, Session{m.id, m.session, m.rebalance, m.epoch, m.beats, g.mustRevoke(m)})
+		list = append(list, Session{m.id, m.session, m.rebalance, m.epoch, m.beats, g.awaits(m)})
 	}
 	return list
+}
+
+// Owes reports whether a member is still in an epoch, and Session.Owes still holds.
+func (s *State) Owes(name string, id MemberID, epoch Epoch) bool {
+	g := s.groups[name]
+	return s.Has(name, id) && g.members[id].epoch == epoch && g.awaits(g.members[id])
+}
+
+func (g *group) awaits(m *member) bool {
+	if g.isGuest(m) {
+		return !m.kafka.ready && (m.kafka.unsynced || g.mustRejoin(m))
+	}
+	return g.mustRevoke(m)
 }
 
 // mustRevoke reports whether a member has partitions to give up.

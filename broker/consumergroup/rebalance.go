@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// beginGeneration begins a rebalance. The assignor of the oldest member decides which member is to
+// beginGeneration begins a rebalance. The group's assignor decides which member is to
 // own each partition. A free partition goes to its new owner immediately. Any other partition stays
 // with its present owner until that owner gives it up in a heartbeat.
 //
@@ -19,16 +19,30 @@ import (
 func (g *group) beginGeneration() {
 	g.generation++
 	g.due = false
-	members := g.sortedMembers()
+	members, guests := g.sortedMembers(), g.guests()
+	g.inherit(guests)
 	candidates := g.candidates(members)
 	if len(members) > 0 {
-		assign(members[0].assignor, candidates, g.topics)
+		assign(assignorOf(members), candidates, g.topics)
 	}
 	before := g.targets
 	g.targets = make(map[Partition]*member, len(before))
 	for i, m := range members {
 		g.setTarget(m, candidates[i].assigned, before)
 	}
+	for _, m := range guests {
+		if m.kafka.behind++; m.kafka.ready {
+			g.endJoin(m)
+		}
+	}
+}
+
+// assignorOf returns the assignor of the oldest member that can ask for one.
+func assignorOf(members []*member) Assignor {
+	if i := slices.IndexFunc(members, func(m *member) bool { return !m.isClassic() }); i >= 0 {
+		return members[i].assignor
+	}
+	return Sticky
 }
 
 // candidates converts members to the form that assignors use.

@@ -60,6 +60,9 @@ func (s *State) Save() []byte {
 		if s.level >= api.KafkaLevel {
 			b = s.groups[name].appendKafka(b)
 		}
+		if s.level >= api.SettingsLevel {
+			b = s.groups[name].appendGuests(b)
+		}
 	}
 	if s.level >= api.TransactionLevel {
 		b[1] = versionWithoutSettings
@@ -134,6 +137,9 @@ func (s *State) Restore(data []byte) error {
 		}
 		if level >= api.KafkaLevel {
 			g.readKafka(r)
+		}
+		if level >= api.SettingsLevel {
+			g.readGuests(r)
 		}
 		ok = ok && r.Err() == nil && validTopics(g.topics)
 		if !ok || !validName(name) || len(in.groups) >= MaxGroups || !in.isValid(g) {
@@ -217,11 +223,11 @@ func readMember(r *codec.Reader) (*member, []string) {
 // isValid reports whether a restored group satisfies the limits and invariants that Apply keeps.
 func (s *State) isValid(g *group) bool {
 	if g.emptied < 0 || g.emptied > s.clock.Elapsed() || len(g.members) > MaxMembers ||
-		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics || g.kind > classicGroup || g.kind == classicGroup && !g.isValidClassic() {
+		len(g.offsets) > MaxOffsets || len(g.wants) > MaxTopics || g.kind > classicGroup || g.kind == classicGroup && !g.isValidClassic() || !g.hasValidGuests() {
 		return false
 	}
 	for _, m := range g.sortedMembers() {
-		if m.id == 0 || m.id > s.lastMember || s.epochs.last > 0 && m.epoch > s.epochs.last || g.kind != classicGroup && !m.isValid() {
+		if m.id == 0 || m.id > s.lastMember || s.epochs.last > 0 && m.epoch > s.epochs.last || !m.isClassic() && !m.isValid() {
 			return false
 		}
 	}

@@ -45,6 +45,10 @@ func (s *Shard) classicJoin(c client, q *api.ClassicJoinRequest) {
 }
 
 func (s *Shard) classicSync(c client, q *api.ClassicSyncRequest) {
+	if id := s.state.Find(q.GetGroup(), q.GetMember()); s.overdue(q.GetGroup(), id) {
+		s.refuseOverdue(c, q.GetGroup(), id)
+		return
+	}
 	s.proposeAndWait(waiter{sender{c, q.GetGroup(), q.GetMember()}, s.state.Synced}, func(tag command.Tag, now api.Milliseconds) []byte {
 		return consumergroup.EncodeClassicSync(tag, now, q)
 	})
@@ -54,6 +58,10 @@ func (s *Shard) classicSync(c client, q *api.ClassicSyncRequest) {
 // applied yet, it first waits for an empty sync, which follows the removal in the log.
 func (s *Shard) classicBeat(c client, q *api.ClassicBeatRequest) {
 	id := s.state.Find(q.GetGroup(), q.GetMember())
+	if s.overdue(q.GetGroup(), id) {
+		s.refuseOverdue(c, q.GetGroup(), id)
+		return
+	}
 	response := func() *api.Response { return s.state.ClassicBeat(q.GetGroup(), q.GetMember()) }
 	if m := s.touchSession(q.GetGroup(), id, c.at); m == nil || !m.expireProposed {
 		s.read(c.answer, response)

@@ -116,8 +116,7 @@ func (s *Shard) inheritRevocation(name string, former, heir consumergroup.Member
 func (s *Shard) overdue(name string, id consumergroup.MemberID) bool {
 	m := s.sessions[memberKey{name, id}]
 	if m != nil && m.rebalanceTimedOut {
-		view, _ := s.state.View(name, id)
-		m.rebalanceTimedOut = view.Epoch == m.epoch && len(view.Gives) > 0
+		m.rebalanceTimedOut = s.state.Owes(name, id, m.epoch)
 	}
 	return m != nil && m.rebalanceTimedOut
 }

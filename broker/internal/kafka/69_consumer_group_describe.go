@@ -46,7 +46,7 @@ func (x *exchange) describeConsumers(d *api.DescribeGroupResponse, out *kmsg.Con
 }
 
 func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescribeResponseGroupMember {
-	const consumerMember = 1
+	const classicMember, consumerMember = 0, 1
 	k := m.GetKafka()
 	if k == nil {
 		k = &api.KafkaMemberInfo{
@@ -62,6 +62,9 @@ func (x *exchange) describeConsumer(m *api.GroupMember) kmsg.ConsumerGroupDescri
 		MemberID: k.Member.GetId(), InstanceID: nullIfEmpty(m.Instance), MemberEpoch: k.Member.GetGeneration(), MemberType: consumerMember,
 		ClientID: k.Client.GetId(), ClientHost: k.Client.GetHost(), RackID: nullIfEmpty(k.Client.GetRack()),
 		SubscribedTopicRegex: &k.Pattern, Assignment: assignment(slices.Concat(m.Keeps, m.Gives)), TargetAssignment: assignment(m.Target),
+	}
+	if len(k.Metadata) > 0 {
+		out.MemberType = classicMember
 	}
 	for _, name := range k.Topics {
 		out.SubscribedTopics = append(out.SubscribedTopics, topicName(name))
