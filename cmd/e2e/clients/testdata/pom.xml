@@ -1,4 +1,4 @@
-<!-- Kafka's tools, its word count for Streams, Connect's file connectors, and a logger for them. -->
+<!-- Kafka's broker and tools, MirrorMaker, its word count for Streams, Connect's file connectors, and a logger for them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>reprise</groupId>
@@ -21,6 +21,16 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>connect-file</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-mirror</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka_2.13</artifactId>
       <version>${kafka.version}</version>
     </dependency>
     <dependency>
