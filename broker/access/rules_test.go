@@ -222,3 +222,17 @@ func BenchmarkAllows(b *testing.B) {
 		}
 	}
 }
+
+func TestGroupsTopicHasTwoNames(t *testing.T) {
+	rule := func(name string, p api.Acl_Permission) Rule {
+		return Rule{Principal: "User:x", Resource: api.Acl_TOPIC, Operation: api.Acl_READ, Name: name, Pattern: api.Acl_LITERAL, Permission: p}
+	}
+	reads := func(rules ...Rule) bool {
+		return NewIndex(rules).Allows("User:x", topic(api.Acl_READ, api.GroupsTopic))
+	}
+	for _, name := range []string{api.GroupsTopic, api.OffsetsTopic} {
+		if !reads(rule(name, api.Acl_ALLOW)) || reads(rule(Any, api.Acl_ALLOW), rule(name, api.Acl_DENY)) {
+			t.Errorf("an ACL of %s has no effect", name)
+		}
+	}
+}
