@@ -4406,6 +4406,8 @@ type FetchRequest struct {
 	// The client reads sparse batches, in which compaction has left offsets without a record. Otherwise
 	// each run of consecutive records is sent as a batch of its own, without compression.
 	ReadsSparse bool `protobuf:"varint,280,opt,name=reads_sparse,json=readsSparse,proto3" json:"reads_sparse,omitempty"`
+	// The client reads batches of up to 64 MiB. Otherwise one above 32 MiB gives BATCH_TOO_LARGE.
+	ReadsLarge bool `protobuf:"varint,320,opt,name=reads_large,json=readsLarge,proto3" json:"reads_large,omitempty"`
 	// The answer has the log's bounds.
 	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4515,6 +4517,13 @@ func (x *FetchRequest) GetFollowsNext() bool {
 func (x *FetchRequest) GetReadsSparse() bool {
 	if x != nil {
 		return x.ReadsSparse
+	}
+	return false
+}
+
+func (x *FetchRequest) GetReadsLarge() bool {
+	if x != nil {
+		return x.ReadsLarge
 	}
 	return false
 }
@@ -5208,7 +5217,8 @@ type RestoreRecordsRequest struct {
 	From int64 `protobuf:"varint,4,opt,name=from,proto3" json:"from,omitempty"`
 	To   int64 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`
 	// Batches outside any transaction, with ascending base offsets. There may be gaps, but the last
-	// batch ends at "to". None: the whole range is a gap. At most 16 MiB, as sent and decompressed.
+	// batch ends at "to". None: the whole range is a gap. At most 16 MiB, as sent and decompressed;
+	// from cluster level 9 on, a single batch may have 64 MiB.
 	// The topic's rules for size, keys and timestamps do not apply. The node removes producer ids.
 	Batches []byte `protobuf:"bytes,6,opt,name=batches,proto3" json:"batches,omitempty"`
 	// The offsets below this one are deleted as they arrive.
@@ -12745,7 +12755,11 @@ type PeerBatch struct {
 	// The addresses of the sender's listeners after the first.
 	ExtraAddresses []string `protobuf:"bytes,150,rep,name=extra_addresses,json=extraAddresses,proto3" json:"extra_addresses,omitempty"`
 	// From the leader of the meta group: the nodes that it has not heard lately.
-	Down          []uint64 `protobuf:"varint,151,rep,packed,name=down,proto3" json:"down,omitempty"`
+	Down []uint64 `protobuf:"varint,151,rep,packed,name=down,proto3" json:"down,omitempty"`
+	// From cluster level 9 on. They come before the messages in "raft".
+	Parts []*EntryPart `protobuf:"bytes,320,rep,name=parts,proto3" json:"parts,omitempty"`
+	// The number of the last part that the sender has got from the receiver, or 0.
+	LastPart      uint64 `protobuf:"varint,321,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12878,6 +12892,92 @@ func (x *PeerBatch) GetDown() []uint64 {
 	return nil
 }
 
+func (x *PeerBatch) GetParts() []*EntryPart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *PeerBatch) GetLastPart() uint64 {
+	if x != nil {
+		return x.LastPart
+	}
+	return 0
+}
+
+// EntryPart is a part of the data of a large raft entry.
+type EntryPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The parts from one node to another have consecutive numbers.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// In an entry's first part: the size of all its data.
+	Size uint64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// In its last part: the append, whose only entry lacks the data.
+	Append        *RaftMessage `protobuf:"bytes,4,opt,name=append,proto3" json:"append,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EntryPart) Reset() {
+	*x = EntryPart{}
+	mi := &file_broker_api_api_proto_msgTypes[153]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EntryPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EntryPart) ProtoMessage() {}
+
+func (x *EntryPart) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_api_api_proto_msgTypes[153]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EntryPart.ProtoReflect.Descriptor instead.
+func (*EntryPart) Descriptor() ([]byte, []int) {
+	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *EntryPart) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *EntryPart) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *EntryPart) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *EntryPart) GetAppend() *RaftMessage {
+	if x != nil {
+		return x.Append
+	}
+	return nil
+}
+
 type RaftMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group uint64                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -12889,7 +12989,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12901,7 +13001,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[153]
+	mi := &file_broker_api_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12914,7 +13014,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{153}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RaftMessage) GetGroup() uint64 {
@@ -12945,7 +13045,7 @@ type LeaderHint struct {
 
 func (x *LeaderHint) Reset() {
 	*x = LeaderHint{}
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12957,7 +13057,7 @@ func (x *LeaderHint) String() string {
 func (*LeaderHint) ProtoMessage() {}
 
 func (x *LeaderHint) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[154]
+	mi := &file_broker_api_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12970,7 +13070,7 @@ func (x *LeaderHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderHint.ProtoReflect.Descriptor instead.
 func (*LeaderHint) Descriptor() ([]byte, []int) {
-	return file_broker_api_api_proto_rawDescGZIP(), []int{154}
+	return file_broker_api_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *LeaderHint) GetGroup() uint64 {
@@ -13014,7 +13114,7 @@ type AwaitRecordsRequest_Position struct {
 
 func (x *AwaitRecordsRequest_Position) Reset() {
 	*x = AwaitRecordsRequest_Position{}
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13026,7 +13126,7 @@ func (x *AwaitRecordsRequest_Position) String() string {
 func (*AwaitRecordsRequest_Position) ProtoMessage() {}
 
 func (x *AwaitRecordsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[155]
+	mi := &file_broker_api_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13085,7 +13185,7 @@ type AwaitRecordsResponse_Log struct {
 
 func (x *AwaitRecordsResponse_Log) Reset() {
 	*x = AwaitRecordsResponse_Log{}
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13097,7 +13197,7 @@ func (x *AwaitRecordsResponse_Log) String() string {
 func (*AwaitRecordsResponse_Log) ProtoMessage() {}
 
 func (x *AwaitRecordsResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[156]
+	mi := &file_broker_api_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13150,7 +13250,7 @@ type ConsumerBeatRequest_Names struct {
 
 func (x *ConsumerBeatRequest_Names) Reset() {
 	*x = ConsumerBeatRequest_Names{}
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13162,7 +13262,7 @@ func (x *ConsumerBeatRequest_Names) String() string {
 func (*ConsumerBeatRequest_Names) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Names) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[157]
+	mi := &file_broker_api_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13197,7 +13297,7 @@ type ConsumerBeatRequest_Pattern struct {
 
 func (x *ConsumerBeatRequest_Pattern) Reset() {
 	*x = ConsumerBeatRequest_Pattern{}
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13209,7 +13309,7 @@ func (x *ConsumerBeatRequest_Pattern) String() string {
 func (*ConsumerBeatRequest_Pattern) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Pattern) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[158]
+	mi := &file_broker_api_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13348,7 @@ type ConsumerBeatRequest_Owned struct {
 
 func (x *ConsumerBeatRequest_Owned) Reset() {
 	*x = ConsumerBeatRequest_Owned{}
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13360,7 @@ func (x *ConsumerBeatRequest_Owned) String() string {
 func (*ConsumerBeatRequest_Owned) ProtoMessage() {}
 
 func (x *ConsumerBeatRequest_Owned) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_api_api_proto_msgTypes[159]
+	mi := &file_broker_api_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13565,7 +13665,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xaa\x03\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xcc\x03\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -13579,6 +13679,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\tisolation\x18\xaa\x01 \x01(\x0e2\x19.reprise.api.v1.IsolationR\tisolation\x12\"\n" +
 	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\x12\"\n" +
 	"\freads_sparse\x18\x98\x02 \x01(\bR\vreadsSparse\x12 \n" +
+	"\vreads_large\x18\xc0\x02 \x01(\bR\n" +
+	"readsLarge\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
 	"withBounds\"\xe0\x02\n" +
 	"\rFetchResponse\x12\x18\n" +
@@ -14271,7 +14373,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x13DescribeAclsRequest\x12+\n" +
 	"\x06filter\x18\x01 \x01(\v2\x13.reprise.api.v1.AclR\x06filter\"?\n" +
 	"\x14DescribeAclsResponse\x12'\n" +
-	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\xce\x03\n" +
+	"\x04acls\x18\x01 \x03(\v2\x13.reprise.api.v1.AclR\x04acls\"\x9e\x04\n" +
 	"\tPeerBatch\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -14291,7 +14393,14 @@ const file_broker_api_api_proto_rawDesc = "" +
 	" \x01(\x06R\asession\x12\x1c\n" +
 	"\tquiescent\x18\v \x03(\x04R\tquiescent\x12(\n" +
 	"\x0fextra_addresses\x18\x96\x01 \x03(\tR\x0eextraAddresses\x12\x13\n" +
-	"\x04down\x18\x97\x01 \x03(\x04R\x04down\"=\n" +
+	"\x04down\x18\x97\x01 \x03(\x04R\x04down\x120\n" +
+	"\x05parts\x18\xc0\x02 \x03(\v2\x19.reprise.api.v1.EntryPartR\x05parts\x12\x1c\n" +
+	"\tlast_part\x18\xc1\x02 \x01(\x04R\blastPart\"\x80\x01\n" +
+	"\tEntryPart\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x123\n" +
+	"\x06append\x18\x04 \x01(\v2\x1b.reprise.api.v1.RaftMessageR\x06append\"=\n" +
 	"\vRaftMessage\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\"b\n" +
@@ -14410,7 +14519,7 @@ func file_broker_api_api_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_api_api_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 160)
+var file_broker_api_api_proto_msgTypes = make([]protoimpl.MessageInfo, 161)
 var file_broker_api_api_proto_goTypes = []any{
 	(Code)(0),                            // 0: reprise.api.v1.Code
 	(Acks)(0),                            // 1: reprise.api.v1.Acks
@@ -14576,13 +14685,14 @@ var file_broker_api_api_proto_goTypes = []any{
 	(*DescribeAclsRequest)(nil),          // 161: reprise.api.v1.DescribeAclsRequest
 	(*DescribeAclsResponse)(nil),         // 162: reprise.api.v1.DescribeAclsResponse
 	(*PeerBatch)(nil),                    // 163: reprise.api.v1.PeerBatch
-	(*RaftMessage)(nil),                  // 164: reprise.api.v1.RaftMessage
-	(*LeaderHint)(nil),                   // 165: reprise.api.v1.LeaderHint
-	(*AwaitRecordsRequest_Position)(nil), // 166: reprise.api.v1.AwaitRecordsRequest.Position
-	(*AwaitRecordsResponse_Log)(nil),     // 167: reprise.api.v1.AwaitRecordsResponse.Log
-	(*ConsumerBeatRequest_Names)(nil),    // 168: reprise.api.v1.ConsumerBeatRequest.Names
-	(*ConsumerBeatRequest_Pattern)(nil),  // 169: reprise.api.v1.ConsumerBeatRequest.Pattern
-	(*ConsumerBeatRequest_Owned)(nil),    // 170: reprise.api.v1.ConsumerBeatRequest.Owned
+	(*EntryPart)(nil),                    // 164: reprise.api.v1.EntryPart
+	(*RaftMessage)(nil),                  // 165: reprise.api.v1.RaftMessage
+	(*LeaderHint)(nil),                   // 166: reprise.api.v1.LeaderHint
+	(*AwaitRecordsRequest_Position)(nil), // 167: reprise.api.v1.AwaitRecordsRequest.Position
+	(*AwaitRecordsResponse_Log)(nil),     // 168: reprise.api.v1.AwaitRecordsResponse.Log
+	(*ConsumerBeatRequest_Names)(nil),    // 169: reprise.api.v1.ConsumerBeatRequest.Names
+	(*ConsumerBeatRequest_Pattern)(nil),  // 170: reprise.api.v1.ConsumerBeatRequest.Pattern
+	(*ConsumerBeatRequest_Owned)(nil),    // 171: reprise.api.v1.ConsumerBeatRequest.Owned
 }
 var file_broker_api_api_proto_depIdxs = []int32{
 	12,  // 0: reprise.api.v1.Message.request:type_name -> reprise.api.v1.Request
@@ -14729,9 +14839,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	3,   // 141: reprise.api.v1.FetchRequest.isolation:type_name -> reprise.api.v1.Isolation
 	37,  // 142: reprise.api.v1.FetchResponse.aborted:type_name -> reprise.api.v1.AbortedTransaction
 	36,  // 143: reprise.api.v1.FetchResponse.bounds:type_name -> reprise.api.v1.LogBounds
-	166, // 144: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
+	167, // 144: reprise.api.v1.AwaitRecordsRequest.positions:type_name -> reprise.api.v1.AwaitRecordsRequest.Position
 	3,   // 145: reprise.api.v1.AwaitRecordsRequest.isolation:type_name -> reprise.api.v1.Isolation
-	167, // 146: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
+	168, // 146: reprise.api.v1.AwaitRecordsResponse.logs:type_name -> reprise.api.v1.AwaitRecordsResponse.Log
 	15,  // 147: reprise.api.v1.ListOffsetsRequest.topic:type_name -> reprise.api.v1.TopicRef
 	4,   // 148: reprise.api.v1.ListOffsetsRequest.spec:type_name -> reprise.api.v1.OffsetSpec
 	3,   // 149: reprise.api.v1.ListOffsetsRequest.isolation:type_name -> reprise.api.v1.Isolation
@@ -14802,9 +14912,9 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	102, // 214: reprise.api.v1.ConsumerBeatRequest.member:type_name -> reprise.api.v1.KafkaMember
 	103, // 215: reprise.api.v1.ConsumerBeatRequest.client:type_name -> reprise.api.v1.KafkaClient
 	5,   // 216: reprise.api.v1.ConsumerBeatRequest.assignor:type_name -> reprise.api.v1.Assignor
-	168, // 217: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
-	169, // 218: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
-	170, // 219: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
+	169, // 217: reprise.api.v1.ConsumerBeatRequest.names:type_name -> reprise.api.v1.ConsumerBeatRequest.Names
+	170, // 218: reprise.api.v1.ConsumerBeatRequest.pattern:type_name -> reprise.api.v1.ConsumerBeatRequest.Pattern
+	171, // 219: reprise.api.v1.ConsumerBeatRequest.owned:type_name -> reprise.api.v1.ConsumerBeatRequest.Owned
 	80,  // 220: reprise.api.v1.ConsumerBeatResponse.keeps:type_name -> reprise.api.v1.GroupPartition
 	15,  // 221: reprise.api.v1.RemoveMembersRequest.shard:type_name -> reprise.api.v1.TopicRef
 	102, // 222: reprise.api.v1.RemoveMembersRequest.members:type_name -> reprise.api.v1.KafkaMember
@@ -14848,15 +14958,17 @@ var file_broker_api_api_proto_depIdxs = []int32{
 	156, // 260: reprise.api.v1.DeleteAclsResponse.deleted:type_name -> reprise.api.v1.Acl
 	156, // 261: reprise.api.v1.DescribeAclsRequest.filter:type_name -> reprise.api.v1.Acl
 	156, // 262: reprise.api.v1.DescribeAclsResponse.acls:type_name -> reprise.api.v1.Acl
-	164, // 263: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
-	165, // 264: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
-	15,  // 265: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
-	80,  // 266: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
-	267, // [267:267] is the sub-list for method output_type
-	267, // [267:267] is the sub-list for method input_type
-	267, // [267:267] is the sub-list for extension type_name
-	267, // [267:267] is the sub-list for extension extendee
-	0,   // [0:267] is the sub-list for field type_name
+	165, // 263: reprise.api.v1.PeerBatch.raft:type_name -> reprise.api.v1.RaftMessage
+	166, // 264: reprise.api.v1.PeerBatch.leaders:type_name -> reprise.api.v1.LeaderHint
+	164, // 265: reprise.api.v1.PeerBatch.parts:type_name -> reprise.api.v1.EntryPart
+	165, // 266: reprise.api.v1.EntryPart.append:type_name -> reprise.api.v1.RaftMessage
+	15,  // 267: reprise.api.v1.AwaitRecordsRequest.Position.topic:type_name -> reprise.api.v1.TopicRef
+	80,  // 268: reprise.api.v1.ConsumerBeatRequest.Owned.partitions:type_name -> reprise.api.v1.GroupPartition
+	269, // [269:269] is the sub-list for method output_type
+	269, // [269:269] is the sub-list for method input_type
+	269, // [269:269] is the sub-list for extension type_name
+	269, // [269:269] is the sub-list for extension extendee
+	0,   // [0:269] is the sub-list for field type_name
 }
 
 func init() { file_broker_api_api_proto_init() }
@@ -14996,15 +15108,15 @@ func file_broker_api_api_proto_init() {
 	file_broker_api_api_proto_msgTypes[66].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[75].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[101].OneofWrappers = []any{}
-	file_broker_api_api_proto_msgTypes[155].OneofWrappers = []any{}
 	file_broker_api_api_proto_msgTypes[156].OneofWrappers = []any{}
+	file_broker_api_api_proto_msgTypes[157].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_api_api_proto_rawDesc), len(file_broker_api_api_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   160,
+			NumMessages:   161,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,13 @@ type Node struct {
 	// PeerBatchBytes is the size from which the messages for another node are sent at once. So a batch
 	// stays far smaller than what a link can carry.
 	PeerBatchBytes int
+	// LargeEntryBytes is the size above which an entry travels in parts, and waits for its turn to be read
+	// from the disk. It is at least 4.
+	LargeEntryBytes int
+	// LaneBytes is the size of the large entries for one node from which further ones are dropped.
+	LaneBytes int
+	// CheckBytes is how much of a batch a node decompresses before it does other work.
+	CheckBytes int
 	// Routes limits the replica-to-node mappings that a raft group learns from incoming messages. The
 	// oldest is dropped first.
 	Routes int
@@ -124,6 +131,9 @@ func DefaultNode() *Node {
 		EntriesAhead:     256,
 		CopyFailures:     8,
 		PeerBatchBytes:   4 << 20,
+		LargeEntryBytes:  2 << 20,
+		LaneBytes:        128 << 20,
+		CheckBytes:       4 << 20,
 		Routes:           16,
 
 		Creations:     64,

@@ -26,12 +26,15 @@ const (
 )
 
 // Requests is what a client had to send at one moment. Nothing but speed depends
-// on how requests are divided between these; likewise below. It has 32 MiB at most, and
+// on how requests are divided between these; likewise below. It has 72 MiB at most, and
 // is made of at most 262,144 messages, texts and byte strings; a larger one ends the link.
 type Requests struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Requests      []*api.Request         `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
-	Sasl          *Sasl                  `protobuf:"bytes,70,opt,name=sasl,proto3" json:"sasl,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Requests []*api.Request         `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
+	// The size of the next message, if that is above 4 MiB. The node takes the requests of this
+	// message only when it has memory for the next. So add an empty request, and wait for its answer.
+	NextBytes     uint32 `protobuf:"varint,320,opt,name=next_bytes,json=nextBytes,proto3" json:"next_bytes,omitempty"`
+	Sasl          *Sasl  `protobuf:"bytes,70,opt,name=sasl,proto3" json:"sasl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -73,6 +76,13 @@ func (x *Requests) GetRequests() []*api.Request {
 	return nil
 }
 
+func (x *Requests) GetNextBytes() uint32 {
+	if x != nil {
+		return x.NextBytes
+	}
+	return 0
+}
+
 func (x *Requests) GetSasl() *Sasl {
 	if x != nil {
 		return x.Sasl
@@ -81,7 +91,7 @@ func (x *Requests) GetSasl() *Sasl {
 }
 
 // Responses is what a node had to answer at one moment. It has 33 MiB at most: a client has to
-// take as much, and gRPC's own default is 4 MiB.
+// take as much, and gRPC's own default is 4 MiB. With FetchRequest.reads_large it has 73 MiB.
 type Responses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Responses     []*api.Response        `protobuf:"bytes,1,rep,name=responses,proto3" json:"responses,omitempty"`
@@ -267,9 +277,11 @@ var File_broker_rpc_service_proto protoreflect.FileDescriptor
 
 const file_broker_rpc_service_proto_rawDesc = "" +
 	"\n" +
-	"\x18broker/rpc/service.proto\x12\x0ereprise.rpc.v1\x1a\x14broker/api/api.proto\"i\n" +
+	"\x18broker/rpc/service.proto\x12\x0ereprise.rpc.v1\x1a\x14broker/api/api.proto\"\x89\x01\n" +
 	"\bRequests\x123\n" +
-	"\brequests\x18\x01 \x03(\v2\x17.reprise.api.v1.RequestR\brequests\x12(\n" +
+	"\brequests\x18\x01 \x03(\v2\x17.reprise.api.v1.RequestR\brequests\x12\x1e\n" +
+	"\n" +
+	"next_bytes\x18\xc0\x02 \x01(\rR\tnextBytes\x12(\n" +
 	"\x04sasl\x18F \x01(\v2\x14.reprise.rpc.v1.SaslR\x04sasl\"m\n" +
 	"\tResponses\x126\n" +
 	"\tresponses\x18\x01 \x03(\v2\x18.reprise.api.v1.ResponseR\tresponses\x12(\n" +
