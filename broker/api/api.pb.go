@@ -4333,8 +4333,10 @@ func (x *ProduceRequest) GetPrecedence() Precedence {
 type ProduceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The offset of the batch's first record.
-	BaseOffset    int64 `protobuf:"varint,1,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
-	LogStart      int64 `protobuf:"varint,2,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	BaseOffset int64 `protobuf:"varint,1,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
+	LogStart   int64 `protobuf:"varint,2,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	// The timestamp that the leader gave all its records, or 0 if they keep their own.
+	AppendTime    int64 `protobuf:"varint,330,opt,name=append_time,json=appendTime,proto3" json:"append_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4383,6 +4385,13 @@ func (x *ProduceResponse) GetLogStart() int64 {
 	return 0
 }
 
+func (x *ProduceResponse) GetAppendTime() int64 {
+	if x != nil {
+		return x.AppendTime
+	}
+	return 0
+}
+
 type FetchRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     *TopicRef              `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -4408,6 +4417,9 @@ type FetchRequest struct {
 	ReadsSparse bool `protobuf:"varint,280,opt,name=reads_sparse,json=readsSparse,proto3" json:"reads_sparse,omitempty"`
 	// The client reads batches of up to 64 MiB. Otherwise one above 32 MiB gives BATCH_TOO_LARGE.
 	ReadsLarge bool `protobuf:"varint,320,opt,name=reads_large,json=readsLarge,proto3" json:"reads_large,omitempty"`
+	// The client knows the attribute that marks an append time. Otherwise such a batch is sent with
+	// that time in each record, and without compression.
+	ReadsAppendTime bool `protobuf:"varint,330,opt,name=reads_append_time,json=readsAppendTime,proto3" json:"reads_append_time,omitempty"`
 	// The answer has the log's bounds.
 	WithBounds    bool `protobuf:"varint,240,opt,name=with_bounds,json=withBounds,proto3" json:"with_bounds,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4524,6 +4536,13 @@ func (x *FetchRequest) GetReadsSparse() bool {
 func (x *FetchRequest) GetReadsLarge() bool {
 	if x != nil {
 		return x.ReadsLarge
+	}
+	return false
+}
+
+func (x *FetchRequest) GetReadsAppendTime() bool {
+	if x != nil {
+		return x.ReadsAppendTime
 	}
 	return false
 }
@@ -13661,11 +13680,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"transactor\x12;\n" +
 	"\n" +
 	"precedence\x18\xba\x01 \x01(\x0e2\x1a.reprise.api.v1.PrecedenceR\n" +
-	"precedence\"O\n" +
+	"precedence\"q\n" +
 	"\x0fProduceResponse\x12\x1f\n" +
 	"\vbase_offset\x18\x01 \x01(\x03R\n" +
 	"baseOffset\x12\x1b\n" +
-	"\tlog_start\x18\x02 \x01(\x03R\blogStart\"\xcc\x03\n" +
+	"\tlog_start\x18\x02 \x01(\x03R\blogStart\x12 \n" +
+	"\vappend_time\x18\xca\x02 \x01(\x03R\n" +
+	"appendTime\"\xf9\x03\n" +
 	"\fFetchRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -13680,7 +13701,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\ffollows_next\x18\xab\x01 \x01(\bR\vfollowsNext\x12\"\n" +
 	"\freads_sparse\x18\x98\x02 \x01(\bR\vreadsSparse\x12 \n" +
 	"\vreads_large\x18\xc0\x02 \x01(\bR\n" +
-	"readsLarge\x12 \n" +
+	"readsLarge\x12+\n" +
+	"\x11reads_append_time\x18\xca\x02 \x01(\bR\x0freadsAppendTime\x12 \n" +
 	"\vwith_bounds\x18\xf0\x01 \x01(\bR\n" +
 	"withBounds\"\xe0\x02\n" +
 	"\rFetchResponse\x12\x18\n" +

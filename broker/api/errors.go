@@ -41,7 +41,7 @@ var Traits = map[Code]Trait{
 	Code_BATCH_TOO_LARGE:              {false, true, "the record batch is over the size limit; send smaller batches"},
 	Code_UNSUPPORTED_COMPRESSION:      {false, true, "the cluster does not know the batch's compression; use none, gzip or zstd, or from cluster level 4 snappy or lz4"},
 	Code_INVALID_RECORD:               {false, true, "the record batch is intact, but breaks a rule of its format, or has a record without a key for a compacted topic; the message says which"},
-	Code_INVALID_TIMESTAMP:            {false, true, "a record's timestamp is further ahead of the node's clock than message.timestamp.after.max.ms allows; check both clocks"},
+	Code_INVALID_TIMESTAMP:            {false, true, "a record's timestamp is further from the node's clock than message.timestamp.before.max.ms or after.max.ms allows; check both clocks"},
 	Code_OFFSET_OUT_OF_RANGE:          {false, true, "the offset is below the log start or above the end; list offsets"},
 	Code_OUT_OF_ORDER_SEQUENCE:        {false, true, "the batch's sequence leaves a gap; an earlier batch is missing"},
 	Code_UNKNOWN_PRODUCER:             {false, true, "nothing is known of the producer, and its sequence is not 0; get a new producer id"},
