@@ -3550,6 +3550,8 @@ type PartitionInfo struct {
 	LostReplicas int32 `protobuf:"varint,220,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
 	// The answering node is cut off, and knows no leader or has not heard from it lately.
 	LeaderInDoubt bool `protobuf:"varint,280,opt,name=leader_in_doubt,json=leaderInDoubt,proto3" json:"leader_in_doubt,omitempty"`
+	// Two replicas were asked for, and the partition has a third. Kafka's clients are shown two.
+	Spare         bool `protobuf:"varint,310,opt,name=spare,proto3" json:"spare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3643,6 +3645,13 @@ func (x *PartitionInfo) GetLostReplicas() int32 {
 func (x *PartitionInfo) GetLeaderInDoubt() bool {
 	if x != nil {
 		return x.LeaderInDoubt
+	}
+	return false
+}
+
+func (x *PartitionInfo) GetSpare() bool {
+	if x != nil {
+		return x.Spare
 	}
 	return false
 }
@@ -3749,7 +3758,10 @@ type CreateTopicRequest struct {
 	// The nodes of each partition; empty: the cluster chooses.
 	Assignments []*Assignment `protobuf:"bytes,130,rep,name=assignments,proto3" json:"assignments,omitempty"`
 	// Only say whether it could be done.
-	ValidateOnly  bool `protobuf:"varint,131,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,131,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Give a topic of two replicas a third, if the cluster has three nodes and its setting
+	// spare.replica.enable allows it. Ignored below cluster level 9.
+	Spare         bool `protobuf:"varint,310,opt,name=spare,proto3" json:"spare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3829,6 +3841,13 @@ func (x *CreateTopicRequest) GetAssignments() []*Assignment {
 func (x *CreateTopicRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *CreateTopicRequest) GetSpare() bool {
+	if x != nil {
+		return x.Spare
 	}
 	return false
 }
@@ -6155,8 +6174,10 @@ type ReassignRequest struct {
 	Target *Assignment `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	// Refuse a target that has more or fewer replicas than the partition.
 	KeepReplicationFactor bool `protobuf:"varint,4,opt,name=keep_replication_factor,json=keepReplicationFactor,proto3" json:"keep_replication_factor,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// One of the target's three nodes is a spare; see PartitionInfo. Ignored below cluster level 9.
+	Spare         bool `protobuf:"varint,310,opt,name=spare,proto3" json:"spare,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReassignRequest) Reset() {
@@ -6213,6 +6234,13 @@ func (x *ReassignRequest) GetTarget() *Assignment {
 func (x *ReassignRequest) GetKeepReplicationFactor() bool {
 	if x != nil {
 		return x.KeepReplicationFactor
+	}
+	return false
+}
+
+func (x *ReassignRequest) GetSpare() bool {
+	if x != nil {
+		return x.Spare
 	}
 	return false
 }
@@ -6967,7 +6995,10 @@ type DescribeNodeRequest struct {
 	// Answer even while the node recovers, with the replicas that are open so far.
 	EvenIfRecovering bool `protobuf:"varint,1,opt,name=even_if_recovering,json=evenIfRecovering,proto3" json:"even_if_recovering,omitempty"`
 	// If not 0, only this raft group is of interest. Older nodes ignore it.
-	Group         uint64 `protobuf:"varint,330,opt,name=group,proto3" json:"group,omitempty"`
+	Group uint64 `protobuf:"varint,330,opt,name=group,proto3" json:"group,omitempty"`
+	// Instead of this node, describe the leader of the meta group, and only that group. Send it with
+	// relay. It needs cluster level 9.
+	MetaLeader    bool `protobuf:"varint,310,opt,name=meta_leader,json=metaLeader,proto3" json:"meta_leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7016,6 +7047,13 @@ func (x *DescribeNodeRequest) GetGroup() uint64 {
 	return 0
 }
 
+func (x *DescribeNodeRequest) GetMetaLeader() bool {
+	if x != nil {
+		return x.MetaLeader
+	}
+	return false
+}
+
 type DescribeNodeResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	NodeId    uint64                 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -7035,7 +7073,9 @@ type DescribeNodeResponse struct {
 	Address string `protobuf:"bytes,20,opt,name=address,proto3" json:"address,omitempty"`
 	// The nodes from which this node has lately received messages, and the addresses that these
 	// came from. Revisions are not set.
-	Heard         []*NodeAddress `protobuf:"bytes,21,rep,name=heard,proto3" json:"heard,omitempty"`
+	Heard []*NodeAddress `protobuf:"bytes,21,rep,name=heard,proto3" json:"heard,omitempty"`
+	// Only for meta_leader: the node's wall clock, in milliseconds since 1970.
+	Now           int64 `protobuf:"varint,310,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7145,6 +7185,13 @@ func (x *DescribeNodeResponse) GetHeard() []*NodeAddress {
 		return x.Heard
 	}
 	return nil
+}
+
+func (x *DescribeNodeResponse) GetNow() int64 {
+	if x != nil {
+		return x.Now
+	}
+	return 0
 }
 
 // GroupStatus is one replica as its node sees it.
@@ -7455,7 +7502,11 @@ type PeerProgress struct {
 	Match   uint64                 `protobuf:"varint,2,opt,name=match,proto3" json:"match,omitempty"`
 	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	// Whether the replica has the entries that were committed half a second ago. Older nodes do not say.
-	InSync        *bool `protobuf:"varint,4,opt,name=in_sync,json=inSync,proto3,oneof" json:"in_sync,omitempty"`
+	InSync *bool `protobuf:"varint,4,opt,name=in_sync,json=inSync,proto3,oneof" json:"in_sync,omitempty"`
+	// Only for meta_leader: when the replica's node was last heard, and last heard while in sync. The
+	// times are by the leader's wall clock, or 0 if it does not know.
+	HeardAt       int64 `protobuf:"varint,310,opt,name=heard_at,json=heardAt,proto3" json:"heard_at,omitempty"`
+	InSyncAt      int64 `protobuf:"varint,311,opt,name=in_sync_at,json=inSyncAt,proto3" json:"in_sync_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7516,6 +7567,20 @@ func (x *PeerProgress) GetInSync() bool {
 		return *x.InSync
 	}
 	return false
+}
+
+func (x *PeerProgress) GetHeardAt() int64 {
+	if x != nil {
+		return x.HeardAt
+	}
+	return 0
+}
+
+func (x *PeerProgress) GetInSyncAt() int64 {
+	if x != nil {
+		return x.InSyncAt
+	}
+	return 0
 }
 
 // ReplicaChangedRequest tells meta that a configuration of a group committed.
@@ -11504,8 +11569,11 @@ func (x *CopySegmentRequest) GetLength() int32 {
 }
 
 type CopySegmentResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// There is no data, because the node has used up its throttled rate. Ask again after a pause.
+	// From cluster level 9 on.
+	Throttled     bool `protobuf:"varint,310,opt,name=throttled,proto3" json:"throttled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11545,6 +11613,13 @@ func (x *CopySegmentResponse) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *CopySegmentResponse) GetThrottled() bool {
+	if x != nil {
+		return x.Throttled
+	}
+	return false
 }
 
 // ScramCredential is what a node keeps of a password (RFC 5802, RFC 7677): enough to check
@@ -13613,7 +13688,7 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1d\n" +
 	"\n" +
-	"is_default\x18\x03 \x01(\bR\tisDefault\"\xcb\x02\n" +
+	"is_default\x18\x03 \x01(\bR\tisDefault\"\xe2\x02\n" +
 	"\rPartitionInfo\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\x04R\x05group\x12\x16\n" +
@@ -13626,14 +13701,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rrecovery_term\x18\xf0\x01 \x01(\x04R\frecoveryTerm\x127\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1b.reprise.api.v1.ReplicaInfoR\breplicas\x12$\n" +
 	"\rlost_replicas\x18\xdc\x01 \x01(\x05R\flostReplicas\x12'\n" +
-	"\x0fleader_in_doubt\x18\x98\x02 \x01(\bR\rleaderInDoubt\"\xa1\x01\n" +
+	"\x0fleader_in_doubt\x18\x98\x02 \x01(\bR\rleaderInDoubt\x12\x15\n" +
+	"\x05spare\x18\xb6\x02 \x01(\bR\x05spare\"\xa1\x01\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x16\n" +
 	"\x06adding\x18\x03 \x01(\bR\x06adding\x12\x1a\n" +
 	"\bremoving\x18\x04 \x01(\bR\bremoving\x12\x18\n" +
 	"\aelected\x18\x05 \x01(\bR\aelected\x12\x16\n" +
-	"\x06behind\x18\x06 \x01(\bR\x06behind\"\xb8\x02\n" +
+	"\x06behind\x18\x06 \x01(\bR\x06behind\"\xcf\x02\n" +
 	"\x12CreateTopicRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -13643,7 +13719,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\rsegment_bytes\x18\x04 \x01(\x04R\fsegmentBytes\x125\n" +
 	"\aconfigs\x18< \x03(\v2\x1b.reprise.api.v1.TopicConfigR\aconfigs\x12=\n" +
 	"\vassignments\x18\x82\x01 \x03(\v2\x1a.reprise.api.v1.AssignmentR\vassignments\x12$\n" +
-	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\"\"\n" +
+	"\rvalidate_only\x18\x83\x01 \x01(\bR\fvalidateOnly\x12\x15\n" +
+	"\x05spare\x18\xb6\x02 \x01(\bR\x05spare\"\"\n" +
 	"\n" +
 	"Assignment\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\x04R\x05nodes\"\x8d\x01\n" +
@@ -13841,12 +13918,13 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\x12\"\n" +
 	"\flost_replica\x18\xbe\x01 \x01(\x04R\vlostReplica\"\x15\n" +
-	"\x13MoveReplicaResponse\"\xcb\x01\n" +
+	"\x13MoveReplicaResponse\"\xe2\x01\n" +
 	"\x0fReassignRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
 	"\x06target\x18\x03 \x01(\v2\x1a.reprise.api.v1.AssignmentR\x06target\x126\n" +
-	"\x17keep_replication_factor\x18\x04 \x01(\bR\x15keepReplicationFactor\"\x12\n" +
+	"\x17keep_replication_factor\x18\x04 \x01(\bR\x15keepReplicationFactor\x12\x15\n" +
+	"\x05spare\x18\xb6\x02 \x01(\bR\x05spare\"\x12\n" +
 	"\x10ReassignResponse\"\x8e\x01\n" +
 	"\x12ElectLeaderRequest\x12.\n" +
 	"\x05topic\x18\x01 \x01(\v2\x18.reprise.api.v1.TopicRefR\x05topic\x12\x1c\n" +
@@ -13887,10 +13965,12 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\alog_end\x18\x05 \x01(\x03R\x06logEnd\"I\n" +
 	"\x0fResolveResponse\x12\x18\n" +
 	"\aongoing\x18\x01 \x03(\x03R\aongoing\x12\x1c\n" +
-	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"Z\n" +
+	"\tcommitted\x18\x02 \x03(\x03R\tcommitted\"|\n" +
 	"\x13DescribeNodeRequest\x12,\n" +
 	"\x12even_if_recovering\x18\x01 \x01(\bR\x10evenIfRecovering\x12\x15\n" +
-	"\x05group\x18\xca\x02 \x01(\x04R\x05group\"\xff\x02\n" +
+	"\x05group\x18\xca\x02 \x01(\x04R\x05group\x12 \n" +
+	"\vmeta_leader\x18\xb6\x02 \x01(\bR\n" +
+	"metaLeader\"\x92\x03\n" +
 	"\x14DescribeNodeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -13904,7 +13984,8 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x82\x01 \x01(\x03R\tfreeBytes\x12\x18\n" +
 	"\aaddress\x18\x14 \x01(\tR\aaddress\x121\n" +
-	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\"\xca\x05\n" +
+	"\x05heard\x18\x15 \x03(\v2\x1b.reprise.api.v1.NodeAddressR\x05heard\x12\x11\n" +
+	"\x03now\x18\xb6\x02 \x01(\x03R\x03now\"\xca\x05\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -13943,12 +14024,15 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\vpass_offset\x18\x04 \x01(\x03R\n" +
 	"passOffset\x12\x19\n" +
 	"\bpass_end\x18\x05 \x01(\x03R\apassEnd\x12\x18\n" +
-	"\astalled\x18\x06 \x01(\tR\astalled\"~\n" +
+	"\astalled\x18\x06 \x01(\tR\astalled\"\xb9\x01\n" +
 	"\fPeerProgress\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x1c\n" +
-	"\ain_sync\x18\x04 \x01(\bH\x00R\x06inSync\x88\x01\x01B\n" +
+	"\ain_sync\x18\x04 \x01(\bH\x00R\x06inSync\x88\x01\x01\x12\x1a\n" +
+	"\bheard_at\x18\xb6\x02 \x01(\x03R\aheardAt\x12\x1d\n" +
+	"\n" +
+	"in_sync_at\x18\xb7\x02 \x01(\x03R\binSyncAtB\n" +
 	"\n" +
 	"\b_in_sync\"\x93\x01\n" +
 	"\x15ReplicaChangedRequest\x12\x14\n" +
@@ -14277,9 +14361,10 @@ const file_broker_api_api_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\x04R\x05group\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x04R\asegment\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x03R\bposition\x12\x16\n" +
-	"\x06length\x18\x04 \x01(\x05R\x06length\")\n" +
+	"\x06length\x18\x04 \x01(\x05R\x06length\"H\n" +
 	"\x13CopySegmentResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x83\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1d\n" +
+	"\tthrottled\x18\xb6\x02 \x01(\bR\tthrottled\"\x83\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x1e\n" +
 	"\n" +
